@@ -30,7 +30,7 @@ class RegexMatcher:
         self._debt = 0.0
         self._calls = 0
         if len(text) > MAX_PATTERN_CHARS:
-            raise UsageError("Regular expression is too long.", f"Use at most {MAX_PATTERN_CHARS} characters.")
+            raise UsageError("The regular expression is too long.", f"Use at most {MAX_PATTERN_CHARS} characters.")
         hint = "To match a special character literally, put a backslash before it."
         self._compiled = compile_regex(text, hint, ignore_case=text == text.lower())
 

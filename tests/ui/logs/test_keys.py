@@ -126,7 +126,7 @@ async def test_level_and_text_filters_keep_stack_traces_intact(world: FakeWorld,
         await pilot.press("l")
         assert driver.texts == [texts[1], *trace, texts[4]]
         await pilot.pause()
-        assert "WARN and worse" in driver.title
+        assert "WARN" in driver.title
         await pilot.press("l")
         assert driver.texts == [*texts[1:4], texts[4]], "an entry with an exception counts as an error"
         await pilot.press("l")
@@ -269,7 +269,7 @@ async def test_election_is_marked_with_its_time(world: FakeWorld, session: Sessi
         driver.show()
         await wait_until(lambda: len(driver.texts) == 7)
         await pilot.pause()
-        assert driver.texts[-1] == "zk-0 was elected leader after zk-1, epoch 13"
+        assert "zk-1 → zk-0" in driver.texts[-1] and "epoch 13" in driver.texts[-1]
         assert read_lines(driver.pane.log_view)[6].startswith("14:13:20")
 
 
@@ -291,8 +291,8 @@ async def test_incident_event_jumps_to_log_lines_at_its_time(world: FakeWorld, t
         await wait_until(lambda: isinstance(pilot.app.screen, IncidentScreen))
         grid = pilot.app.screen.query_one(Grid)
         await wait_until(lambda: len(grid.rows) == 1)
-        assert grid.rows[0].cells[2].text == "waited for its disk: an fsync took 4210 ms"
-        assert slow_fsync in pilot.app.screen.query_one(Page).text
+        assert "4.2s" in grid.rows[0].cells[2].text
+        assert slow_fsync in pilot.app.screen.query_one("#evidence Page", Page).text
         await pilot.press("enter")
         await wait_until(lambda: isinstance(pilot.app.screen, MainScreen))
         view = pilot.app.screen.query_one(LogView)

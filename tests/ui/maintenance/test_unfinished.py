@@ -12,22 +12,25 @@ from msgspec.structs import replace
 from textual import events
 
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld
-from tests.ui.helpers import get_main_screen, join_rows, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from zktui.cli.handlers.document import format_document
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import UnfinishedRun
+from zktui.maintenance.model.run import RunStatus, UnfinishedRun
+from zktui.maintenance.resume.document import UnfinishedState, build_unfinished_document, get_unfinished_state
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import unfinished
-from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.maintenance.unfinished import UnfinishedScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.util.document import Hint
 
 
 class UnfinishedRunDriver(WizardDriver):
@@ -57,12 +60,12 @@ async def start_app(
 
 async def test_unfinished_run_is_shown_at_startup_with_holder_and_state(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
-        assert wizard.banner_label == "UNATTENDED"
+        assert wizard.banner_label == "INTERRUPTED"
         text = wizard.read_page("progress")
-        for expected in ("ann@desk/4242", "from this machine", "swapping the disk", "zk-2 waits", "2 h 00 min ago"):
+        for expected in ("ann@desk/4242", "swapping the disk", "zk-2", "120m ago"):
             assert expected in text
         assert "kubectl uncordon node-3" in text
-        assert {"Resume", "Abort", "Leave it"} <= set(wizard.enabled_hints)
+        assert {"Resume", "Discard", "Back"} <= set(wizard.enabled_hints)
 
 
 async def test_unfinished_run_is_shown_when_screen_resumes_during_scan(tmp_path: Path) -> None:
@@ -94,10 +97,10 @@ async def test_unreadable_lease_is_not_reported_as_finished(tmp_path: Path) -> N
             ReadFailure("the lease default/zktui-maintenance", "leases is forbidden", denied=True),
         )
         wizard.service.unfinished_runs = ()
-        await wizard.wait_until(lambda: wizard.banner_label == "NOT KNOWN")
+        await wizard.wait_until(lambda: wizard.banner_label == "UNKNOWN")
         assert "leases is forbidden" in read_screen(wizard.pilot)
         wizard.service.read_failures = ()
-        await wizard.wait_until(lambda: wizard.banner_label == "ALL OVER")
+        await wizard.wait_until(lambda: wizard.banner_label == "DONE")
 
 
 async def test_nothing_is_shown_without_unfinished_run(tmp_path: Path) -> None:
@@ -155,7 +158,7 @@ async def test_resuming_run_of_other_user_requires_typed_confirmation(tmp_path: 
         await wizard.wait_for_screen(ConfirmScreen)
         await wizard.press("y", "enter")
         assert isinstance(wizard.app.screen, ConfirmScreen)
-        assert "bob@bastion/77 may still be working on it" in " ".join(read_screen(wizard.pilot).split())
+        assert "! bob@bastion/77" in read_screen(wizard.pilot)
         await wizard.press("backspace", *("minus" if char == "-" else char for char in run.confirmation), "enter")
         await wizard.wait_for_screen(RunScreen)
         assert wizard.service.takeovers == [("resume", run.run_id, run.confirmation)]
@@ -175,8 +178,8 @@ async def test_abort_ends_run_and_names_nodes_left_cordoned(tmp_path: Path) -> N
 @pytest.mark.parametrize("state", ["held", "renewing"])
 async def test_held_run_cannot_be_resumed_or_aborted(tmp_path: Path, state: str) -> None:
     async with start_app(tmp_path, run_states.UNFINISHED[state]()) as wizard:
-        assert wizard.banner_label == "HELD"
-        assert not {"Resume", "Abort"} & set(wizard.enabled_hints)
+        assert wizard.banner_label == ("LOCKED" if state == "held" else "ACTIVE")
+        assert not {"Resume", "Discard"} & set(wizard.enabled_hints)
         await wizard.press("r", "a")
         assert isinstance(wizard.app.screen, UnfinishedScreen)
 
@@ -184,20 +187,20 @@ async def test_held_run_cannot_be_resumed_or_aborted(tmp_path: Path, state: str)
 async def test_run_becomes_resumable_when_lease_expires(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.01)
     async with start_app(tmp_path, run_states.UNFINISHED["held"]()) as wizard:
-        assert wizard.banner_label == "HELD"
+        assert wizard.banner_label == "LOCKED"
         wizard.service.unfinished_runs = (run_states.UNFINISHED["expired"](),)
         await wizard.wait_until(lambda: "Resume" in wizard.enabled_hints)
-        assert wizard.banner_label == "UNATTENDED"
+        assert wizard.banner_label == "INTERRUPTED"
         wizard.service.unfinished_runs = ()
-        await wizard.wait_until(lambda: wizard.banner_label == "ALL OVER")
-        assert not {"Resume", "Abort"} & set(wizard.enabled_hints)
+        await wizard.wait_until(lambda: wizard.banner_label == "DONE")
+        assert not {"Resume", "Discard"} & set(wizard.enabled_hints)
 
 
 async def test_run_that_cannot_be_resumed_can_be_aborted(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.UNFINISHED["not-resumable"]()) as wizard:
-        assert wizard.banner_label == "BY HAND"
+        assert wizard.banner_label == "CANNOT RESUME"
         assert "Resume" not in wizard.enabled_hints
-        assert "Abort" in wizard.enabled_hints
+        assert "Discard" in wizard.enabled_hints
         assert "written by a newer zktui" in wizard.read_page("progress")
 
 
@@ -208,7 +211,7 @@ async def test_rejected_resume_shows_error_and_can_be_retried(tmp_path: Path) ->
         await wizard.wait_for_screen(ConfirmScreen)
         await wizard.press("y")
         await wizard.wait_for_screen(UnfinishedScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "NOT DONE")
+        await wizard.wait_until(lambda: wizard.banner_label == "ERROR")
         assert "Somebody took it a moment ago." in read_screen(wizard.pilot)
         wizard.service.action_error = None
         await wizard.press("r")
@@ -235,7 +238,7 @@ async def test_abort_applies_to_run_under_cursor(tmp_path: Path) -> None:
 
 async def test_read_only_mode_disables_resume_and_abort(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run(), read_only=True) as wizard:
-        assert not {"Resume", "Abort"} & set(wizard.enabled_hints)
+        assert not {"Resume", "Discard"} & set(wizard.enabled_hints)
         await wizard.press("r", "a")
         assert isinstance(wizard.app.screen, UnfinishedScreen)
         assert wizard.service.takeovers == []
@@ -251,32 +254,46 @@ async def test_real_service_finds_no_run_without_lease(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("state", "severity", "label"),
+    ("name", "state", "keys", "verbs"),
     [
-        ("own", Severity.WAITING, "UNATTENDED"),
-        ("expired", Severity.WAITING, "UNATTENDED"),
-        ("held", Severity.WAITING, "HELD"),
-        ("renewing", Severity.WAITING, "HELD"),
-        ("released", Severity.WAITING, "LEFT BEHIND"),
-        ("not-resumable", Severity.BLOCKED, "BY HAND"),
+        ("own", UnfinishedState.INTERRUPTED, "ra", ["resume", "abort"]),
+        ("expired", UnfinishedState.INTERRUPTED, "ra", ["resume", "abort"]),
+        ("held", UnfinishedState.LOCKED, "", ["resume", "abort"]),
+        ("renewing", UnfinishedState.ACTIVE, "", []),
+        ("released", UnfinishedState.FAILED, "r", ["resume"]),
+        ("not-resumable", UnfinishedState.NOT_RESUMABLE, "a", ["abort"]),
     ],
 )
-def test_unfinished_headline_label_and_severity_for_each_state(state: str, severity: Severity, label: str) -> None:
-    run = run_states.UNFINISHED[state]()
-    headline = unfinished.build_unfinished_headline(run, TIMESTAMP)
-    assert (headline.severity, headline.label) == (severity, label)
-    assert headline.message
-    text = join_rows(unfinished.build_rows(run, TIMESTAMP))
-    assert ("resume: " in text) == (run.free and not run.blocking_reason)
-    assert ("abort: " in text) == run.free
-    assert "esc" in text
+def test_state_and_offered_actions(name, state, keys, verbs) -> None:
+    run = run_states.UNFINISHED[name]()
+    assert get_unfinished_state(run) is state
+    hints = [b for section in build_unfinished_document(run, TIMESTAMP) for b in section.blocks if isinstance(b, Hint)]
+    assert "".join(hint.key for hint in hints) == keys
+    assert len(hints) == len(verbs)
+    for hint, verb in zip(hints, verbs, strict=True):
+        assert verb in hint.command.split() and ("--take-over" in hint.command) == bool(run.confirmation)
 
 
 def test_missing_run_details_are_not_invented() -> None:
     bare = run_states.make_unfinished_run(
-        started=0.0, renewed=0.0, nodes=(), members_down=(), cordoned=(), note="", manual_commands=()
+        started=0.0, renewed=0.0, nodes=(), members_down=(), cordoned=(), note="", manual_commands=(), confirmation="w"
     )
-    text = join_rows(unfinished.build_rows(bare, TIMESTAMP + NOW))
-    assert "begun     not known" in text
-    assert "renewed" not in text
-    assert "cordoned  nothing" in text
+    text = format_document(build_unfinished_document(bare, TIMESTAMP + NOW))
+    assert "unknown" in text and "ago" not in text and "1970" not in text
+
+
+@pytest.mark.parametrize("status", [RunStatus.RUNNING, RunStatus.ABORTED])
+def test_process_is_not_said_to_have_exited_if_it_aborted_the_run(status) -> None:
+    text = format_document(build_unfinished_document(run_states.make_unfinished_run(status=status), TIMESTAMP))
+    assert ("exited" in text) is (status is RunStatus.RUNNING)
+
+
+async def test_evicted_member_follows_the_live_view(tmp_path, monkeypatch) -> None:
+    """The run's record says that zk-2 is down, however long ago it rejoined."""
+    monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.01)
+    run = run_states.make_unfinished_run()
+    async with start_app(tmp_path, run) as wizard:
+        assert "zk-2 up" in wizard.read_page("progress") and "not confirmed" not in wizard.read_page("progress")
+        wizard.world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE)
+        await wizard.wait_until(lambda: "not confirmed" in wizard.read_page("progress"))
+        assert "zk-2 up" not in wizard.read_page("progress")

@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
+from tests.real_names import GKE
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.helpers import join_rows, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import SMALL, WIDE
@@ -90,6 +91,7 @@ UNATTENDED_RUN = replace(
         message="The program ended before the run did.",
         cordoned=("node-3",),
         parts=2,
+        resume_count=1,
         outages=(),
         probe=None,
         ended_at=TIMESTAMP + 7,
@@ -105,7 +107,7 @@ async def open_runs_screen(pilot: Pilot[None], screen: RunsScreen, *, rows: int)
     pilot.app.push_screen(screen)
     await wait_until(pilot, lambda: pilot.app.screen is screen and screen.is_mounted)
     grid = screen.query_one(Grid)
-    await wait_until(pilot, lambda: len(grid.rows) == rows and not grid.empty_message.startswith("Reading"))
+    await wait_until(pilot, lambda: len(grid.rows) == rows and "runs" in grid.empty_message)
     return grid
 
 
@@ -168,7 +170,7 @@ async def test_runs_are_read_from_state_dir_and_reloaded_with_r(tmp_path: Path) 
         await pilot.press("r")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
         grid = pilot.app.screen.query_one(Grid)
-        await wait_until(pilot, lambda: grid.empty_message.startswith("No run yet."))
+        await wait_until(pilot, lambda: grid.empty_message.startswith("No runs"))
         assert str(tmp_path / "runs") in grid.empty_message
         await pilot.press("enter")
         assert grid.region.area
@@ -207,7 +209,7 @@ async def test_l_opens_logs_of_run_and_enter_returns_to_run(tmp_path: Path) -> N
         view = pilot.app.screen.query_one(LogView)
         await wait_until(pilot, lambda: len(view) == 11)
         texts = [view.get_line(row).text for row in range(11)]
-        assert texts.index("maintenance: evicting zk-2") == texts.index("zk-2 says 1") + 1
+        assert texts.index("INFO maintenance: evicting zk-2") == texts.index("zk-2 says 1") + 1
         await pilot.press("ctrl+f", *"evicting", "enter", "enter")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
         await wait_until(pilot, lambda: pilot.app.screen.query_one(Grid).cursor_uid == "20260921-141320-a1")
@@ -225,50 +227,29 @@ async def test_r_stays_in_znode_pane_and_5_opens_runs(tmp_path: Path) -> None:
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
 
 
-def test_report_shows_all_recorded_details() -> None:
+def test_report_shows_all_recorded_details(snapshot) -> None:
     text = join_rows(runs_screen.build_report_rows(DONE_RUN))
-    for expected in (
-        "members moved                    2 (planned: 2)",
-        "elections seen                   1 (planned: 1)",
-        "members below majority           0.4 s at least, 1.2 s at most",
-        "members without a leader         never seen",
-        "longest gap in a client session  3.7 s",
-        "failed client operations         4 of 900",
-        "acknowledged writes lost         0 of 300",
-        "swapping disks, ann",
-        "node-3  node-4  14:13:25  14:13:28  14:13:44  16",
-        "zk-1 led",
-        "★ zk-2",
-        "no quorum",
-        "unknown",
-        "zk-1: 3.7 s without an answer from zk-1 (connection lost), then zk-2",
-        "Every member was asked 306 times, at most 0.8 s apart",
-        "evict zk-2: granted [/red]␛[2J",
-        "the operator pauses the run",
-        "zk-1 leads, so it goes last",
-        "/state/runs/20260921-141320-a1.md",
-    ):
-        assert expected in text
-    assert "kubectl" not in text
+    assert "evict zk-2: granted [/red]␛[2J" in text and "kubectl" not in text
+    assert text == snapshot
 
 
-def test_report_does_not_invent_missing_details() -> None:
-    text = join_rows(runs_screen.build_report_rows(UNATTENDED_RUN))
-    assert "resumed: 2 programs worked at it" in text
-    assert "Left cordoned by this run, as far as its journal goes:" in text
-    assert "Not measured" in text
-    assert "writes lost" not in text
+def test_report_does_not_invent_missing_details(snapshot) -> None:
     bare = RunReport("", "", "failed", "no plan was written", TIMESTAMP, TIMESTAMP)
-    text = join_rows(runs_screen.build_report_rows(replace(DONE_RUN, report=bare)))
-    assert "by an unknown user" in text
-    assert "members moved             0" in text
+    for run in (UNATTENDED_RUN, replace(DONE_RUN, report=bare)):
+        text = join_rows(runs_screen.build_report_rows(run))
+        assert "writes lost" not in text
+        assert text == snapshot
 
 
 def test_report_marks_outage_that_had_not_ended() -> None:
     report = replace(REPORT, outages=(Outage(TIMESTAMP, "default/zk", BELOW_MAJORITY, 4.0, None, has_ended=False),))
-    assert "4.0 s at least, not over when the journal ended" in join_rows(
-        runs_screen.build_report_rows(replace(DONE_RUN, report=report))
-    )
+    assert "at least 4s (ongoing" in join_rows(runs_screen.build_report_rows(replace(DONE_RUN, report=report)))
+
+
+def test_filter_finds_node_that_the_row_only_counts() -> None:
+    row = runs_screen.build_run_row(replace(DONE_RUN, report=replace(REPORT, plan={"nodes": [*GKE.nodes]})))
+    assert row.cells[2].text.endswith("+29")
+    assert row.matches(f"done {GKE.nodes[17]}") and not row.matches("node-3")
 
 
 @pytest.mark.parametrize("status", ["done", "failed", "aborted", STATUS_UNATTENDED, STATUS_RUNNING, STATUS_BROKEN])

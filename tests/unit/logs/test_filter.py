@@ -8,9 +8,12 @@ import pytest
 
 from tests.unit.logs.test_buffer import TRACE, make_event, make_line
 from zktui.core.log_buffer import LogLine
+from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter
+from zktui.logs.markers import make_marker, to_step_marker
 from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
+from zktui.maintenance.model.run import JournalEvent
 
 
 def extract_messages(lines: list[LogLine | None]) -> list[str]:
@@ -66,3 +69,40 @@ def test_matching_lines_are_emitted_once_and_in_order(seed: int) -> None:
     assert {id(line) for line in without_context} <= set(ids)
     if not context:
         assert output == without_context
+
+
+def make_step(kind, pod="", text="step"):
+    return to_step_marker("r1", JournalEvent(1, 1.0, kind, text, pod=pod), {"zk-0", "zk-1"})
+
+
+MARKERS = {
+    "evict zk-0": make_step("evict", "zk-0", "Evicting zk-0"),
+    "evict zk-1": make_step("evict", "zk-1", "Evicting zk-1"),
+    "evict web": make_step("evict", "web-0", "Evicting web-0"),
+    "cordon": make_step("cordon", text="ERROR in a text is not a level"),
+    "pause": make_step("pause"),
+    "failed": make_step("failed"),
+    "election": make_marker(LogLevel.WARN, "Leader changed", 1.0),
+    "gap": make_marker(LogLevel.NONE, "Stream cut", 1.0, "zk-1", "uid-zk-1"),
+}
+
+
+@pytest.mark.parametrize(
+    ("log_filter", "expected"),
+    [
+        (LogFilter(), list(MARKERS)),
+        (LogFilter(SearchQuery("evicting !web")), ["evict zk-0", "evict zk-1", "gap"]),
+        (LogFilter(SearchQuery("~^Leader")), ["election", "gap"]),
+        (LogFilter(level=LogLevel.WARN), ["pause", "failed", "election", "gap"]),
+        (LogFilter(level=LogLevel.ERROR), ["failed", "gap"]),
+        (LogFilter(hidden_pods=frozenset({"zk-1"})), ["evict zk-0", "election"]),
+        (LogFilter(SearchQuery("evicting"), hidden_pods=frozenset({"zk-1"})), ["evict zk-0"]),
+    ],
+)
+def test_filter_applies_to_markers_in_command_and_pane(log_filter, expected):
+    lines = list(MARKERS.values())
+    buffer = LogBuffer(100)
+    buffer.set_filter(log_filter)
+    buffer.extend(lines)
+    assert StreamFilter(log_filter).feed(lines) == [MARKERS[name] for name in expected]
+    assert [buffer.get_line(row) for row in range(len(buffer))] == [MARKERS[name] for name in expected]

@@ -14,6 +14,10 @@ from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs import stream
+from zktui.logs.filter import LogFilter
+from zktui.logs.markers import split_marker
+from zktui.logs.parser import LogLevel
+from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import END_MARKER_DELAY, RECONNECT_BACKOFF, REMOVED_POD_TIMEOUT, LogFeed
 
@@ -136,7 +140,10 @@ async def test_broken_stream_resumes_from_cursor_with_marker(harness: FeedHarnes
     await harness.advance(END_MARKER_DELAY, 0)
     harness.world.logs.write(zk0.key, "after", stamp="2026-09-21T14:00:02Z")
     await wait_until(lambda: len(harness.lines) == 3)
-    assert harness.texts == ["before", "the stream was cut: connection reset by peer", "after"]
+    before, marker, after = harness.lines
+    assert (before.text, marker.marker, after.text) == ("before", True, "after")
+    assert "connection reset by peer" in marker.text
+    assert LogFilter(SearchQuery("unrelated"), LogLevel.ERROR).matches_line(marker), "a gap is never hidden"
     assert [line.marker for line in harness.lines] == [False, True, False]
     (_, first), (_, second) = harness.world.logs.follow_calls
     assert first is None
@@ -155,7 +162,8 @@ async def test_failing_stream_backs_off_and_is_reported_once(harness: FeedHarnes
         assert len(harness.world.logs.follow_calls) == attempt
         await harness.advance(0.02)
     await wait_until(lambda: len(harness.lines) == 1)
-    assert harness.texts == ['the stream was cut: pods "zk-0" is forbidden']
+    (text,) = harness.texts
+    assert 'pods "zk-0" is forbidden' in text
 
 
 async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: FeedHarness) -> None:
@@ -176,12 +184,10 @@ async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: Feed
     harness.watch(zk0, running, zk2)
     harness.world.logs.write(running.key, "hello again")
     await wait_until(lambda: len(harness.lines) == 7)
-    assert harness.texts[3:] == [
-        "last words",
-        "zk-1 has stopped",
-        "zk-1 has a new pod on node-4 (uid uid-new)",
-        "hello again",
-    ]
+    last, stopped, recreated, first = harness.lines[3:]
+    assert (last.text, first.text) == ("last words", "hello again")
+    assert (stopped.marker, stopped.uid, split_marker(stopped)[0]) == (True, last.uid, LogLevel.INFO)
+    assert (recreated.marker, recreated.uid) == (True, "uid-new") and "node-4" in recreated.text
     followed_from_start = [key.uid for key, cursor in harness.world.logs.follow_calls if cursor is None]
     assert followed_from_start == [zk0.uid, zk1.uid, zk2.uid, "uid-new"]
     assert harness.feed.followed_uids == {zk0.uid, "uid-new", zk2.uid}
@@ -196,7 +202,9 @@ async def test_container_restart_adds_one_marker(harness: FeedHarness) -> None:
     harness.watch(replace(zk0, restarts=2))
     harness.world.logs.write(zk0.key, "after")
     await wait_until(lambda: len(harness.lines) == 3)
-    assert harness.texts == ["before", "the container of zk-0 was restarted, 2 times so far", "after"]
+    before, marker, after = harness.lines
+    assert (before.text, split_marker(marker)[0], after.text) == ("before", LogLevel.WARN, "after")
+    assert "2 restarts" in marker.text
 
 
 async def test_stream_of_removed_pod_ends_after_timeout(harness: FeedHarness) -> None:

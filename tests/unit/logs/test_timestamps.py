@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import random
+import re
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
+from zktui.logs.timestamps import TIME_EXAMPLES, StampFormatter, format_log_stamp, parse_time
 
 NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
 
@@ -33,7 +34,7 @@ def test_parse_time_accepts_relative_and_absolute_times(text: str, expected: str
 
 @pytest.mark.parametrize("text", ["", "soon", "25:00", "14:60", "2026-13-01T00:00Z", "5", "m", "\x1b[2J", "1" * 50])
 def test_parse_time_rejects_invalid_input(text: str) -> None:
-    with pytest.raises(ValueError, match="is no time such as"):
+    with pytest.raises(ValueError, match=re.escape(TIME_EXAMPLES)):
         parse_time(text, NOW, UTC)
 
 

@@ -72,7 +72,7 @@ def find_runs(state_dir: Path, name: str) -> tuple[PastRun, ...]:
 def select_past_run(state_dir: Path, name: str) -> PastRun:
     """Return the run with this id, or the only one that `find_runs` finds. Raises UsageError otherwise."""
     candidates = find_runs(state_dir, name)
-    matches = [run for run in candidates if run.id == name] or candidates
+    matches = [run for run in candidates if run.id == name] or list(candidates)
     if not matches:
         raise UsageError(sanitize(f"Run {name} not found in {state_dir / 'runs'}."), "To list runs: zktui runs")
     if len(matches) > 1:

@@ -40,7 +40,7 @@ _MAX_UNWATCHED_ROWS = 3
 
 def format_report_title(report: RunReport) -> str:
     nodes = get_strings(report.plan, "nodes")
-    subject = nodes[0] if len(nodes) == 1 else format_count(len(nodes), "node")
+    subject = nodes[0] if len(nodes) == 1 else f"{len(nodes) or 'unknown'} nodes"
     return f"Maintenance of {subject}: {'running' if report.in_progress else report.status}"
 
 

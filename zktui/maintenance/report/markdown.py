@@ -47,6 +47,6 @@ def _render_block(block: Block) -> list[str]:
 
 
 def _render_command(line: str) -> list[str]:
-    """Render a fenced block, in which Markdown interprets nothing. Backslashes would end up in the copied command."""
-    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", line))])
-    return [f"{fence}sh", sanitize(line), fence]
+    """Render a command in a fenced block, so that it can be copied. One with possible markup is escaped instead."""
+    is_plain = _MARKUP_PATTERN.search(sanitize(line).replace("_", "")) is None  # GKE contexts have underscores
+    return ["```sh", sanitize(line), "```"] if is_plain else [f"$ {escape_markdown(line)}"]

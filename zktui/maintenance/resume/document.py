@@ -226,7 +226,7 @@ def _iter_work_rows(options: Options) -> Iterator[tuple[str, Text]]:
 
 
 def _describe_lease(run: UnfinishedRun, now: float) -> str:
-    if not run.holder:
+    if not run.holder or (run.free and run.status.has_ended):  # the process that ended it may still be running
         return ""
     if run.free and not run.confirmation:
         return " (process exited)"

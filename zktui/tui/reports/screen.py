@@ -178,7 +178,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self._runs_dir_label = format_path(self._state_dir / "runs")
         self._read_runs = read_runs
         self._runs: dict[str, PastRun] = {}
-        self._nodes: list[str] = []
+        self._node_names: list[str] = []
         """The nodes of all listed runs."""
         self._grid = RunGrid(RUNS_TABLE.columns, empty_message="Loading…")
         self._page = Page()
@@ -203,7 +203,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         runs = await asyncio.to_thread(self._read_runs, self._state_dir)
         self._runs = {run.id: run for run in runs}
         names = [list_report_names(run.report) for run in runs if run.report is not None]
-        self._nodes = sorted({node for nodes, _ in names for node in nodes})
+        self._node_names = sorted({node for nodes, _ in names for node in nodes})
         self._grid.set_empty_message(f"No runs yet. Reports are saved in {self._runs_dir_label}.")
         self._show_runs()
         if self._initial_run_id in self._runs:
@@ -213,7 +213,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self._show_report()
 
     def _show_runs(self) -> None:
-        names = get_short_names(self).extend(self._nodes)
+        names = get_short_names(self).extend(self._node_names)
         nodes_width = max(MIN_NODES_WIDTH, self.size.width - OTHER_COLUMNS_WIDTH)
         self._grid.set_rows([build_run_row(run, names, nodes_width) for run in self._runs.values()])
 
@@ -229,7 +229,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
             self._page.show([])
             self._report_pane.set_title_spans("Report")
             return
-        self._page.add_names(self._nodes, list_report_names(run.report)[1] if run.report is not None else ())
+        self._page.add_names(self._node_names, list_report_names(run.report)[1] if run.report is not None else ())
         self._page.show(build_report_rows(run))
         self._page.scroll_home(animate=False)
         tone = STATUS_TONES.get(run.status, Tone.WAITING)

@@ -36,7 +36,7 @@ async def world() -> FakeWorld:
 
 
 async def test_timeline_shows_log_lines_under_each_event(
-    world: FakeWorld, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    world: FakeWorld, tmp_path: Path, capsys: pytest.CaptureFixture[str], snapshot
 ) -> None:
     journal = FileJournal(get_journal_path(tmp_path, "20260921-140320-aaaa"))
     plan = {"run": "20260921-140320-aaaa", "who": "ann@desk/1 (x)", "nodes": ["node-3"]}
@@ -46,17 +46,7 @@ async def test_timeline_shows_log_lines_under_each_event(
     code = await run_incident(world.make_session(tmp_path), IncidentRequest(utc=True, lines=1))
     out, err = capsys.readouterr()
     assert (code, err) == (0, "")
-    assert out.splitlines() == [
-        "default/zk from 2026-09-21 13:13:20Z to 2026-09-21 14:13:20Z: 4 events",
-        "2026-09-21 14:03:20Z ! zk-1  was elected leader",
-        "           14:03:20.000  LEADING - LEADER ELECTION TOOK - 230 MS",
-        "2026-09-21 14:03:30Z ! zk-1  waited for its disk: an fsync took 4210 ms (5 times until 14:03:34)",
-        "           14:03:30.000  fsync-ing the write ahead log in SyncThread:1 took 0210ms which will",
-        "           … and 4 more lines",
-        "2026-09-21 14:03:36Z ! zk-0  lost its leader, 6s after zk-1 waited for its disk: an fsync took 4210 ms",
-        "           14:03:36.000  Exception when following the leader",
-        "2026-09-21 14:03:38Z ! zk-2  evicting zk-2 (maintenance 20260921-140320-aaaa by ann@desk/1)",
-    ]
+    assert out == snapshot
 
 
 async def test_json_output_lists_events_and_unreadable_logs(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -18,6 +19,8 @@ from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberReport, ServerMode
+from zktui.logs.markers import split_marker
+from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path
 from zktui.tui.logs.markers import MarkerTracker
@@ -125,7 +128,21 @@ async def test_log_pane_does_not_mark_late_reply_as_lost_quorum(world: FakeWorld
         leader = MemberReport(view.members[1].pod.key, world.clock.now(), ServerMode.UNREACHABLE, duration=duration)
         world.store.apply((PollResult(view.key, (leader,), world.clock.now()),))
         tracker.update(world.store.get_view().ensembles[0])
-    assert [marker.text for marker in markers] == [
-        "quorum is not confirmed: no answer in time from zk-1",
-        "quorum was lost",
-    ]
+    assert [split_marker(marker)[0] for marker in markers] == [LogLevel.WARN, LogLevel.ERROR]
+    assert "zk-1" in markers[0].text
+
+
+def test_log_pane_marks_steps_of_run_that_is_resumed_in_the_same_process(tmp_path):
+    world = FakeWorld()
+    world.set_ensemble()
+    markers = []
+    session = SimpleNamespace(clock=world.clock, engine=None)
+    tracker = MarkerTracker(session, markers.append)
+    for part, kinds in enumerate((("cordon", "evict", "abort"), ("uncordon",))):
+        journal = FileJournal(tmp_path / f"{part}.jsonl")
+        for kind in kinds:
+            journal.append(JournalEvent(0, TIMESTAMP, kind, kind))
+        journal.close()
+        session.engine = SimpleNamespace(run=SimpleNamespace(id="r1", nodes=()), journal=journal)
+        tracker.update(world.store.get_view().ensembles[0])
+    assert [marker.text.split()[-1] for marker in markers] == ["cordon", "evict", "abort", "uncordon"]

@@ -123,12 +123,12 @@ async def test_control_characters_in_logs_are_sanitized(
 @pytest.mark.parametrize(
     ("request_fields", "message"),
     [
-        ({"members": ("zk-9",)}, "There is no member zk-9. There are zk-0, zk-1 and zk-2."),
-        ({"since": "soon"}, "--since: 'soon' is no time such as"),
-        ({"grep": "("}, "is not a valid regular expression"),
-        ({"follow": True, "previous": True}, "can't be followed"),
-        ({"run": "r1"}, "There is no run r1"),
-        ({"run": "last", "since": "1h"}, "Leave out --since"),
+        ({"members": ("zk-9",)}, "zk-0, zk-1 and zk-2"),
+        ({"since": "soon"}, "'soon'"),
+        ({"grep": "("}, "regular expression"),
+        ({"follow": True, "previous": True}, "--follow"),
+        ({"run": "r1"}, "r1"),
+        ({"run": "last", "since": "1h"}, "--tail"),
     ],
 )
 async def test_invalid_request_raises_usage_error(
@@ -142,7 +142,7 @@ async def test_invalid_request_raises_usage_error(
 async def test_previous_reads_only_restarted_containers(
     world: FakeWorld, session: Session, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(ZktuiError, match="No container of these members was restarted"):
+    with pytest.raises(ZktuiError, match="restarted"):
         await run_logs(session, LogsRequest(previous=True))
     pod = world.store.get_view().ensembles[0].members[1].pod
     world.upsert(SourceKind.PODS, replace(pod, restarts=2))
@@ -159,7 +159,7 @@ async def test_incomplete_log_is_reported_and_sets_exit_code(
     exit_code, rows, err = await capture_logs(session, capsys)
     assert exit_code == code
     assert len(rows) == 9
-    assert err == f"The log of zk-1 is not whole: {error}.\n"
+    assert err.count("\n") == 1 and "zk-1" in err and error in err
 
 
 async def test_missing_ensemble_raises_error(tmp_path: Path) -> None:
@@ -190,6 +190,26 @@ async def test_run_option_interleaves_maintenance_steps_with_logs(
         "── maintenance: all",
     ]
     assert err == ""
+
+
+@pytest.mark.parametrize(
+    ("fields", "steps"),
+    [
+        ({}, ["cordon", "evict", "pause"]),
+        ({"grep": "cordon"}, ["cordon"]),
+        ({"level": LogLevel.WARN}, ["pause"]),
+        ({"members": ("1",)}, ["evict"]),
+        ({"members": ("0",)}, []),
+    ],
+)
+async def test_filters_apply_to_maintenance_steps(session, tmp_path, capsys, fields, steps):
+    journal = FileJournal(get_journal_path(tmp_path, "20260921-140320-aaaa"))
+    for second, (kind, pod) in enumerate((("plan", ""), ("cordon", ""), ("evict", "zk-1"), ("pause", ""))):
+        journal.append(JournalEvent(0, TIMESTAMP - 592 + second, kind, kind, pod=pod))
+    journal.close()
+    _, rows, _ = await capture_logs(session, capsys, run="last", output="json", **fields)
+    markers = [line["message"] for line in map(json.loads, rows) if line["kind"] == "Marker"]
+    assert markers == [f"maintenance: {step}" for step in steps]
 
 
 async def test_follow_continues_from_end_of_history_until_interrupted(

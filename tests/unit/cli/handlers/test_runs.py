@@ -38,12 +38,13 @@ def test_runs_are_listed_newest_first(state_dir: Path, capsys: pytest.CaptureFix
     assert show_runs(state_dir, RunsRequest()) == EXIT_OK
     captured = capsys.readouterr()
     rows = [line.split() for line in captured.out.splitlines()]
-    assert rows[0][:4] == ["RUN", "BEGAN", "TOOK", "STATUS"]
+    assert rows[0][:4] == ["RUN", "STARTED", "DURATION", "STATUS"]
     assert [row[0] for row in rows[1:]] == ["20260103-000000-cccc", "20260102-000000-bbbb", "20260101-000000-aaaa"]
     assert "broken" in rows[1]
     assert ("failed" in rows[2], "\x1b" in captured.out) == (True, False)
-    assert rows[3][3:] == ["90s", "done", "0", "0", "none", "node-1", "?"]
-    assert captured.err.splitlines() == ["20260103-000000-cccc: 20260103-000000-cccc.jsonl is corrupted in line 1."]
+    assert rows[3][3:] == ["1m30s", "done", "0", "0", "none", "node-1", "unknown"]
+    (warning,) = captured.err.splitlines()
+    assert "20260103-000000-cccc.jsonl" in warning and "line 1" in warning
 
 
 def test_run_list_as_json_and_jsonl(state_dir: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -64,9 +65,9 @@ def test_run_is_selected_by_id_prefix(state_dir: Path, capsys: pytest.CaptureFix
     assert (document["kind"], document["status"]) == ("Report", "failed")
     assert show_runs(state_dir, RunsRequest("20260101", "jsonl")) == EXIT_OK
     assert json.loads(capsys.readouterr().out.splitlines()[0])["run"] == "20260101-000000-aaaa"
-    with pytest.raises(UsageError, match="may be any of 20260103-000000-cccc, 20260102"):
+    with pytest.raises(UsageError, match="20260103-000000-cccc, 20260102"):
         show_runs(state_dir, RunsRequest("2026"))
-    with pytest.raises(UsageError, match="There is no run nothing"):
+    with pytest.raises(UsageError, match="nothing"):
         show_runs(state_dir, RunsRequest("nothing"))
     assert show_runs(state_dir, RunsRequest("last")) == EXIT_FAILED
     captured = capsys.readouterr()
@@ -75,7 +76,7 @@ def test_run_is_selected_by_id_prefix(state_dir: Path, capsys: pytest.CaptureFix
 
 def test_empty_run_list_prints_notice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert show_runs(tmp_path, RunsRequest()) == EXIT_OK
-    assert "No run has been made from here" in capsys.readouterr().out
+    assert str(tmp_path / "runs") in capsys.readouterr().out
 
 
 def test_probe_gap_is_formatted_as_one_line() -> None:

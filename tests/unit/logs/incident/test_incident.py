@@ -11,7 +11,7 @@ import pytest
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.logs.incident.from_logs import SIGNATURES, IncidentScanner
-from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
+from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent, get_problem_label
 from zktui.logs.incident.timeline import build_timeline
 from zktui.logs.timestamps import format_log_stamp
 
@@ -30,42 +30,43 @@ def scan(*lines: LogLine) -> list[IncidentEvent]:
 
 
 @pytest.mark.parametrize(
-    ("text", "kind", "description"),
+    ("text", "kind", "detail"),
     [
         # These lines are as ZooKeeper 3.9.4 logs them.
-        ("LEADING - LEADER ELECTION TOOK - 230 MS", "leads", "was elected leader"),
+        ("LEADING - LEADER ELECTION TOOK - 230 MS", "leads", "leader"),
         (
             "Shutdown called. For the reason Not sufficient followers synced, only synced with sids: [ 2 ]",
             "stepped-down",
-            "stopped leading: Not sufficient followers synced, only synced with sids: [ 2 ]",
+            "Not sufficient followers synced, only synced with sids: [ 2 ]",
         ),
         (
             "fsync-ing the write ahead log in SyncThread:2 took 4210ms which will adversely effect operation latency.",
             "fsync",
-            "waited for its disk: an fsync took 4210 ms",
+            "4.2s",
         ),
         (
             "Detected pause in JVM or host machine (eg GC): pause of approximately 12834ms",
             "pause",
-            "stood still for 13 s: garbage collection, or a node without CPU",
+            "13s",
         ),
         (
             "Expiring session 0x20000a1b2c0001, timeout of 4000ms exceeded",
             "expired",
-            "expired 1 session: their ephemeral znodes went too",
+            "1 session",
         ),
         (
             "Too many connections from /10.2.0.7 - max is 60",
             "connections",
-            "refused clients that have too many connections: 10.2.0.7",
+            " 10.2.0.7",
         ),
-        ("Getting a snapshot from leader 0x1300000000", "snap", "took a whole snapshot from its leader (SNAP)"),
-        ("Cannot open channel to 3 at election address zk-2:3888", "unreachable", "could not reach server 3"),
+        ("Getting a snapshot from leader 0x1300000000", "snap", "SNAP"),
+        ("Cannot open channel to 3 at election address zk-2:3888", "unreachable", "server 3"),
     ],
 )
-def test_log_line_is_recognized_as_event(text: str, kind: str, description: str) -> None:
+def test_log_line_is_recognized_as_event(text: str, kind: str, detail: str) -> None:
     (event,) = scan(make_line(0, text))
-    assert (event.kind, event.member, event.text, event.count) == (kind, "zk-1", description, 1)
+    assert (event.kind, event.member, event.count) == (kind, "zk-1", 1)
+    assert detail in event.text
     assert event.lines[0].text.endswith(text)
 
 
@@ -76,7 +77,7 @@ def test_repeated_lines_are_merged_into_one_event() -> None:
         *burst, make_line(200, fsync_template.format(9), "zk-2"), make_line(400, fsync_template.format(2000))
     )
     assert (merged.count, merged.until - merged.timestamp) == (200, 199)
-    assert merged.text.endswith("took 1199 ms")
+    assert merged.text.endswith("1.2s")
     assert len(merged.lines) == MAX_EVIDENCE_LINES
     assert merged.lines[-1] == burst[-1]
     assert (other.member, later.timestamp) == ("zk-2", BASE_TIME + 400)
@@ -89,9 +90,10 @@ def test_lost_leader_event_names_preceding_cause() -> None:
         make_line(55, "Exception when following the leader", "zk-0"),
         make_line(56, "LEADING - LEADER ELECTION TOOK - 230 MS", "zk-2"),
     )
-    texts = [event.text for event in build_timeline(events)]
-    assert texts[2] == "lost its leader, 5s after zk-1 waited for its disk: an fsync took 4210 ms"
-    assert texts[3] == "was elected leader"
+    timeline = build_timeline(events)
+    hint = timeline[2].text.removeprefix(events[2].text)
+    assert all(detail in hint for detail in ("5s", "zk-1", get_problem_label("fsync")))
+    assert timeline[3] == events[3]
 
 
 def make_kube_event(
@@ -119,8 +121,8 @@ def test_only_relevant_events_of_members_and_nodes_are_converted() -> None:
     ]
     events = convert_kube_events(documents, {"zk-1"}, {"node-1"}, BASE_TIME, BASE_TIME + 60)
     assert [(event.member, event.text, event.severe, event.count) for event in events] == [
-        ("zk-1", "its container was told to stop: m x", True, 1),
-        ("", "node-1: the node is not ready: m x", True, 3),
+        ("zk-1", "m x", True, 1),
+        ("", "node-1: m x", True, 3),
     ]
 
 

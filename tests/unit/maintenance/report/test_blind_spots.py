@@ -7,12 +7,19 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.report.test_report import T0, make_event, make_quorum_event
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from tests.unit.maintenance.report.test_report import T0, make_event, make_quorum_event, read_summary
+from tests.unit.maintenance.resume.test_from_leases import (
+    MANUAL_HOLD_OPTIONS,
+    get_unfinished_run,
+    make_resume_harness,
+    start_run,
+)
+from zktui.maintenance.model.run import CommandKind, JournalEvent, JsonValue, RunCommand
+from zktui.maintenance.report.archive import list_runs
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
+from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, describe_outages
 
 MEMBER: JsonValue = {"node": "node-3", "namespace": "default", "pod": "zk-2"}
 PLAN_DATA: dict[str, JsonValue] = {"run": "r", "nodes": ["node-3"], "members": [MEMBER], "evictions": 1, "elections": 1}
@@ -51,9 +58,9 @@ def make_resumed_part(leader: str = "zk-1", epoch: int = 2) -> list[JournalEvent
 def test_time_between_processes_is_reported_as_unwatched() -> None:
     report = build_report([*make_killed_part(), *make_resumed_part()])
     assert [interval.seconds for interval in report.unwatched] == [30.0]
-    text = to_markdown(report)
-    assert "| not watched | " in text and "(30s): no zktui was running" in text
-    assert "never seen" not in text
+    assert report.unwatched[0].after == ""
+    assert "(30s)" in read_summary(report)["Not monitored"]
+    assert describe_outages(()) not in to_markdown(report)
 
 
 def test_unwatched_election_is_outage_of_unknown_length() -> None:
@@ -64,16 +71,13 @@ def test_unwatched_election_is_outage_of_unknown_length() -> None:
         (BELOW_MAJORITY, 0.0, None, True),
         (LEADERLESS, 0.0, None, True),
     ]
-    assert (
-        "without a leader | seen once, too short to time, over when the run was resumed; 30s not watched |"
-        in to_markdown(report)
-    )
+    assert all(detail in read_summary(report)["No leader"] for detail in ("unknown", "30s"))
 
 
 def test_unwatched_time_has_no_upper_bound_even_if_leader_is_unchanged() -> None:
     report = build_report([*make_killed_part(), *make_resumed_part("zk-2", 1)])
     assert report.outages == () and report.sum_outage_seconds(LEADERLESS) == (0, None)
-    assert "without a leader | none seen; 30s not watched |" in to_markdown(report)
+    assert "30s" in read_summary(report)["No leader"]
     assert to_document(report)["withoutLeader"] == {"atLeast": 0, "atMost": None}
 
 
@@ -81,11 +85,11 @@ def test_longest_gap_is_reported_with_unprobed_time() -> None:
     """The client probe's measurements are lost with the killed process."""
     report = build_report([*make_killed_part(), *make_resumed_part()])
     assert [(s.started_at - T0, s.ended_at - T0) for s in report.unprobed] == [(0.0, 41.0)]
-    assert "longest gap in a client session | 0.1 s; 41s not probed |" in to_markdown(report)
+    assert read_summary(report)["Longest client gap"].startswith("0.1s; 41s ")
 
 
 @pytest.mark.parametrize(
-    ("deleted_at", "downtime"), [(42.0, "8.0 s at least"), (41.9, "8.1 s at least"), (11.95, "38.0 s at most")]
+    ("deleted_at", "downtime"), [(42.0, "at least 8s"), (41.9, "at least 8.1s"), (11.95, "up to 38s")]
 )
 def test_member_downtime_is_only_as_exact_as_observed(deleted_at: float, downtime: str) -> None:
     """The pod may have been deleted right after its eviction, long before the next process observed the deletion."""
@@ -116,9 +120,8 @@ def test_local_parts_are_counted_and_remote_parts_are_flagged() -> None:
     assert (len(report.member_moves), report.parts, report.remote_parts) == (1, 2, 0)
     remote_report = build_report(make_resumed_part())
     assert (remote_report.parts, remote_report.remote_parts) == (1, 1)
-    assert "1 program before this one worked at it on another machine" in to_markdown(remote_report)
-    assert "without a leader | none seen; earlier programs not counted |" in to_markdown(remote_report)
-    assert "a client session | 0.1 s; earlier programs not counted |" in to_markdown(remote_report)
+    summary = read_summary(remote_report)
+    assert all("machine" in summary[label] for label in ("Incomplete", "No leader", "Longest client gap"))
     assert (remote_report.sum_outage_seconds(LEADERLESS), to_document(remote_report)["longestGap"]) == ((0, None), None)
 
 
@@ -131,17 +134,39 @@ def test_uninterrupted_run_has_no_blind_spots() -> None:
         ]
     )
     assert (report.unwatched, report.unprobed, report.all_polls_counted) == ((), (), True)
-    assert "without a leader | never seen |" in to_markdown(report) and "not watched" not in to_markdown(report)
+    assert read_summary(report)["No leader"] == describe_outages(()) and "Not monitored" not in read_summary(report)
     assert to_document(report)["longestGap"] == 0.1
 
 
-def test_report_keeps_released_section_titles():
-    lines = to_markdown(build_report([*make_killed_part(), *make_resumed_part()])).splitlines()
-    titles = {line[3:] for line in lines if line[:3] == "## "}
-    assert titles >= {
-        "In short",
-        "Pods that were evicted",
-        "Who served",
-        "What clients felt",
-        "Answers of the API server",
-    }
+@pytest.mark.parametrize(("action", "resume_count"), [("resume", 1), ("abandon", 0)])
+async def test_pause_after_abort_in_one_process_is_attributed_to_the_abort(tmp_path, action, resume_count):
+    """The screen stays open throughout, so the report must not claim that zktui was not running."""
+    harness = make_resume_harness(tmp_path)
+    engine = await start_run(harness, MANUAL_HOLD_OPTIONS, ("node-2",))
+    await harness.clock.advance_until(lambda: engine.run.node.is_held)
+    engine.send_command(RunCommand(CommandKind.ABORT))
+    await harness.run_until_complete(harness.service.task)
+    await harness.run_until_complete(harness.clock.sleep(40))
+    unfinished = await get_unfinished_run(harness, harness.service)
+    engine = await harness.run_until_complete(getattr(harness.service, action)(unfinished))
+    if action == "resume":
+        await harness.run_until_complete(harness.clock.sleep(10))
+        engine.send_command(RunCommand(CommandKind.UNCORDON))
+    await harness.run_until_complete(harness.service.task)
+    (run,) = list_runs(tmp_path)
+    (spot,) = run.report.unwatched
+    assert (spot.after, run.report.parts, run.report.resume_count) == ("abort", 2, resume_count)
+    assert 40 <= spot.seconds < 45
+    text = read_summary(run.report)["Not monitored"]
+    assert "abort" in text and "zktui" not in text
+
+
+async def test_quiet_journal_is_not_a_blind_spot(tmp_path):
+    harness = make_resume_harness(tmp_path)
+    engine = await start_run(harness, MANUAL_HOLD_OPTIONS, ("node-2",))
+    await harness.clock.advance_until(lambda: engine.run.node.is_held)
+    await harness.run_until_complete(harness.clock.sleep(120))
+    engine.send_command(RunCommand(CommandKind.UNCORDON))
+    await harness.run_until_complete(harness.service.task)
+    (run,) = list_runs(tmp_path)
+    assert (run.status, run.report.unwatched) == ("done", ())

@@ -31,7 +31,7 @@ from zktui.maintenance.report.archive import PastRun
 from zktui.maintenance.report.as_json import to_document
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport, build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
+from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, describe_outages
 from zktui.tui.reports.screen import build_run_row
 
 HEALTHY_EVENT = make_quorum_event(1, 3, "zk-0", (0.0, 0.1), None)
@@ -77,8 +77,8 @@ async def test_ongoing_outage_counts_to_last_poll(tmp_path: Path, ending: str) -
     (outage,) = report.list_outages(BELOW_MAJORITY)
     assert 34.0 <= outage.min_seconds <= 44.0
     assert (outage.max_seconds, outage.has_ended) == (None, False)
-    assert f"{outage.min_seconds:.1f} s at least, not over" in to_markdown(report)
-    assert f"{outage.min_seconds:.1f} s, open" in format_list_row(report)
+    assert f"at least {int(outage.min_seconds)}s (ongoing" in to_markdown(report)
+    assert f"{int(outage.min_seconds)}s, ongoing" in format_list_row(report)
 
 
 async def test_unknown_quorum_counts_to_last_poll_and_is_not_zero_of_three(
@@ -99,8 +99,8 @@ async def test_unknown_quorum_counts_to_last_poll_and_is_not_zero_of_three(
     report = build_report(engine.journal.events)
     assert report.sum_outage_seconds(QUORUM_UNKNOWN)[0] >= 34.0
     assert not report.list_outages(BELOW_MAJORITY)
-    assert "0 of 3" not in to_markdown(report)
-    assert "never seen" not in to_markdown(report) + format_list_row(report)
+    assert "0/3" not in to_markdown(report)
+    assert describe_outages(()) not in to_markdown(report) and "unknown" in format_list_row(report)
     assert report.quorums[-1].serving == 0, "the published JSON value must remain a number"
 
 
@@ -154,7 +154,7 @@ def test_leader_confirmed_by_follower_is_not_outage() -> None:
 def test_unknown_voter_count_is_not_zero_of_zero() -> None:
     assert "0 of 0" not in describe_quorum(QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads"))
     report = build_report([with_data(replace(QUORUM_LOST_EVENT, seq=1), serving=0, voters=0)])
-    assert "0 of 0" not in to_markdown(report)
+    assert "0/0" not in to_markdown(report)
 
 
 def test_unknown_time_inside_outage_is_excluded_from_lower_bound() -> None:
@@ -187,9 +187,8 @@ def test_open_client_gap_is_marked() -> None:
     session = ProbeSession("default", "zk-0", "", 50, 20, 20.0, 0)
     probe = ProbeSummary(50, 20, 20.0, {}, (session,), (ProbeGap(0.0, 20.0, "zk-0", "zk-0", "", "refused"),))
     report = build_report([HEALTHY_EVENT], probe)
-    assert "20.0 s at least (a gap was still open)" in to_markdown(report)
-    assert "still open when the probe stopped" in to_markdown(report)
-    assert ", open" in format_list_row(report)
+    assert to_markdown(report).count("at least 20s") == 2, "in the summary and in the list of gaps"
+    assert "ongoing" in format_list_row(report)
 
 
 @pytest.mark.parametrize(("message", "cause"), [("HTTP 401", ""), ("Unauthorized", ""), ("no plugin", ": no plugin")])

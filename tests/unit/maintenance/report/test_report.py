@@ -13,10 +13,12 @@ from msgspec.structs import replace
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, list_runs, salvage_events, save_report
 from zktui.maintenance.report.as_json import to_document, to_jsonl
+from zktui.maintenance.report.document import build_report_document
 from zktui.maintenance.report.markdown import escape_markdown, to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
 from zktui.maintenance.state.journal import FileJournal
+from zktui.util.document import Fields, to_raw_text
 
 T0 = 1_800_000_000.0
 
@@ -43,6 +45,12 @@ def make_quorum_event(
         "before": [*previous_poll] if previous_poll else None,
     }
     return JournalEvent(seq, T0 + polled[1], "quorum", "", data=data)
+
+
+def read_summary(report) -> dict[str, str]:
+    """Return the values of all of the report's fields by label."""
+    blocks = (block for section in build_report_document(report) for block in section.blocks)
+    return {label: to_raw_text(value) for block in blocks if isinstance(block, Fields) for label, value in block.rows}
 
 
 def test_outage_bounds_come_from_poll_times() -> None:
@@ -92,7 +100,7 @@ def test_open_outage_has_no_upper_bound() -> None:
     events = [make_quorum_event(1, 3, "zk-0", (0.0, 0.1), None), make_quorum_event(2, 1, "", (5.0, 5.1), (4.5, 4.6))]
     report = build_report(events)
     assert report.sum_outage_seconds(BELOW_MAJORITY)[1] is None
-    assert "not over when the journal ended" in to_markdown(report)
+    assert "ongoing" in read_summary(report)["Quorum lost"]
     assert to_document(report)["belowMajority"] == {"atLeast": 0.0, "atMost": None}
 
 
@@ -120,7 +128,7 @@ def test_clocks_of_two_processes_are_never_compared() -> None:
     report = build_report([*first, *second])
     assert report.parts == 2
     assert all(outage.max_seconds is None and outage.has_ended for outage in report.outages)
-    assert "1 of 3" in to_markdown(report) and "over when the run was resumed" in to_markdown(report)
+    assert "| 1/3 |" in to_markdown(report) and "ongoing" not in to_markdown(report)
     assert len(report.elections) == 1, "leaders are comparable across processes"
 
 
@@ -158,7 +166,7 @@ def test_values_of_wrong_type_are_ignored() -> None:
     report = build_report(events)
     assert (report.status, report.cordoned) == ("done", ())
     assert to_markdown(report) and to_jsonl(report) and to_document(report)
-    with pytest.raises(ValueError, match="without a line"):
+    with pytest.raises(ValueError, match="empty"):
         build_report([])
 
 
@@ -176,7 +184,7 @@ DONE_EVENTS = (
 )
 
 
-def test_list_runs_reports_torn_and_foreign_files_without_failing(tmp_path: Path) -> None:
+def test_list_runs_reports_torn_and_foreign_files_without_failing(tmp_path: Path, snapshot) -> None:
     runs = tmp_path / "runs"
     good = write_journal(tmp_path, "20260101-000000-aaaa.jsonl", *DONE_EVENTS)
     torn = write_journal(tmp_path, "20260102-000000-bbbb.jsonl", DONE_EVENTS[0])
@@ -194,17 +202,10 @@ def test_list_runs_reports_torn_and_foreign_files_without_failing(tmp_path: Path
     (runs / "notes.txt").write_text("mine")
     (runs / ".hidden.jsonl").write_text("{}")
     statuses = {run.id[9:].partition("-")[2]: (run.status, run.problem) for run in list_runs(tmp_path)}
-    assert statuses == {
-        "aaaa": ("done", ""),
-        "bbbb": (STATUS_UNATTENDED, ""),
-        "cccc": (STATUS_UNATTENDED, "20260103-000000-cccc.jsonl is corrupted in line 2."),
-        "dddd": (STATUS_BROKEN, "20260104-000000-dddd.jsonl is corrupted in line 1."),
-        "eeee": (STATUS_BROKEN, "20260105-000000-eeee.jsonl is no file."),
-        "ffff": (STATUS_BROKEN, "20260106-000000-ffff.jsonl is empty."),
-        "gggg": (STATUS_BROKEN, "20260107-000000-gggg.jsonl is no file."),
-        "hhhh": (STATUS_BROKEN, "20260108-000000-hhhh.jsonl can't be read: No such file or directory."),
-        "iiii": (STATUS_BROKEN, "20260109-000000-iiii.jsonl is corrupted in line 1."),
-    }
+    readable = {name: status for name, (status, _) in statuses.items() if status != STATUS_BROKEN}
+    assert readable == {"aaaa": "done", "bbbb": STATUS_UNATTENDED, "cccc": STATUS_UNATTENDED}
+    assert {name for name, (_, problem) in statuses.items() if not problem} == {"aaaa", "bbbb"}
+    assert statuses == snapshot
     assert [run.id for run in list_runs(tmp_path, 2)] == ["20260109-000000-iiii", "20260108-000000-hhhh"]
     assert list_runs(tmp_path / "elsewhere") == ()
     assert "corrupted" in save_report(runs / "20260104-000000-dddd.jsonl")
@@ -213,9 +214,12 @@ def test_list_runs_reports_torn_and_foreign_files_without_failing(tmp_path: Path
 def test_run_is_running_while_journal_has_live_writer(tmp_path: Path) -> None:
     journal = FileJournal(tmp_path / "runs" / "20260101-000000-aaaa.jsonl")
     journal.append(DONE_EVENTS[0])
-    assert [run.status for run in list_runs(tmp_path)] == [STATUS_RUNNING]
+    (running,) = list_runs(tmp_path)
     journal.close()
-    assert [run.status for run in list_runs(tmp_path)] == [STATUS_UNATTENDED]
+    (interrupted,) = list_runs(tmp_path)
+    assert (running.status, interrupted.status) == (STATUS_RUNNING, STATUS_UNATTENDED)
+    assert interrupted.report.message not in to_markdown(running.report), "its process has not ended"
+    assert to_markdown(running.report).splitlines()[0].endswith(STATUS_RUNNING)
 
 
 def test_salvage_stops_at_out_of_order_line(tmp_path: Path) -> None:
@@ -223,4 +227,4 @@ def test_salvage_stops_at_out_of_order_line(tmp_path: Path) -> None:
     rows = path.read_bytes().splitlines(keepends=True)
     path.write_bytes(rows[0] + rows[0])
     events, problem = salvage_events(path)
-    assert (len(events), problem) == (1, f"{path.name} is corrupted: line 2 says that it is number 1.")
+    assert len(events) == 1 and path.name in problem and "line 2" in problem

@@ -59,7 +59,7 @@ async def test_denied_lease_read_does_not_mean_run_ended(tmp_path: Path, monkeyp
     scan = await scan_leases(harness, tmp_path)
     assert scan.runs == ()
     (failure,) = scan.read_failures
-    assert (failure.denied, failure.resource) == (True, "the lease default/zktui-maintenance")
+    assert (failure.denied, failure.resource) == (True, "Lease default/zktui-maintenance")
     assert "cannot get" in str(failure)
     (run,) = scan.journaled_runs
     assert run.in_this_cluster and run.cordoned == ("node-2",)
