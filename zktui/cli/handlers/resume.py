@@ -84,9 +84,13 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
 
 def _print_run(session: Session, run: UnfinishedRun, request: ResumeRequest) -> None:
     """Print the run with the options that it would continue with, and what the command is about to do."""
-    run = replace(run, options=request.changes.apply(run.options))
+    options = request.changes.apply(run.options)
+    if options != run.options:  # the next step was derived from the recorded options
+        run = replace(run, options=options, next_step="Continue the run with the changed options.")
     members_up = list_members_up(run, session.store.get_view())
-    details = build_unfinished_document(run, session.clock.timestamp(), members_up, with_actions=False)
+    details = build_unfinished_document(
+        replace(run, next_step=""), session.clock.timestamp(), members_up, with_actions=False
+    )
     confirmation = build_discard_confirmation(run) if request.abort else build_resume_confirmation(run)
     echo(format_document((*details, *confirmation)))
 

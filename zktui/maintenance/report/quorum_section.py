@@ -10,17 +10,16 @@ from zktui.maintenance.report.cells import EMPTY_CELL, to_time_cell
 from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.report.outages import OUTAGE_LABELS, QUORUM_UNKNOWN, QuorumPeriod, describe_outages
 from zktui.maintenance.report.repeats import group_repeats
-from zktui.util.document import Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
+from zktui.util.document import Block, Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
 from zktui.util.text import format_count, format_duration
 
 MAX_LISTED_REPEATS = 3
 """Outages of one kind are listed up to this number. More are counted."""
 _COLUMNS = (
     TableColumn("Time"),
-    TableColumn("Ensemble", drop_priority=1),
     TableColumn("Up"),
     TableColumn("Leader"),
-    TableColumn("Epoch", drop_priority=2),
+    TableColumn("Epoch", drop_priority=1),
     TableColumn("State"),
 )
 _HEALTH_STYLES = {QuorumHealth.UNKNOWN.value: TextStyle.WARNING, QuorumHealth.NO_QUORUM.value: TextStyle.BAD}
@@ -30,10 +29,12 @@ def build_quorum_section(report: RunReport) -> Section:
     title = "Quorum"
     if not report.quorums:
         return build_section(title)
-    table = Table(_COLUMNS, tuple(map(_build_row, _iter_listed_periods(report))))
+    tables: list[Block] = []
+    for periods in group_repeats(_iter_listed_periods(report), lambda period: period.ensemble):
+        tables += [Paragraph(f"Ensemble {periods[0].ensemble}"), Table(_COLUMNS, tuple(map(_build_row, periods)))]
     events = (Paragraph(text, to_time_cell(at, TextStyle.MUTED)) for at, text in _list_events(report))
     notes = (Paragraph(Styled(note, TextStyle.MUTED)) for note in _iter_coverage_notes(report))
-    return build_section(title, table, events, notes)
+    return build_section(title, tables, events, notes)
 
 
 def _iter_listed_periods(report: RunReport) -> Iterator[QuorumPeriod]:
@@ -58,7 +59,6 @@ def _build_row(period: QuorumPeriod) -> tuple[Text, ...]:
     no_leader = "none" if period.health == QuorumHealth.NO_QUORUM else "unknown"
     return (
         to_time_cell(period.timestamp, TextStyle.MUTED),
-        period.ensemble,
         Styled(
             f"{period.serving}/{period.voters}" if is_known else "unknown",
             TextStyle.GOOD if is_healthy else TextStyle.WARNING,

@@ -139,7 +139,7 @@ def build_journaled_document(run: JournaledRun, now: float) -> Document:
 
 
 def build_resume_confirmation(run: UnfinishedRun) -> Document:
-    summary = Paragraph(Styled(f"Next step: {run.next_step}", TextStyle.STRONG))
+    summary = Paragraph(Styled(f"Next step: {run.next_step}", TextStyle.STRONG)) if run.next_step else None
     remaining = sum(not node.step.is_finished for node in run.nodes)
     progress = Paragraph(f"Nodes remaining: {remaining} of {len(run.nodes)}. Evicted pods are not evicted again.")
     return (build_section("", summary, _build_takeover_warning(run), progress),)

@@ -98,7 +98,7 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
         observed = snapshot.target_nodes[node.name].value if node.name in snapshot.target_nodes else None
         if node.health is None and observed is not None and not observed.info.boot_id:
             text = f"{node.name} reports no boot ID, so its reboot cannot be verified. Nothing was changed."
-            raise RunStartError(text, "Resume without --until rebooted, or abort the run.")
+            raise RunStartError(text, "Resume without --until rebooted, or discard the run.")
 
 
 def _require_no_local_volume(plan: Plan) -> None:

@@ -45,7 +45,7 @@ def test_flapping_quorum_is_counted(ends_unknown):
         data = {**event.data, "health": "unknown", "leader": ""} if n % 2 else event.data
         events.append(JournalEvent(event.seq, event.timestamp, "quorum", "", data=data))
     report = build_report(events)
-    rows = list_lines(report, "| default/zk |")
+    rows = [line for line in list_lines(report, "|") if line[2].isdigit()]
     assert ["unknown" in row for row in rows] == ([False, True] if ends_unknown else [False])
     assert len(list_lines(report, "30 times")) == 2, "in the summary and below the table"
     assert len(to_document(report)["quorums"]) == len(events)
