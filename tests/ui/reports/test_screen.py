@@ -134,7 +134,7 @@ async def test_list_shows_runs_and_report_follows_cursor(tmp_path: Path, size: t
         ):
             assert expected in text
         await pilot.press("down")
-        await wait_until(pilot, lambda: "ended before the run did" in screen.query_one(Page).text)
+        await wait_until(pilot, lambda: "interrupted" in screen.query_one(Page).text)
         assert "kubectl --context CONTEXT uncordon node-3" in screen.query_one(Page).text
         await pilot.press("down")
         await wait_until(pilot, lambda: "c3.jsonl is corrupted in line 1." in screen.query_one(Page).text)

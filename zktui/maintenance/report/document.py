@@ -9,7 +9,7 @@ from zktui.core.kube.unstructured import get_objects, get_string, get_strings
 from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
 from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
 from zktui.maintenance.report.client_section import build_client_section
-from zktui.maintenance.report.model import STATUS_UNATTENDED, JournalMessage, RunReport
+from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, JournalMessage, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, OUTAGE_LABELS, QUORUM_UNKNOWN, describe_outages
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
@@ -47,8 +47,9 @@ def format_report_title(report: RunReport) -> str:
 def build_report_document(report: RunReport) -> Document:
     """Build the report. Repeated events are counted here, and listed one by one only in the JSON report."""
     style = TextStyle.STRONG if report.in_progress else _STATUS_STYLES.get(report.status, TextStyle.WARNING)
+    message = "Run interrupted before it finished." if report.message == NO_END_MESSAGE else report.message
     return (
-        build_section("", Paragraph(Styled(report.message, style))),
+        build_section("", Paragraph(Styled(message, style))),
         build_section("Summary", Fields(tuple(_iter_summary_rows(report)))),
         _build_cordon_section(report),
         build_section("Run", Fields(tuple(_iter_run_rows(report)))),

@@ -34,6 +34,8 @@ from zktui.util.text import format_duration
 
 STATUS_UNATTENDED = "unattended"
 """The status of a run whose process exited or died before the journal recorded the run's end."""
+NO_END_MESSAGE = "The program ended before the run did."
+"""The `message` in the JSON report of a run whose journal has no end. Stored reports pin it."""
 MESSAGE_KINDS = ("pause", "resume", "abort", "override", "note", "failed")
 """The kinds of events that the report quotes verbatim: interruptions of the run, and the user's input."""
 
@@ -230,7 +232,7 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, str, tuple[str, 
             return _STATUS_BY_EVENT_KIND[event.kind], event.text, _infer_cordoned_nodes(events)
         if event.kind == "plan":
             break
-    return STATUS_UNATTENDED, "Run interrupted: the journal does not record its end.", _infer_cordoned_nodes(events)
+    return STATUS_UNATTENDED, NO_END_MESSAGE, _infer_cordoned_nodes(events)
 
 
 _STATUS_BY_EVENT_KIND = {

@@ -218,7 +218,8 @@ def test_run_is_running_while_journal_has_live_writer(tmp_path: Path) -> None:
     journal.close()
     (interrupted,) = list_runs(tmp_path)
     assert (running.status, interrupted.status) == (STATUS_RUNNING, STATUS_UNATTENDED)
-    assert interrupted.report.message not in to_markdown(running.report), "its process has not ended"
+    assert "interrupted" in to_markdown(interrupted.report)
+    assert "interrupted" not in to_markdown(running.report), "its process has not ended"
     assert to_markdown(running.report).splitlines()[0].endswith(STATUS_RUNNING)
 
 
