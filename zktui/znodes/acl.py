@@ -33,7 +33,7 @@ def parse_entry(text: str) -> AclEntry:
     name, last_colon, letters = rest.rpartition(":")
     if not (scheme and first_colon and last_colon) or set(letters) - set(_PERM_LETTERS):
         raise InvalidAclError(
-            f"{text[:80]!r} is not SCHEME:ID:PERMS, with PERMS out of cdrwa (such as world:anyone:r)."
+            f"{text[:80]!r} is not a valid ACL entry. Use SCHEME:ID:PERMS, such as world:anyone:cdrwa."
         )
     return AclEntry(sum(_PERM_LETTERS[letter] for letter in set(letters)), scheme, name)
 

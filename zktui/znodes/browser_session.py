@@ -29,7 +29,7 @@ READ_TIMEOUT = 5.0
 _SECONDS_PER_CHILD = 1 / 50_000
 _SECONDS_PER_BYTE = 1 / 250_000
 _CLOSE_TIMEOUT = 0.9
-_CLOSED_MESSAGE = "the tree is closed"
+_CLOSED_MESSAGE = "the browser session is closed"
 
 
 class AnonymousConnector:
@@ -67,7 +67,9 @@ class FailoverSession:
         client = self._client
         if client is None or self._closed or not client.is_alive:
             return ""
-        return f"{client.member_name} (no quorum: read-only, may be old)" if client.is_read_only else client.member_name
+        return (
+            f"{client.member_name} (no quorum: read-only, may be stale)" if client.is_read_only else client.member_name
+        )
 
     async def get_children(self, path: str) -> ZnodeChildren:
         def read(client: ZnodeClient) -> ZnodeChildren:

@@ -124,19 +124,19 @@ async def _describe_queue(reader: ZnodeReader, owners: OwnerResolver, znode: Zno
     first = await reader.get(join_path(path, queue[0]))
     if not get_owner_session(first.stat):
         return ""  # a work queue, not waiting clients
-    prefix = "Led by" if re.search(r"latch|elect|leader|/n_", f"{path}/{queue[0]}") else "Lock held by"
+    prefix = "Leader is" if re.search(r"latch|elect|leader|/n_", f"{path}/{queue[0]}") else "Lock held by"
     line = f"{prefix} {await _describe_client(owners, first)}"
     if own_name:
         position = queue.index(own_name) if own_name in queue else 0
-        line = "First in line" if position == 0 else f"{position} before it: {line[0].lower()}{line[1:]}"
+        line = "First in line" if position == 0 else f"Queued behind {position}: {line[0].lower()}{line[1:]}"
     waiting = queue[1:]
     if not waiting:
-        return f"{line}; nobody waits"
+        return f"{line}; no waiters"
     waiter_names = [
         await _describe_client(owners, await reader.get(join_path(path, name))) for name in waiting[:MAX_NAMED_WAITERS]
     ]
     more = ", …" if len(waiting) > MAX_NAMED_WAITERS else ""
-    return f"{line}; {len(waiting)} wait{'s' if len(waiting) == 1 else ''}: {', '.join(waiter_names)}{more}"
+    return f"{line}; {len(waiting)} waiting: {', '.join(waiter_names)}{more}"
 
 
 async def _describe_client(owners: OwnerResolver, znode: Znode) -> str:

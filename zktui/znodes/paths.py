@@ -27,15 +27,15 @@ def find_path_error(path: str, *, sequential: bool = False) -> str:
     if sequential:
         path += "0"
     if not path.startswith("/"):
-        return "a path begins with /"
+        return "the path must start with /"
     if path == "/":
         return ""
     if path.endswith("/"):
-        return "a path does not end with /"
+        return "the path must not end with /"
     if (match := _INVALID_CHAR_PATTERN.search(path)) is not None:
-        return f"ZooKeeper takes no U+{ord(match[0]):04X} in a name"
+        return f"a name must not contain U+{ord(match[0]):04X}"
     if any(name in ("", ".", "..") for name in path[1:].split("/")):
-        return "a name can't be empty, . or .."
+        return "a name must not be empty, . or .."
     return ""
 
 

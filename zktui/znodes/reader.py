@@ -71,7 +71,7 @@ class ZnodeReader:
             raise
         except Exception as error:
             self._report_error(error)
-            raise BrowserError(f"zktui failed to read it ({type(error).__name__})") from error
+            raise BrowserError(f"internal error while reading ({type(error).__name__})") from error
 
     async def _read_with_reconnect(self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
         session = self._ensure_session()
@@ -89,10 +89,10 @@ class ZnodeReader:
 
     def _ensure_session(self) -> BrowserSession:
         if self._view is None:
-            raise BrowserError("there is no ensemble to read")
+            raise BrowserError("no ensemble is selected")
         pods = rank_pods(self._view)
         if not pods:
-            raise BrowserError("no member runs")
+            raise BrowserError("no member is running")
         if self._session is None:
             self._session = self._connector.open(self._view.ensemble, pods)
             self._session_pod_uids = frozenset(pod.uid for pod in pods)

@@ -57,7 +57,7 @@ class SessionRouter:
     def _open_client(self, route: SessionRoute, ensemble: Ensemble, pods: Sequence[Pod]) -> ZnodeClient:
         connector = self._get_connector()  # the first call imports the client
         if connector is None:
-            raise ConnectionLostError("there is no way to the servers here")
+            raise ConnectionLostError("cannot connect to ZooKeeper from this session")
         return route.open_client(connector, ensemble, pods)
 
     def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> BrowserSession:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
@@ -15,17 +16,17 @@ from zktui.cli.handlers.rollout_common import (
     check_findings,
     check_obstacles,
     confirm_change,
-    format_result,
     get_exit_code,
     require_workloads,
     run_interruptible,
 )
-from zktui.core import command_hints
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, to_json
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
-from zktui.operations.rollout.manifest import DeploySpec, to_yaml
+from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
+from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.summary import to_sentence
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -59,30 +60,30 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     The code is 0 once there is a quorum, and 3 after a timeout or if a gate or a conflict blocks the change.
     """
     if session.settings.all_namespaces:
-        raise UsageError("An ensemble is deployed into one namespace.", "Give --namespace in place of -A.")
+        raise UsageError("deploy needs a single namespace.", "Use --namespace instead of -A.")
     workloads, options = require_workloads(session), request.options
     deployment = await workloads.plan_deploy(
         replace(request.spec, namespace=session.context.namespace),
-        lambda reason: warn(sanitize(f"{reason}.")),
+        lambda reason: warn(sanitize(to_sentence(reason))),
         force=request.force,
         preview_only=request.diff,
     )
     if not request.is_json and deployment.results:
-        echo(format_preview(deployment.results, full=request.diff))
+        echo(format_document(build_deploy_preview(deployment, diff_only=request.diff).document) + "\n")
     if not all(outcome.status.is_accepted for outcome in deployment.results):
         return _report_rejection(deployment, request)
     if deployment.fatal_obstacle is None:
-        check_findings(deployment.findings, options.waivers.acknowledged)
+        check_findings(deployment.findings, options.waivers.acknowledged, previewed=not request.is_json)
     confirmation = await check_obstacles(
         deployment.obstacles, deployment.spec.name, options.override, quiet=request.is_json
     )
     if request.diff:
         if request.is_json:
-            echo_json(_build_document(deployment.spec, deployment.results, "diff"), indent=2)
+            echo_json(_build_json(deployment.spec, deployment.results, "diff"), indent=2)
         return EXIT_OK
     if deployment.change_count:
         objects, namespace = format_count(deployment.change_count, "object"), sanitize(deployment.spec.namespace)
-        question = f"\nApply {objects} in namespace {namespace} of context {sanitize(session.context.context)}?"
+        question = f"Apply {objects} in namespace {namespace} of context {sanitize(session.context.context)}?"
         if not await confirm_change(question, options):
             return EXIT_FAILED
     result = await run_interruptible(
@@ -100,108 +101,44 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     return _report_result(deployment, result, request)
 
 
-# -- preview -------------------------------------------------------------------------------------------
-
-
-def format_preview(outcomes: Sequence[ApplyResult], *, full: bool) -> str:
-    """Format the objects to be created (+), changed (~), left unchanged (=) or rejected (!).
-
-    With `full`, new objects are shown as YAML.
-    """
-    lines: list[str] = []
-    for outcome in outcomes:
-        match outcome.status:
-            case ApplyStatus.CREATED:
-                lines.append(f"+ {outcome.title}")
-                if full and outcome.after is not None:
-                    lines += [f"    {line}" for line in to_yaml(outcome.document).splitlines()]
-            case ApplyStatus.CONFIGURED:
-                note = "   (its members are replaced)" if outcome.replaces_members else ""
-                lines.append(f"~ {outcome.title}{note}")
-                lines += [f"    {line}" for difference in outcome.differences for line in difference.format_lines()]
-            case ApplyStatus.UNCHANGED:
-                lines.append(f"= {outcome.title}")
-            case ApplyStatus.CONFLICT:
-                lines += [f"! {outcome.title}", *(f"    {reason}" for reason in outcome.rejection_reasons)]
-            case _:
-                lines.append(f"! {outcome.title}: {outcome.error}")
-    return "\n".join(sanitize(line) for line in lines)
-
-
 def _report_rejection(deployment: DeployPlan, request: DeployRequest) -> int:
-    """Report that the dry run was rejected, and return the exit code. For conflicts, explain how to take the fields."""
+    """Report that the dry run failed, and return the exit code."""
     rejected = [outcome for outcome in deployment.results if not outcome.status.is_accepted]
     if request.is_json:
-        echo_json(_build_document(deployment.spec, deployment.results, "refused"), indent=2)
-    warn("Nothing was changed.")
+        echo_json(_build_json(deployment.spec, deployment.results, "refused"), indent=2)
+    warn(f"The dry run failed for {format_count(len(rejected), 'object')}. Nothing was changed.")
     if any(outcome.status is ApplyStatus.CONFLICT for outcome in rejected):
-        warn("Fields of other managers: give the options that leave them as they are, or take them with --force.")
-    if all(outcome.forbidden for outcome in rejected):
-        return EXIT_FORBIDDEN
-    return EXIT_BLOCKED
-
-
-# -- result --------------------------------------------------------------------------------------------
+        warn("Another field manager owns some fields. Use flags that keep their values, or take them with --force.")
+    return EXIT_FORBIDDEN if all(outcome.forbidden for outcome in rejected) else EXIT_BLOCKED
 
 
 def _report_result(deployment: DeployPlan, result: DeployResult, request: DeployRequest) -> int:
-    spec = deployment.spec
-    if result.rejected is not None or len(result.results) < len(deployment.results):
-        return _report_partial_apply(deployment, result, request)
-    if result.needs_restart:
-        restart_command = command_hints.format_zktui("rollout", "restart", spec.name, namespace=spec.namespace)
-        warn(sanitize(f"The members read the ConfigMap when they start: {restart_command}"))
-    if result.rollout is not None:
-        if request.is_json:
-            document = _build_document(spec, result.results, result.rollout.status.value)
-            echo_json({**document, "rollout": build_result_fields(result.rollout)}, indent=2)
-        else:
-            echo(format_result(result.rollout, spec.name, spec.namespace))
-        return get_exit_code(result.rollout)
-    if result.snapshot is None:
-        raise ConnectionFailedError(f"{sanitize(result.error)}.", "All objects were applied.")
-    return _report_quorum(spec, result, result.snapshot, request)
-
-
-def _report_partial_apply(deployment: DeployPlan, result: DeployResult, request: DeployRequest) -> int:
+    """Print the result, as text on standard error if the deploy did not succeed, and return the exit code."""
+    is_partial = result.rejected is not None or len(result.results) < len(deployment.results)
+    fields: dict[str, JsonValue] = {}
+    if result.rejected is not None:
+        status = "unknown" if result.is_unknown else "refused"
+        code = EXIT_FORBIDDEN if result.rejected.forbidden else EXIT_FAILED
+    elif is_partial:
+        status, code = "interrupted", EXIT_INTERRUPTED
+    elif result.rollout is not None:
+        status, code = result.rollout.status.value, get_exit_code(result.rollout)
+        fields = {"rollout": build_result_fields(result.rollout)}
+    elif result.snapshot is not None:
+        unfinished = ("interrupted", EXIT_INTERRUPTED) if result.stopped else ("waiting", EXIT_BLOCKED)
+        status, code = ("done", EXIT_OK) if result.is_healthy else unfinished
+        fields = {**_build_member_fields(result.snapshot), "waitsFor": [*result.unready_reasons]}
+    else:
+        restart = " Restart the members to load the changed ConfigMap." if result.needs_restart else ""
+        raise ConnectionFailedError(sanitize(to_sentence(result.error)), f"All objects were applied.{restart}")
+    text = format_document(build_deploy_result(deployment, result).document)
     if request.is_json:
-        status = "refused" if result.rejected is not None else "interrupted"
-        echo_json(_build_document(deployment.spec, result.results, status), indent=2)
-    warn(
-        "Stopped. Objects that were already applied are kept. "
-        f"Try again to apply the rest: {command_hints.format_zktui('deploy')}"
-    )
-    if deployment.replaces_members:
-        resume_command = command_hints.format_zktui(
-            "rollout", "resume", deployment.spec.name, namespace=deployment.spec.namespace
-        )
-        warn(sanitize(f"No member is replaced meanwhile. To continue the update: {resume_command}"))
-    if result.rejected is None:
-        return EXIT_INTERRUPTED
-    return EXIT_FORBIDDEN if result.rejected.forbidden else EXIT_FAILED
-
-
-def _report_quorum(spec: DeploySpec, result: DeployResult, snapshot: RolloutSnapshot, request: DeployRequest) -> int:
-    if request.is_json:
-        status = "done" if result.is_healthy else "interrupted" if result.stopped else "waiting"
-        waits_for: list[JsonValue] = [*result.unready_reasons]
-        echo_json(
-            {**_build_document(spec, result.results, status), **_build_member_fields(snapshot), "waitsFor": waits_for},
-            indent=2,
-        )
-    if result.is_healthy:
-        if not request.is_json:
-            members = format_count(len(snapshot.members), "member")
-            echo(sanitize(f"{snapshot.ensemble.name} is in quorum: {members}, leader {snapshot.quorum.leader}."))
-        return EXIT_OK
-    for reason in result.unready_reasons:
-        warn(f"waits for {sanitize(reason)}")
-    if result.stopped:
-        warn("Left before everything was in quorum. What was applied stays.")
-        return EXIT_INTERRUPTED
-    status_command = command_hints.format_zktui("status")
-    warn(f"Not in quorum after {request.options.timeout:.0f} s. What was applied stays: look with {status_command}")
-    return EXIT_BLOCKED
+        echo_json({**_build_json(deployment.spec, result.results, status), **fields}, indent=2)
+    if code != EXIT_OK or (request.is_json and result.needs_restart):
+        warn(text)
+    elif not request.is_json:
+        echo(f"\n{text}")
+    return code
 
 
 def _build_member_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
@@ -216,7 +153,7 @@ def _build_member_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
     }
 
 
-def _build_document(spec: DeploySpec, outcomes: Sequence[ApplyResult], result: str) -> dict[str, JsonValue]:
+def _build_json(spec: DeploySpec, outcomes: Sequence[ApplyResult], result: str) -> dict[str, JsonValue]:
     """Return the JSON document of `zktui deploy -o json`. Its keys are stable."""
     return {
         "apiVersion": "zktui/v1",

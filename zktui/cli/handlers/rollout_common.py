@@ -23,6 +23,7 @@ from zktui.maintenance.model.run import Finding, JsonValue
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, Waivers, obstacle_from_reply
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
+from zktui.operations.summary import to_sentence
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -82,19 +83,19 @@ async def select_statefulset(session: Session, name: str) -> Ensemble:
         raise UsageError(*describe_unsupported_owner(all_ensembles[0]))
     if len(ensembles) > 1:
         names = ", ".join(f"{e.namespace}/{e.name}" for e in ensembles)
-        raise UsageError(f"There are several ensembles: {sanitize(names)}.", "Name the StatefulSet.")
+        raise UsageError(f"Found several ensembles: {sanitize(names)}.", "Specify the StatefulSet's name.")
     return ensembles[0]
 
 
 def describe_unsupported_owner(ensemble: Ensemble) -> tuple[str, str]:
     """Return the message and hint for an ensemble whose workload zktui does not update."""
-    text = f"{sanitize(ensemble.name)} is made by {sanitize(join_names(ensemble.owner_names))}"
-    restartable = [owner for owner in ensemble.owner_names if owner.startswith(("deployment/", "statefulset/"))]
-    manual_commands = [
-        command_hints.format_kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in restartable
-    ]
-    alternative = manual_commands[0] if manual_commands else "the way of the operator that makes its pods"
-    return f"{text}: zktui updates single StatefulSets alone.", f"Nothing was changed. Use {alternative}"
+    owners = sanitize(join_names(ensemble.owner_names))
+    text = f"{sanitize(ensemble.name)} is managed by {owners}. zktui can only roll out a single StatefulSet."
+    restartable = next((o for o in ensemble.owner_names if o.startswith(("deployment/", "statefulset/"))), None)
+    if restartable is None:
+        return text, "Nothing was changed. Use the operator that manages these pods."
+    command = command_hints.format_kubectl("rollout", "restart", restartable, namespace=ensemble.namespace)
+    return text, f"Nothing was changed. Use {command}"
 
 
 async def read_ensemble(session: Session, name: str) -> Ensemble:
@@ -105,7 +106,7 @@ async def read_ensemble(session: Session, name: str) -> Ensemble:
         raise build_read_error(reply, f"StatefulSet {name} in namespace {namespace}")
     ensemble = detect_ensemble(reply.value)
     if ensemble is None:
-        raise NoEnsembleError(f"StatefulSet {sanitize(name)} does not run ZooKeeper.", "Name another.")
+        raise NoEnsembleError(f"StatefulSet {sanitize(name)} does not run ZooKeeper.", "Specify another one.")
     return ensemble
 
 
@@ -120,39 +121,44 @@ def build_obstacle_error(obstacle: Obstacle) -> ZktuiError:
     return ERROR_TYPES.get(obstacle.code, BlockedError)(text, sanitize(obstacle.hint))
 
 
-def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) -> None:
-    """Print the warnings and the acknowledged stops. Raises BlockedError for a stop that was not acknowledged."""
+def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str], *, previewed: bool = False) -> None:
+    """Print the acknowledged stops, and the warnings unless the preview has shown them.
+
+    Raises BlockedError for a stop that was not acknowledged.
+    """
     try:
         require_acknowledged(findings, acknowledged)
     except UnacknowledgedFindingError as error:
         raise BlockedError(f"{sanitize(error.message)} Nothing was changed.", sanitize(error.hint)) from error
     for finding in findings:
-        warn(sanitize(f"{'Acknowledged' if finding.needs_acknowledgment else 'Warning'}: {finding.text.rstrip('.')}."))
+        if finding.needs_acknowledgment:
+            warn(sanitize(f"Acknowledged: {to_sentence(finding.text)}"))
+        elif not previewed:
+            warn(sanitize(f"Warning: {to_sentence(finding.text)}"))
 
 
 async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
     """Return "" if there are no obstacles, or `name` if the user overrides them. Otherwise raise ZktuiError."""
     if override and override != name:
         raise UsageError(
-            f"--override {sanitize(override)} is not the StatefulSet's name.", f"Nothing was changed. It is {name}."
+            f"--override {sanitize(override)} does not match the StatefulSet's name.",
+            f"Nothing was changed. Use --override {name}",
         )
     if not obstacles:
         return ""
     fatal = next((o for o in obstacles if o.is_fatal), None)
     if fatal is not None:
         raise build_obstacle_error(fatal)
-    reasons = "; ".join(sanitize(o.text) for o in obstacles)
+    reasons = sanitize(" ".join(to_sentence(obstacle.text) for obstacle in obstacles))
     if override == name:
-        warn(f"Overridden: {reasons}.")
+        warn(f"Overridden: {reasons}")
         return name
     if is_interactive() and not quiet:
-        warn(f"{sanitize(name)} is not ready for this: {reasons}.")
-        echo(f"Type {sanitize(name)} to begin anyway: ")
+        echo(f"Type {sanitize(name)} to override the problems above: ")
         if (await read_line() or "").strip() == name:
             return name
     raise BlockedError(
-        f"{sanitize(name)} is not ready for this: {reasons}. Nothing was changed.",
-        f"If you accept that: --override {sanitize(name)}",
+        f"Blocked: {reasons} Nothing was changed.", f"To accept the risk, add --override {sanitize(name)}"
     )
 
 
@@ -161,7 +167,10 @@ async def confirm_change(question: str, options: ChangeOptions) -> bool:
     if options.yes:
         return True
     if not is_interactive() or options.output == "json":
-        raise UsageError("There is no terminal to ask.", "Give --yes.")
+        raise UsageError(
+            "Cannot ask for confirmation without a terminal, or with JSON output.",
+            "Nothing was changed. Add --yes to confirm.",
+        )
     echo(f"{question} Type yes: ")
     if (await read_line() or "").strip().lower() == "yes":
         return True
@@ -178,7 +187,7 @@ async def run_interruptible(work: Callable[[Callable[[], bool]], Awaitable[T]]) 
     signals: list[signal.Signals] = []
 
     def on_interrupt(signum: signal.Signals) -> None:
-        warn(f"\n{signum.name}: stopping after what is in flight.")
+        warn(f"\n{signum.name}: stopping after the current request.")
         signals.append(signum)
 
     with handle_interrupts(on_interrupt):
@@ -198,24 +207,6 @@ def build_progress_printer(output: OutputFormat) -> Callable[[ProgressEvent], No
             echo(f"{format_time(progress.timestamp)}  {sanitize(progress.text)}")
 
     return print_progress
-
-
-def format_result(result: RolloutResult, name: str, namespace: str = "") -> str:
-    """Describe how the update ended, its cost, and which members still need it."""
-    sentences = (
-        [f"{result.message} {result.stats_summary}."]
-        if result.status is RolloutStatus.DONE
-        else [f"{result.status.value}: {result.message}."]
-    )
-    if result.status is not RolloutStatus.DONE and result.outdated:
-        sentences.append(
-            f"On the old template still: {', '.join(result.outdated)}. The update is held: no other member is touched."
-        )
-        resume_command, undo_command = (
-            command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
-        )
-        sentences.append(f"To continue: {resume_command}" + ("" if result.rollback else f". To undo: {undo_command}"))
-    return sanitize(" ".join(sentences))
 
 
 def get_exit_code(result: RolloutResult) -> int:
@@ -238,6 +229,6 @@ def build_result_fields(result: RolloutResult) -> dict[str, JsonValue]:
     }
 
 
-def build_document(kind: str, ensemble: Ensemble, **fields: JsonValue) -> dict[str, JsonValue]:
+def build_json_object(kind: str, ensemble: Ensemble, **fields: JsonValue) -> dict[str, JsonValue]:
     identity: Mapping[str, JsonValue] = {"namespace": ensemble.namespace, "name": ensemble.name}
     return {"apiVersion": "zktui/v1", "kind": kind, **identity, **fields}

@@ -14,7 +14,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Rejection, Success
+from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.processes import Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
@@ -32,6 +32,7 @@ from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.drills.certificates import review_certificates
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
 from zktui.operations.drills.restart_watch import RestartWatcher
+from zktui.util.text import format_duration
 
 COMMAND_TIMEOUT = 5.0
 
@@ -62,7 +63,7 @@ async def _evaluate(
     snapshot = await monitor.poll()
     ensemble, pod = monitor.ensemble, monitor.find_pod(member)
     if pod is None:
-        reason = snapshot.pods[ensemble.key].reason or f"{ensemble.name} has no pod {member}"
+        reason = snapshot.pods[ensemble.key].reason or f"Pod {member} not found in {ensemble.name}"
         return ProcessReview(ensemble, member, None, False, (), None, (reason,))
     report = snapshot.reports.get(pod.uid)
     quorum, *others = monitor.evaluate_gates(pod, None, lease)
@@ -82,15 +83,15 @@ async def _find_server_process(clients: DrillClients, ensemble: Ensemble, member
     """Return the only server process in the member's container, or the reason why it is unknown."""
     pod_reply = await clients.cluster.get_pod(ensemble.namespace, member)
     if not isinstance(pod_reply, Success):
-        return f"{member} can't be read"
+        return f"Cannot read pod {member}: {failure_reason(pod_reply)}"
     command = ("ps", "-efww")
     container = ensemble.get_owner_group(pod_reply.value).container
     exec_reply = await clients.executor.run(pod_reply.value.key, container, command, timeout=COMMAND_TIMEOUT)
     if not isinstance(exec_reply, Success):
         reason = exec_reply.message if isinstance(exec_reply, Rejection) else exec_reply.error
-        return f"its processes can't be seen: {reason}"
+        return f"Cannot list the processes in {member}: {reason}"
     servers = filter_server_processes(parse_processes(exec_reply.value.stdout))
-    return servers[0] if len(servers) == 1 else f"{len(servers)} ZooKeeper servers are among its processes"
+    return servers[0] if len(servers) == 1 else f"Expected 1 ZooKeeper process in {member}, found {len(servers)}"
 
 
 def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
@@ -106,12 +107,12 @@ def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now
             observation = snapshot.get_statefulset(group)
             at = observation.at
             if observation.value is None or not observation.is_fresh(now):
-                reason = observation.reason or "the StatefulSet was read too long ago"
+                reason = observation.reason or "StatefulSet data is stale"
             else:
                 reason = describe_active_update(observation.value, pods)
         if reason:
             return Gate(GateName.RECOVERY, GateStatus.WAITING, reason, at)
-    evidence = f"its kubelet on {pod.node} is heard, no update in progress"
+    evidence = f"No rollout in progress; {pod.node} is Ready"
     return Gate(GateName.RECOVERY, GateStatus.OK, evidence, snapshot.at)
 
 
@@ -153,7 +154,7 @@ class ProcessDrill:
     async def run(self) -> ProcessOutcome:
         """Run the drill. Raises `RunStartError` only if nothing was changed."""
         try:
-            self._emit("drill", f"end the server of {self._member} in {self._ensemble.namespace}/{self._ensemble.name}")
+            self._emit("drill", f"Process drill on {self._ensemble.namespace}/{self._member} started")
             await self._lease.acquire()
             try:
                 return await self._kill_and_monitor()
@@ -178,22 +179,22 @@ class ProcessDrill:
         process = review.process
         assert process is not None, "and its server"
         if review.pod is None or review.pod.uid != pod.uid:
-            raise RunStartError(f"{pod.name} is another pod by now.", "Nothing was changed.")
-        self._emit("kill", f"kill {process.pid} in {pod.name} ({process.program}, SIGTERM)", uid=pod.uid)
+            raise RunStartError(f"Pod {pod.name} was replaced after the preview.", "Nothing was changed.")
+        self._emit("kill", f"Sending SIGTERM to process {process.pid} ({process.program}) in {pod.name}", uid=pod.uid)
         watcher.start()
         command = ("kill", str(process.pid))
         container = review.ensemble.get_owner_group(pod).container
         reply = await self._clients.executor.run(pod.key, container, command, timeout=COMMAND_TIMEOUT)
         if isinstance(reply, Rejection) or (isinstance(reply, Success) and reply.value.exit_code != 0):
             reason = reply.message if isinstance(reply, Rejection) else reply.value.stderr.strip()
-            raise RunStartError(f"kill did not work in {pod.name}: {reason}.", "Its server was not ended.")
+            raise RunStartError(f"kill failed in {pod.name}: {reason}.", "The process is still running.")
         # A missing reply proves nothing, because the exec connection closes when the container exits.
         async with self._monitor.reporting_causes(lambda cause: self._emit("note", cause)):
             outcome = await watcher.wait_for_rejoin()
         outcome = replace(outcome, was_leader=review.is_leader, journal=self._journal.path)
         self._emit(
             "result",
-            outcome.error or f"{outcome.member} rejoined {outcome.rejoined:.1f} s after its server was ended",
+            outcome.error or f"{outcome.member} rejoined {format_duration(outcome.rejoined or 0)} after the kill",
             well=outcome.succeeded,
             led=outcome.was_leader,
             stopped=outcome.stopped,
@@ -219,10 +220,10 @@ class ProcessDrill:
         async def read_gates() -> Sequence[Gate]:
             self._review = review = await _evaluate(self._clients, self._monitor, self._member, self._lease)
             if review.blockers:
-                raise RunStartError(f"Not now: {review.blockers[0]}.", "Nothing was changed.")
+                raise RunStartError(f"Cannot start the drill. {review.blockers[0]}.", "Nothing was changed.")
             require_acknowledged(review.findings, self._acknowledged)
             return review.gates
 
         for gate in await self._monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit("wait", text)):
-            self._emit("gate", f"{gate.name}: {gate.evidence}")
+            self._emit("gate", f"{gate.name.label}: {gate.evidence}")
         return self._review

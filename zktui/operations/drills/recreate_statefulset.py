@@ -27,6 +27,7 @@ from zktui.operations.drills.model import DrillClients, DrillEventCallback, Stor
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.drills.storage_review import build_kubectl_prefix, evaluate_storage_drill, is_applied_by_zktui
 from zktui.util.concurrency import await_despite_cancellation
+from zktui.util.text import format_duration
 
 POLL_INTERVAL = 0.5
 DELETION_TIMEOUT = 120.0
@@ -96,7 +97,9 @@ class StorageDrill:
     ) -> StorageDrill:
         """Load a drill whose process has died. Raises `RunStartError` if that process is still running."""
         if recovery.is_running:
-            raise RunStartError(f"The drill in {recovery.folder} is under way on this machine.", "Wait for its end.")
+            raise RunStartError(
+                f"The drill in {recovery.folder} is still running on this machine.", "Wait for it to end."
+            )
         part = len(list(recovery.folder.glob("*.jsonl"))) + 1
         journal = _open_journal(recovery.folder / f"journal.{part}.jsonl")
         identity = format_holder(holder, OperationKind.DRILL, recovery.folder.name.removesuffix("-storage"))
@@ -127,8 +130,8 @@ class StorageDrill:
     async def finish(self) -> StorageOutcome:
         """Recreate the StatefulSet if it is missing, verify the test znode, and clean up."""
         try:
-            wait = f"once the lease of the one that was cut off has run out, {LEASE_SECONDS:.0f} s at most"
-            self._emit("finish", f"bring the drill of {self._recovery.name} to its end, {wait}")
+            wait = f"waiting up to {format_duration(LEASE_SECONDS)} for its Lease to expire"
+            self._emit("finish", f"Finishing the drill on {self._recovery.name} ({wait})")
             await self._lease.acquire()
             self._started_at = self._clients.clock.now()
             if storage_recovery.is_cleared(self._recovery):
@@ -138,12 +141,12 @@ class StorageDrill:
                 self._committed = True
                 await self._recreate()
             elif not isinstance(reply, Success):
-                message = f"{self._recovery.name} can't be read: {failure_reason(reply)}."
-                raise RunStartError(message, "Look again later.")
+                message = f"Cannot read StatefulSet {self._recovery.name}: {failure_reason(reply)}."
+                raise RunStartError(message, "Nothing was changed. Try again later.")
             elif get_text(reply.value, "metadata", "uid") == self._recovery.uid:
                 return await self._finish_without_deletion()
             else:
-                self._emit("note", f"{self._recovery.name} is there again")
+                self._emit("note", f"StatefulSet {self._recovery.name} was already recreated")
             return await self._verify_data(has_test_znode=not storage_recovery.is_cleared(self._recovery))
         finally:
             await self._lease.release()
@@ -151,7 +154,7 @@ class StorageDrill:
 
     async def _finish_without_deletion(self) -> StorageOutcome:
         """Finish a drill that was interrupted before the deletion, so that only its test znode needs cleaning up."""
-        self._emit("note", f"{self._recovery.name} was not deleted")
+        self._emit("note", f"StatefulSet {self._recovery.name} was not deleted")
         return await self._verify_data(has_test_znode=False)
 
     # --- preparation ---
@@ -168,7 +171,7 @@ class StorageDrill:
                 self._clients, monitor, self._lease, orphan=review.orphan, accept_outage=accept_outage
             )
             if not latest.can_start:
-                raise RunStartError(f"Not now: {latest.blockers[0]}.", "Nothing was deleted.")
+                raise RunStartError(f"Cannot start the drill. {latest.blockers[0]}.", "Nothing was deleted.")
             require_acknowledged(latest.findings, acknowledged)
             return [gate for gate in latest.gates if not gate.is_open][:1]  # The members' gates repeat each other.
 
@@ -177,25 +180,25 @@ class StorageDrill:
 
     async def _create_test_znode(self, review: StorageReview) -> None:
         recovery = self._recovery
-        self._emit("mark", f"create {recovery.path} through {review.pods[0].name}")
+        self._emit("mark", f"Creating test znode {recovery.path} on {review.pods[0].name}")
         reply = await self._clients.write_checker.create(
             review.ensemble, review.pods[0], recovery.path, recovery.data.encode()
         )
         if not isinstance(reply, Success):
             await self._delete_test_znode(review.ensemble, review.pods)
             storage_recovery.mark_finished(recovery)
-            message = f"Nothing can be written to be found again: {failure_reason(reply)}."
+            message = f"Cannot create the test znode: {failure_reason(reply)}."
             raise RunStartError(message, "Nothing was deleted.")
         self._zxid = int(reply.value.zxid)
-        self._emit("mark", f"it was acknowledged with zxid {reply.value.zxid}")
+        self._emit("mark", f"Test znode created (zxid {reply.value.zxid})")
 
     # --- deletion and recreation ---
 
     async def _delete_and_recreate(self, review: StorageReview) -> StorageOutcome:
         recovery = self._recovery
-        cascade_note = "its pods stay" if review.orphan else "its pods go with it"
+        cascade_note = "keeping its pods" if review.orphan else "with its pods"
         instructions = recovery.folder / storage_recovery.INSTRUCTIONS_FILE
-        self._emit("delete", f"delete StatefulSet {recovery.name} ({cascade_note}); the way back: {instructions}")
+        self._emit("delete", f"Deleting StatefulSet {recovery.name} ({cascade_note}). Recovery steps: {instructions}")
         self._committed = True
         self._started_at = self._clients.clock.now()
         reply = await self._clients.objects.delete(
@@ -204,9 +207,11 @@ class StorageDrill:
         if isinstance(reply, Rejection) and not reply.is_not_found:
             await self._delete_test_znode(review.ensemble, review.pods)
             storage_recovery.mark_finished(recovery)
-            raise RunStartError(f"It was not deleted: {reply.message}.", "Nothing was changed.")
+            raise RunStartError(f"Cannot delete StatefulSet {recovery.name}: {reply.message}.", "Nothing was changed.")
         if not await self._wait_for_deletion(review.ensemble, () if review.orphan else review.pods):
-            self._emit("note", f"it, or a pod of it, is still there after {DELETION_TIMEOUT:.0f} s")
+            self._emit(
+                "note", f"The StatefulSet or one of its pods still exists after {format_duration(DELETION_TIMEOUT)}"
+            )
         await self._recreate()
         return await self._verify_data(expected_pods=review.pods if review.orphan else ())
 
@@ -221,7 +226,7 @@ class StorageDrill:
                 uids = {p.uid for p in pods_reply.value} if isinstance(pods_reply, Success) else None
                 if uids is not None and not any(p.uid in uids for p in pods):
                     self._outcome = replace(self._outcome, deleted=self._get_elapsed())
-                    message = f"{self._recovery.name} is gone{' with its pods' if pods else ''}"
+                    message = f"StatefulSet {self._recovery.name} deleted{' with its pods' if pods else ''}"
                     self._emit("gone", message, seconds=self._outcome.deleted)
                     return True
             await self._clients.clock.sleep(POLL_INTERVAL)
@@ -231,20 +236,20 @@ class StorageDrill:
         """Recreate the StatefulSet from its manifest. After a failed attempt, read it before trying again."""
         recovery = self._recovery
         for _ in range(MAX_CREATE_ATTEMPTS):
-            self._emit("create", f"create StatefulSet {recovery.name} again, as it was")
+            self._emit("create", f"Recreating StatefulSet {recovery.name}")
             reply = await self._send_manifest(recovery.manifest)
             if isinstance(reply, Success) or (isinstance(reply, Rejection) and reply.reason == "AlreadyExists"):
                 break
-            self._emit("reply", f"it was not created: {failure_reason(reply)}")
+            self._emit("reply", f"Create request failed: {failure_reason(reply)}")
             await self._clients.clock.sleep(POLL_INTERVAL * 4)
             if isinstance(await self._read_statefulset(), Success):
                 break
         else:
-            error = f"{recovery.name} could not be created again: see {recovery.folder}"
+            error = f"StatefulSet {recovery.name} could not be recreated. See {recovery.folder}"
             self._outcome = replace(self._outcome, error=error)
             return
         self._outcome = replace(self._outcome, recreated=self._get_elapsed())
-        self._emit("applied", f"{recovery.name} is there again", seconds=self._outcome.recreated)
+        self._emit("applied", f"StatefulSet {recovery.name} recreated", seconds=self._outcome.recreated)
 
     async def _send_manifest(self, manifest: Document) -> Reply[Document]:
         """Send the manifest by server-side apply if zktui managed the fields, so that it manages them again.
@@ -268,13 +273,14 @@ class StorageDrill:
             return self._outcome
         ensemble, pods = await self._wait_for_recovery()
         if ensemble is None:
-            reason = f"{self._recovery.name} was not whole within {RECOVERY_TIMEOUT:.0f} s: see {self._recovery.folder}"
+            timeout = format_duration(RECOVERY_TIMEOUT)
+            reason = f"{self._recovery.name} did not recover within {timeout}. See {self._recovery.folder}"
             self._outcome = replace(self._outcome, error=reason)
             self._emit("result", reason, well=False)
             return self._outcome
         recreated = [p.name for p in pods if expected_pods and p.uid not in {e.uid for e in expected_pods}]
         if recreated:
-            self._emit("note", f"{', '.join(recreated)} was recreated, though its pods were to stay")
+            self._emit("note", f"Pods recreated unexpectedly: {', '.join(recreated)}")
         verified: list[str] = []
         missing: list[str] = []
         for pod in pods:
@@ -282,16 +288,15 @@ class StorageDrill:
             missing.extend([f"{pod.name}: {reason}"] if reason else [])
             verified.extend([] if reason else [pod.name])
             if has_test_znode:
-                verdict = f"has not what was written: {reason}" if reason else "has what was written"
-                self._emit("data", f"{pod.name} {verdict}")
+                self._emit("data", f"Test znode on {pod.name}: {reason or 'verified'}")
         self._outcome = replace(
             self._outcome, verified=tuple(verified), missing=tuple(missing), data_checked=has_test_znode
         )
         if not missing and await self._delete_test_znode(ensemble, pods):
             storage_recovery.mark_finished(self._recovery)
-        message = "the data is there" if has_test_znode else "nothing was left to find"
+        message = "Data verified on all members" if has_test_znode else "No test znode left to verify"
         succeeded = self._outcome.succeeded
-        self._emit("result", message if succeeded else "not all of it is there", well=succeeded)
+        self._emit("result", message if succeeded else "Data not verified on all members", well=succeeded)
         return self._outcome
 
     async def _find_data_error(self, ensemble: Ensemble, pod: Pod) -> str:
@@ -299,9 +304,9 @@ class StorageDrill:
         if not isinstance(reply, Success):
             return failure_reason(reply)
         if reply.value.data != self._recovery.data.encode():
-            return "it holds something else"
+            return "data differs"
         zxid_differs = self._zxid is not None and int(reply.value.zxid) != self._zxid
-        return f"it was made by another transaction (zxid {reply.value.zxid})" if zxid_differs else ""
+        return f"created by a different transaction (zxid {reply.value.zxid})" if zxid_differs else ""
 
     async def _wait_for_recovery(self) -> tuple[Ensemble | None, tuple[Pod, ...]]:
         """Wait until every member of the StatefulSet that exists now passes the rejoin check."""
@@ -319,7 +324,7 @@ class StorageDrill:
                     pods = (await monitor.poll()).get_member_pods(ensemble)
                     if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
                         self._outcome = replace(self._outcome, recovered=self._get_elapsed())
-                        self._emit("whole", f"all {len(pods)} members serve", seconds=self._outcome.recovered)
+                        self._emit("whole", f"{len(pods)}/{len(pods)} members up", seconds=self._outcome.recovered)
                         return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
                 await self._clients.clock.sleep(POLL_INTERVAL)
         return None, ()
@@ -328,9 +333,9 @@ class StorageDrill:
         for pod in pods:
             reply = await self._clients.write_checker.delete(ensemble, pod, self._recovery.path)
             if isinstance(reply, Success):
-                self._emit(storage_recovery.CLEARED_EVENT, f"{self._recovery.path} is deleted")
+                self._emit(storage_recovery.CLEARED_EVENT, f"Test znode {self._recovery.path} deleted")
                 return True
-        self._emit("note", f"{self._recovery.path} could not be deleted")
+        self._emit("note", f"Cannot delete test znode {self._recovery.path}")
         return False
 
     # --- helpers ---

@@ -22,6 +22,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.operations.checks.inventory.collect import PODS
 from zktui.operations.checks.rules.exit_status import describe_termination
 from zktui.operations.drills.model import DrillClients, ProcessOutcome
+from zktui.util.text import format_duration
 
 POLL_INTERVAL = 0.2
 """The seconds between two polls of the members, which is the resolution of the measured times."""
@@ -62,7 +63,7 @@ class RestartWatcher:
         """Read the container's state, to recognize its restart later. Raises `RunStartError` if the read fails."""
         document = await self._read_pod()
         if document is None:
-            raise RunStartError(f"The pod {self._pod.name} can't be read.", "Nothing was changed.")
+            raise RunStartError(f"Cannot read pod {self._pod.name}.", "Nothing was changed.")
         status = self._get_container_status(document)
         self._container_id, self._restarts = get_text(status, "containerID"), get_int(status, "restartCount") or 0
 
@@ -85,12 +86,12 @@ class RestartWatcher:
                 self._monitor.forget(self._pod)
             elif self._outcome.ready is not None and self._monitor.has_rejoined(self._pod):
                 self._update_outcome(rejoined=self._get_elapsed())
-                self._emit("rejoined", f"{self._pod.name} serves and has caught up", seconds=self._outcome.rejoined)
+                self._emit("rejoined", f"{self._pod.name} rejoined, in sync", seconds=self._outcome.rejoined)
                 return self._outcome
             elif any(
                 m.pod.uid == self._pod.uid for m in find_standalone_members(snapshot.list_members(self._ensemble))
             ):
-                message = f"{self._pod.name} restarted in standalone mode, and has not joined the ensemble"
+                message = f"{self._pod.name} restarted in standalone mode and did not join the ensemble"
                 self._update_outcome(error=message)
                 return self._outcome
             try:
@@ -99,10 +100,10 @@ class RestartWatcher:
                 self._emit("note", error.message)  # only monitoring remains, so continue
             await self._clients.clock.sleep(POLL_INTERVAL)
         missing_step = (
-            "end" if self._outcome.stopped is None else "start again" if self._outcome.restarted is None else "rejoin"
+            "exit" if self._outcome.stopped is None else "restart" if self._outcome.restarted is None else "rejoin"
         )
-        outage = ", and the ensemble still has no quorum" if self._in_outage else ""
-        message = f"{self._pod.name} did not {missing_step} within {REJOIN_TIMEOUT:.0f} s{outage}"
+        outage = ". The ensemble still has no quorum" if self._in_outage else ""
+        message = f"{self._pod.name} did not {missing_step} within {format_duration(REJOIN_TIMEOUT)}{outage}"
         self._update_outcome(error=self._monitor.add_causes(message))
         return self._outcome
 
@@ -128,7 +129,7 @@ class RestartWatcher:
         report = snapshot.reports.get(self._pod.uid)
         if self._outcome.stopped is None and report is not None and not report.mode.is_serving:
             self._update_outcome(stopped=self._get_elapsed())
-            self._emit("stopped", f"{self._pod.name} does not serve any more", seconds=self._outcome.stopped)
+            self._emit("stopped", f"{self._pod.name} is down", seconds=self._outcome.stopped)
         quorum = snapshot.evaluate_quorum(self._ensemble, now)
         # An unknown state, as on a slow machine, does not count as an outage.
         late = list_late_members(snapshot.list_members(self._ensemble), snapshot.get_config(self._ensemble), now)
@@ -141,9 +142,9 @@ class RestartWatcher:
         if leader is not None and leader.pod.name != self._leader:
             if self._outcome.elected is None:
                 self._update_outcome(elected=self._get_elapsed())
-            epoch = f" in epoch {leader.zxid.epoch}" if leader.zxid is not None else ""
-            previous = f"; before, {self._leader} did" if self._leader else ""
-            self._emit("elected", f"{leader.pod.name} leads now{epoch}{previous}", seconds=self._get_elapsed())
+            epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
+            change = f"Leader changed: {self._leader} →" if self._leader else "Leader elected:"
+            self._emit("elected", f"{change} {leader.pod.name}{epoch}", seconds=self._get_elapsed())
             self._leader = leader.pod.name
         self._update_outcome(leader=leader.pod.name if leader is not None else "")
 
@@ -162,7 +163,7 @@ class RestartWatcher:
             self._update_outcome(restarted=self._get_elapsed(), exit_reason=exit_reason)
             if self._outcome.stopped is None:  # it restarted between two polls
                 self._update_outcome(stopped=self._get_elapsed())
-            message = f"{self._pod.name} was started again{f'; it had ended: {exit_reason}' if exit_reason else ''}"
+            message = f"{self._pod.name} restarted{f'; last state: {exit_reason}' if exit_reason else ''}"
             self._emit("restarted", message, seconds=self._outcome.restarted)
 
     def _is_replaced(self, document: Document) -> bool:
@@ -175,7 +176,7 @@ class RestartWatcher:
         if self._is_replaced(document):
             pod = self._monitor.find_pod(self._pod.name)
             if pod is not None and pod.uid != self._pod.uid:
-                self._emit("note", f"{pod.name} is another pod now: it was deleted by someone else", uid=pod.uid)
+                self._emit("note", f"Pod {pod.name} was deleted and replaced, not by this drill", uid=pod.uid)
                 self._pod = pod
             return
         conditions = get_objects(document, "status", "conditions")

@@ -68,7 +68,7 @@ class DrillService:
         if not review.can_start:
             gate = next(iter(review.blocked_gates), None)
             reason = review.blockers[0] if review.blockers else gate.evidence if gate is not None else ""
-            raise RunStartError(f"Not now: {reason}.", gate.remedy if gate is not None else "")
+            raise RunStartError(f"Cannot start the drill. {reason}.", gate.remedy if gate is not None else "")
         return await ProcessDrill(self._clients, review, self._state_dir, self._holder, on_event, acknowledged).run()
 
     async def review_storage(
@@ -96,14 +96,14 @@ class DrillService:
         """
         self._require_allowed(confirmation, review.confirmation)
         if not review.can_start:
-            raise RunStartError(f"Not now: {review.blockers[0]}.", "Nothing was deleted.")
+            raise RunStartError(f"Cannot start the drill. {review.blockers[0]}.", "Nothing was deleted.")
         require_acknowledged(review.findings, acknowledged)
         key = review.ensemble.key
         unfinished = self.list_unfinished()
         interrupted = next((r for r in unfinished if (r.namespace, r.name) == (key.namespace, key.name)), None)
         if interrupted is not None:
-            message = f"An earlier drill of it was interrupted: {interrupted.folder}."
-            raise RunStartError(message, interrupted.finish_command)
+            message = f"An earlier storage drill on {key.name} is unfinished ({interrupted.folder})."
+            raise RunStartError(message, f"Finish it first: {interrupted.finish_command}")
         drill = StorageDrill.from_review(self._clients, review, self._state_dir, self._holder, self._context, on_event)
         return await drill.run(review, acknowledged, accept_outage=accept_outage)
 
@@ -123,4 +123,4 @@ class DrillService:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if confirmation != expected:
-            raise ConfirmationMissingError(f"Not done: type {expected}.", "Nothing was changed.")
+            raise ConfirmationMissingError(f"Not confirmed. Type {expected} to confirm.", "Nothing was changed.")

@@ -114,11 +114,13 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
     get, create, status, read_znode, delete_znode, touch = recovery.format_manual_commands()
     finish = recovery.connection_flags.format_zktui("drill", "storage", "--finish", namespace=recovery.namespace)
     instructions = (
-        f"zktui deleted the StatefulSet {recovery.namespace}/{recovery.name} for a drill, to create it again at once.\n"
-        f"If you read this because that drill was cut off, {finish} ends it; or by hand:\n\n"
-        f"Is it there?\n  {get}\n\nIf it is not, create it again as it was:\n  {create}\n  {status}\n\n"
-        f"What was written before ({recovery.data!r}), and away with it:\n  {read_znode}\n  {delete_znode}\n\n"
-        f"So that zktui does not remind you of it any more:\n  {touch}\n"
+        f"zktui deleted StatefulSet {recovery.namespace}/{recovery.name} for a storage drill.\n"
+        f"If the drill was interrupted, finish it with:\n  {finish}\n\nOr follow these steps.\n\n"
+        f"1. Check whether the StatefulSet exists:\n  {get}\n\n"
+        f"2. If it is missing, recreate it:\n  {create}\n  {status}\n\n"
+        f"3. Check that the test znode contains {recovery.data!r}, then delete it:\n"
+        f"  {read_znode}\n  {delete_znode}\n\n"
+        f"4. Mark the drill as finished:\n  {touch}\n"
     )
     record = {
         "namespace": recovery.namespace,
@@ -139,7 +141,7 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
         for folder in (recovery.folder, recovery.folder.parent):
             _sync_folder(folder)
     except OSError as error:
-        message = f"The way back can't be written to {recovery.folder}: {error.strerror}."
+        message = f"Cannot write the recovery files to {recovery.folder}: {error.strerror}."
         raise RunStartError(message, "Nothing was deleted.") from error
 
 

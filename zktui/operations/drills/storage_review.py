@@ -60,7 +60,7 @@ async def evaluate_storage_drill(
     # A standalone member comes last, so that the drill's znode is written to the ensemble.
     pods = tuple(m.pod for m in sorted(snapshot.list_members(ensemble), key=lambda m: m.report.separate))
     if not isinstance(reply, Success):
-        return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {failure_reason(reply)}",))
+        return StorageReview(ensemble, orphan, None, pods, (f"Cannot read the StatefulSet: {failure_reason(reply)}",))
     document = reply.value
     standalone = () if orphan else tuple(m.pod for m in find_standalone_members(snapshot.list_members(ensemble)))
     # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
@@ -74,7 +74,7 @@ async def evaluate_storage_drill(
     )
     remarks = _build_remarks(document, pods, orphan=orphan)
     if not orphan and not accept_outage:
-        blockers = (*blockers, "all members stop at once: that needs --accept-outage, or --cascade orphan")
+        blockers = (*blockers, "All members would stop at once. Use --accept-outage, or --cascade orphan")
     findings = () if orphan else check_restarts(snapshot, ensemble, pods)
     return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings, gates)
 
@@ -93,13 +93,15 @@ async def _poll_until_quorum_known(clients: DrillClients, monitor: MemberMonitor
 def _find_statefulset_blockers(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
     blockers: list[str] = []
     if get_text(document, "metadata", "uid") != ensemble.key.uid:
-        blockers.append("it is another StatefulSet by now")
+        blockers.append("The StatefulSet was replaced by another with the same name")
     if get_nested(document, "metadata", "deletionTimestamp") is not None:
-        blockers.append("it is being deleted already")
+        blockers.append("The StatefulSet is already being deleted")
     owners = [o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")]
-    blockers += [f"{get_text(o, 'kind')} {get_text(o, 'name')} owns it and would recreate it" for o in owners]
+    blockers += [
+        f"{get_text(o, 'kind')} {get_text(o, 'name')} owns the StatefulSet and would recreate it" for o in owners
+    ]
     if get_text(document, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete":
-        blockers.append("its claims are deleted with it (persistentVolumeClaimRetentionPolicy.whenDeleted is Delete)")
+        blockers.append("The PVCs would be deleted too (persistentVolumeClaimRetentionPolicy.whenDeleted: Delete)")
     return tuple(blockers)
 
 
@@ -113,7 +115,7 @@ def _find_member_blockers(
         # A recreated set has only the newest revision, so pods that a partition holds back would be updated.
         return (reason,)
     if quorum.health is not QuorumHealth.QUORUM:
-        return (f"it is not whole: {quorum.reason or quorum.describe()}",)
+        return (f"The drill needs a healthy quorum: {quorum.reason or quorum.describe()}",)
     replicas = owner.replicas if owner is not None else 0
     unhealthy = [
         m.pod.name
@@ -121,7 +123,7 @@ def _find_member_blockers(
         if m.pod not in standalone and not (m.report.is_serving(now) and m.pod.ready)
     ]
     if unhealthy or len(pods) != replicas:
-        return (f"it is not whole: {', '.join(unhealthy) or f'{len(pods)} of {replicas} pods'}",)
+        return (f"Not all members are up and Ready: {', '.join(unhealthy) or f'{len(pods)}/{replicas} pods exist'}",)
     return ()
 
 
@@ -133,20 +135,20 @@ def _find_data_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble, *, orphan
     volatile = [
         p.name for p in pods if not p.spec.claims or find_volatile_data(snapshot, ensemble, p, leaves_node=True)
     ]
-    return (f"the data of {', '.join(volatile)} is on no claim: it would be lost",) if volatile else ()
+    return (f"The data of {', '.join(volatile)} is not on a PVC and would be lost",) if volatile else ()
 
 
 def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:
     remarks: list[str] = []
     if orphan:
-        remarks.append(f"{len(pods)} pods stay as they are, and the new StatefulSet adopts them")
+        remarks.append(f"The new StatefulSet adopts the running pods ({len(pods)})")
     else:
         grace = max((p.spec.grace_period for p in pods), default=30)
-        remarks.append(f"{len(pods)} members go at once: no ensemble for their grace (up to {grace} s) and their start")
+        remarks.append(f"ZooKeeper is unavailable while the pods terminate (up to {grace}s) and start again")
     others = {m for m in list_apply_managers(document) if m != FIELD_MANAGER}
     if others:
         names = ", ".join(sorted(others))
-        remarks.append(f"{names} has applied it server-side: after the drill its fields are zktui's as well")
+        remarks.append(f"Fields applied server-side by {names} will be managed by zktui after the drill")
     return tuple(remarks)
 
 

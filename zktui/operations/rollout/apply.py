@@ -60,7 +60,8 @@ class FieldConflict(Struct, frozen=True):
 
     @property
     def message(self) -> str:
-        return f"{self.field} is set otherwise by {'an earlier change of zktui' if self.is_own else self.manager}"
+        manager = "an earlier zktui command" if self.is_own else self.manager
+        return f"{self.field} conflicts with the value set by {manager}"
 
 
 class ApplyResult(Struct, frozen=True):
@@ -84,7 +85,8 @@ class ApplyResult(Struct, frozen=True):
     @property
     def summary(self) -> str:
         """The line that kubectl apply prints, such as `service/zk-hs created`, with the error if there is one."""
-        return f"{self.title} {self.status.value}" + ("" if self.status.is_accepted else f": {self.error}")
+        status = "outcome unknown" if self.status is ApplyStatus.UNKNOWN else self.status.value
+        return f"{self.title} {status}" + ("" if self.status.is_accepted else f": {self.error}")
 
     @property
     def rejection_reasons(self) -> tuple[str, ...]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import StatefulSet
@@ -91,6 +92,11 @@ class DeployResult(Struct, frozen=True):
         return next((result for result in self.results if not result.status.is_accepted), None)
 
     @property
+    def is_unknown(self) -> bool:
+        """Whether the server did not reply for the last object, which may have been applied nevertheless."""
+        return self.rejected is not None and self.rejected.status is ApplyStatus.UNKNOWN
+
+    @property
     def is_healthy(self) -> bool:
         return self.snapshot is not None and is_ensemble_healthy(self.snapshot)
 
@@ -112,7 +118,7 @@ async def plan_deploy(
     existing = reply.value if isinstance(reply, Success) else None
     ensemble = detect_ensemble(existing) if existing is not None else None
     if existing is not None and ensemble is None:
-        text = f"StatefulSet {spec.name} exists and does not run ZooKeeper: choose another name"
+        text = f"StatefulSet {spec.name} already exists and does not run ZooKeeper. Choose another name"
         return DeployPlan(spec, obstacles=(Obstacle(ObstacleCode.CONFLICT, text),))
     if obstacle := find_size_conflict(spec, existing):
         return DeployPlan(spec, ensemble, obstacles=(obstacle,))
@@ -134,8 +140,8 @@ def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Obstac
     if existing is None or spec.members in (None, existing.replicas):
         return None
     size = f"{spec.name} has {format_count(existing.replicas, 'member')}, not {spec.members}"
-    hint = "Leave the number of members out; to grow an ensemble, see ZooKeeper's guide on reconfiguration."
-    return Obstacle(ObstacleCode.CONFLICT, f"{size}: deploy does not change how many vote", hint)
+    hint = "Omit the member count. To resize it, see ZooKeeper's dynamic reconfiguration guide."
+    return Obstacle(ObstacleCode.CONFLICT, f"{size}. A deploy cannot resize an ensemble", hint)
 
 
 def _list_rejections(results: Sequence[ApplyResult]) -> list[Obstacle]:
@@ -222,7 +228,9 @@ async def _hold_update(clients: RolloutClients, ensemble: Ensemble) -> None:
     patch = build_hold_patch(live_reply.value)
     reply = await clients.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, patch)
     if not isinstance(reply, Success):
-        raise RunStartError(f"The update could not be held: {failure_reason(reply)}. Nothing was applied.")
+        command = command_hints.format_zktui("rollout", "status", ensemble.name, namespace=ensemble.namespace)
+        hint = "" if isinstance(reply, Rejection) else f"The rollout may be paused nevertheless. Check it: {command}"
+        raise RunStartError(f"Cannot pause the rollout: {failure_reason(reply)}. Nothing was applied.", hint)
 
 
 async def _wait_for_members(

@@ -77,17 +77,17 @@ def render_manifest(spec: DeploySpec) -> tuple[Document, ...]:
 def find_spec_error(spec: DeploySpec) -> str:
     """Return a message if the spec is invalid or could not run, else ""."""
     if not _NAME_PATTERN.fullmatch(spec.name):
-        return f"{spec.name!r} is no name: small letters, digits and hyphens, beginning with a letter"
+        return f"Invalid name {spec.name!r}. Use lowercase letters, digits and hyphens, and start with a letter"
     if len(spec.name) > MAX_NAME_LENGTH:
-        return f"{spec.name!r} is longer than {MAX_NAME_LENGTH} letters: its pods could not be labelled with it"
+        return f"Name {spec.name!r} is too long for the pods' labels. Use at most {MAX_NAME_LENGTH} characters"
     if spec.image and not _IMAGE_PATTERN.fullmatch(spec.image):
-        return f"{spec.image!r} is no image: REGISTRY/NAME:TAG, without spaces"
+        return f"Invalid image {spec.image!r}. Use REGISTRY/NAME:TAG, without spaces"
     if spec.storage_class and not _STORAGE_CLASS_PATTERN.fullmatch(spec.storage_class):
         hint = command_hints.format_kubectl("get", "storageclass")
-        return f"{spec.storage_class!r} is no name of a storage class: see {hint}"
+        return f"Invalid storage class {spec.storage_class!r}. List the classes with {hint}"
     size = parse_quantity(spec.volume_size or "1Gi")
     if size is None or size < MIN_VOLUME_BYTES:
-        return f"{spec.volume_size!r} is too small for a volume: one transaction log alone takes 64 MiB"
+        return f"Volume size {spec.volume_size!r} is too small. One transaction log needs 64 MiB"
     return _find_heap_error(render_manifest(spec)[-1])
 
 
@@ -97,7 +97,7 @@ def _find_heap_error(statefulset: Document) -> str:
         requested = get_text(container, "resources", "requests", "memory")
         memory = parse_quantity(requested)
         if heap is not None and memory is not None and heap >= memory:
-            return f"the heap of {heap >> 20} MiB does not fit the {requested} of memory that each member asks for"
+            return f"The JVM heap ({heap >> 20} MiB) does not fit the memory request ({requested})"
     return ""
 
 

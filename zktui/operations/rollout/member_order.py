@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import Member, parse_ordinal
+from zktui.core.zookeeper.types import Member, ServerMode, parse_ordinal
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 
 
@@ -28,17 +28,16 @@ def plan_order(
     leader = snapshot.quorum.leader
     if not on_delete:
         name_list = ", ".join(names)
+        order = f"Highest ordinal first: {name_list}."
         if leader not in names:
-            return tuple(names), f"From the highest ordinal down: {name_list}."
+            return tuple(names), order
         if names[-1] == leader:
-            return tuple(names), f"From the highest ordinal down, which leaves the leader for the last: {name_list}."
-        reason = "RollingUpdate lets no other order; under OnDelete zktui takes the leader last"
-        explanation = f"From the highest ordinal down: {name_list}. The leader {leader} is not the last: {reason}."
-        return tuple(names), explanation
+            return tuple(names), f"{order} The leader is last, so there is only one election."
+        return tuple(names), f"{order} The leader is not last, which can cause extra elections. OnDelete avoids that."
     broken = [m.pod.name for m in outdated if not snapshot.is_healthy(m)]
     names = [*broken, *(n for n in names if n not in broken and n != leader)]
     names += [leader] if leader in {m.pod.name for m in outdated} and leader not in names else []
-    return tuple(names), f"OnDelete: zktui evicts them, the leader last: {', '.join(names)}."
+    return tuple(names), f"Evicted by zktui (OnDelete), leader last: {', '.join(names)}."
 
 
 def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member], *, rollback: bool) -> Member | None:
@@ -58,12 +57,12 @@ def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member
 def describe_order(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rollback: bool) -> str:
     """Describe the order in which these members, given from the highest ordinal down, are replaced."""
     if not outdated:
-        return "No member has to be replaced."
+        return "No member needs a restart."
     on_delete = snapshot.statefulset.update_strategy == "OnDelete"
     broken = None if on_delete else find_member_to_repair(snapshot, outdated[1:], rollback=rollback)
     if broken is None:
         return plan_order(snapshot, outdated, on_delete=on_delete)[1]
-    return f"{broken.pod.name} is down and is repaired first. The others follow from the highest ordinal down."
+    return f"{broken.pod.name} is down, so it restarts first. The others follow, highest ordinal first."
 
 
 def is_pod_deleted(snapshot: RolloutSnapshot, name: str, uid: str) -> bool:
@@ -74,23 +73,27 @@ def is_pod_deleted(snapshot: RolloutSnapshot, name: str, uid: str) -> bool:
     return member is None or member.pod.is_terminating or member.pod.uid != uid
 
 
+def describe_role(member: Member) -> str:
+    return "unreachable" if member.role is ServerMode.UNREACHABLE else member.role.value
+
+
 def describe_member(snapshot: RolloutSnapshot, member: Member) -> str:
-    """Return a member's state, such as `Running, Ready, follower, new template`."""
+    """Return a member's state, such as `Running, Ready, follower, up to date`."""
     if member.pod.is_terminating:
         return "Terminating"
     ready = "Ready" if member.pod.ready else "not Ready"
-    template = "old template" if snapshot.is_outdated(member) else "new template"
-    return f"{member.pod.status}, {ready}, {member.role.value}, {template}"
+    template = "outdated" if snapshot.is_outdated(member) else "up to date"
+    return f"{member.pod.status}, {ready}, {describe_role(member)}, {template}"
 
 
 def describe_quorum(snapshot: RolloutSnapshot) -> str:
     quorum = snapshot.quorum
     if quorum.health is QuorumHealth.UNKNOWN or not quorum.voters:
-        return f"quorum not known: {quorum.reason}"
-    leader = "leader not identified" if quorum.health is QuorumHealth.QUORUM else "no leader"
+        return f"Quorum unknown: {quorum.reason}"
+    leader = "leader unknown" if quorum.health is QuorumHealth.QUORUM else "no leader"
     if quorum.leader:
         leader = f"leader {quorum.leader}"
-    return f"{quorum.serving} of {quorum.voters} voters serve, {leader}"
+    return f"{quorum.serving}/{quorum.voters} up, {leader}"
 
 
 def is_spec_observed(sts: StatefulSet) -> bool:

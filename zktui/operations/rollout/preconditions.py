@@ -12,6 +12,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
 from zktui.maintenance.state.lease_lock import wait_until_free
+from zktui.operations.rollout.member_order import describe_role
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.util.text import format_count
 
@@ -87,10 +88,10 @@ NO_WAIVERS = Waivers()
 def obstacle_from_reply(reply: Rejection | NoResponse, subject: str) -> Obstacle:
     """Return the obstacle for a failed read of `subject`."""
     if isinstance(reply, Rejection) and reply.is_not_found:
-        return Obstacle(ObstacleCode.MISSING, f"There is no {subject}", "Look elsewhere with --namespace.")
+        return Obstacle(ObstacleCode.MISSING, f"Cannot find {subject}", "Check the name and --namespace.")
     if isinstance(reply, Rejection) and reply.is_forbidden:
         return Obstacle(ObstacleCode.FORBIDDEN, reply.message)
-    return Obstacle(ObstacleCode.READ_FAILED, f"{subject} can't be read: {failure_reason(reply)}")
+    return Obstacle(ObstacleCode.READ_FAILED, f"Cannot read {subject}: {failure_reason(reply)}")
 
 
 async def find_obstacles(
@@ -130,27 +131,33 @@ def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bo
     if snapshot.error:
         yield Obstacle(ObstacleCode.UNKNOWN, snapshot.error)
         if sts.replicas == 1:
-            yield Obstacle(ObstacleCode.OUTAGE, "with a single server, stopping it is an outage")
+            yield Obstacle(ObstacleCode.OUTAGE, "Restarting the only member causes an outage")
         return
     if quorum.health is not QuorumHealth.QUORUM:
-        yield Obstacle(ObstacleCode.QUORUM, f"{quorum.health.value}: {quorum.reason}")
+        yield Obstacle(
+            ObstacleCode.QUORUM,
+            f"{'Quorum unknown' if quorum.health is QuorumHealth.UNKNOWN else 'No quorum'}: {quorum.reason}",
+        )
     elif quorum.serving < quorum.voters:
-        yield Obstacle(ObstacleCode.MEMBERS, f"{quorum.serving} of {quorum.voters} voters serve")
+        yield Obstacle(ObstacleCode.MEMBERS, f"Only {quorum.serving}/{quorum.voters} voters are up")
     for member in snapshot.members:
         if not snapshot.is_serving(member):
-            reason = member.report.error or member.role.value
-            yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} does not serve: {reason}")
+            reason = member.report.error or describe_role(member)
+            yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not up: {reason}")
         elif not member.pod.ready:
             yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not Ready")
     if len(snapshot.members) < sts.replicas:
-        yield Obstacle(ObstacleCode.MEMBERS, f"{len(snapshot.members)} of {sts.replicas} pods exist")
+        yield Obstacle(ObstacleCode.MEMBERS, f"Only {len(snapshot.members)}/{sts.replicas} pods exist")
     if 0 < quorum.voters < 3:
-        yield Obstacle(ObstacleCode.OUTAGE, f"with {format_count(quorum.voters, 'voter')}, stopping one is an outage")
+        yield Obstacle(
+            ObstacleCode.OUTAGE, f"With only {format_count(quorum.voters, 'voter')}, each restart causes an outage"
+        )
     elif (config := snapshot.config) is not None and config.is_hierarchical:
         for name in (m.pod.name for m in snapshot.members if is_indispensable(config, m.myid)):
-            yield Obstacle(ObstacleCode.OUTAGE, f"by groups and weights, stopping {name} is an outage")
+            yield Obstacle(
+                ObstacleCode.OUTAGE, f"Restarting {name} causes an outage, because the weighted quorum needs it"
+            )
     if not allow_open_update and (sts.is_updating or any(snapshot.is_outdated(m) for m in snapshot.members)):
-        held_note = f", held at partition {sts.partition}" if sts.partition else ""
-        undo_hint = "" if sts.update_revision == sts.current_revision else " or undo it"
-        text = f"an update is not finished{held_note}: resume it{undo_hint} first"
-        yield Obstacle(ObstacleCode.UPDATE_IN_PROGRESS, text)
+        paused = f" (paused at partition {sts.partition})" if sts.partition else ""
+        hint = "Resume it first." if sts.update_revision == sts.current_revision else "Resume or undo it first."
+        yield Obstacle(ObstacleCode.UPDATE_IN_PROGRESS, f"Another rollout is unfinished{paused}", hint)

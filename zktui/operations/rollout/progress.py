@@ -36,7 +36,7 @@ class RolloutProgress:
         members = {m.pod.name: describe_member(snapshot, m) for m in snapshot.members}
         for name, state in members.items():
             if self._members.get(name) != state:
-                self._on_change(f"{name}  {state}  |  {summary}", name)
-        if members == self._members and summary != self._quorum:
+                self._on_change(f"{name}: {state}", name)
+        if summary != self._quorum:
             self._on_change(summary, "")
         self._members, self._quorum = members, summary

@@ -34,9 +34,9 @@ def parse_resources(argument: str) -> dict[str, str]:
         name, equals, value = part.partition("=")
         parsed = parse_quantity(value)
         if not equals or name not in RESOURCE_NAMES:
-            raise InvalidQuantityError(f"{part!r} is not cpu=AMOUNT or memory=AMOUNT")
+            raise InvalidQuantityError(f"Invalid resource {part!r}. Use cpu=QUANTITY or memory=QUANTITY")
         if parsed is None or parsed <= 0:
-            raise InvalidQuantityError(f"{value!r} is not an amount such as 300m, 0.5 or 1Gi")
+            raise InvalidQuantityError(f"Invalid quantity {value!r}. Use a value such as 300m, 0.5 or 1Gi")
         quantities[name] = canonicalize_quantity(value)
     return quantities
 
@@ -72,11 +72,11 @@ def find_resources_error(container: Document, requirements: ResourceRequirements
     for name in RESOURCE_NAMES:
         requested, limit = parse_quantity(requests.get(name, "")), parse_quantity(limits.get(name, ""))
         if requested is not None and limit is not None and requested > limit:
-            return f"{name}: {requests[name]} are requested, which is more than the limit of {limits[name]}"
+            return f"The {name} request ({requests[name]}) exceeds the limit ({limits[name]})"
     argv = [*get_strings(container, "command"), *get_strings(container, "args")]
     heap, limit = find_max_heap(argv, get_environment(container)), parse_quantity(limits.get("memory", ""))
     if heap is not None and limit is not None and heap >= limit:
-        return f"the heap of {heap >> 20} MiB does not fit the limit of {limits['memory']}: members would be killed"
+        return f"The JVM heap ({heap >> 20} MiB) does not fit the memory limit ({limits['memory']})"
     return ""
 
 

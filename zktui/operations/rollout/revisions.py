@@ -70,8 +70,8 @@ def select_undo_target(revisions: Sequence[Revision], to_revision: int | None) -
     if to_revision is not None:
         revision = next((r for r in revisions if r.number == to_revision), None)
         available = ", ".join(str(r.number) for r in revisions)
-        message = f"there is no revision {to_revision}; there are {available or 'none'}"
+        message = f"Revision {to_revision} not found. Available: {available or 'none'}"
         return revision or Rejection(404, "NotFound", message, 0.0)
     if len(revisions) < 2:
-        return Rejection(404, "NotFound", "there is no revision before this one", 0.0)
+        return Rejection(404, "NotFound", "There is no previous revision", 0.0)
     return revisions[-2]

@@ -50,7 +50,7 @@ from zktui.operations.rollout.partition import (
 from zktui.operations.rollout.preconditions import NO_WAIVERS, ObstacleCode, Waivers
 from zktui.operations.rollout.progress import RolloutProgress
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, take_snapshot
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count, format_duration, join_names
 
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 POLL_INTERVAL = 1.0
@@ -65,6 +65,42 @@ class RolloutStatus(enum.StrEnum):
     BLOCKED = "blocked"
     """A gate stayed closed, or a member did not rejoin. The members that were not replaced yet stay held."""
     FAILED = "failed"
+
+
+class AbortCause(enum.Enum):
+    """The reason why a rollout did not complete."""
+
+    REQUESTED = enum.auto()
+    LEASE = enum.auto()
+    """The Lease could not be acquired, or was lost."""
+    READ_FAILED = enum.auto()
+    TIMEOUT = enum.auto()
+    """A gate stayed closed, or the controller did not act."""
+    NOT_REJOINED = enum.auto()
+    UNACKNOWLEDGED = enum.auto()
+    DATA_LOSS = enum.auto()
+    EVICTION_REJECTED = enum.auto()
+    PATCH_REJECTED = enum.auto()
+    OUTCOME_UNKNOWN = enum.auto()
+    """The reply to a patch was lost, and the StatefulSet does not show that it was applied."""
+    PARTITION_CHANGED = enum.auto()
+    RECREATED = enum.auto()
+
+
+ABORT_STATUSES = {
+    AbortCause.REQUESTED: RolloutStatus.STOPPED,
+    AbortCause.PARTITION_CHANGED: RolloutStatus.STOPPED,
+    AbortCause.LEASE: RolloutStatus.BLOCKED,
+    AbortCause.TIMEOUT: RolloutStatus.BLOCKED,
+    AbortCause.NOT_REJOINED: RolloutStatus.BLOCKED,
+    AbortCause.UNACKNOWLEDGED: RolloutStatus.BLOCKED,
+    AbortCause.EVICTION_REJECTED: RolloutStatus.BLOCKED,
+    AbortCause.READ_FAILED: RolloutStatus.FAILED,
+    AbortCause.DATA_LOSS: RolloutStatus.FAILED,
+    AbortCause.PATCH_REJECTED: RolloutStatus.FAILED,
+    AbortCause.OUTCOME_UNKNOWN: RolloutStatus.FAILED,
+    AbortCause.RECREATED: RolloutStatus.FAILED,
+}
 
 
 class ProgressEvent(Struct, frozen=True):
@@ -92,20 +128,14 @@ class RolloutResult(Struct, frozen=True):
     """Whether the minimum occurred only while running members were unreachable, so that more may have been serving."""
     rollback: bool = False
     """Whether the update restored an earlier template, so that an undo would bring back the rejected one."""
-
-    @property
-    def stats_summary(self) -> str:
-        """The statistics as text, such as `46 s, 2 elections, 2 voters serving at worst`."""
-        worst = "" if self.min_serving is None else f", {format_count(self.min_serving, 'voter')} serving at worst"
-        if self.min_serving is not None and self.min_serving_uncertain:
-            worst = f", {format_count(self.min_serving, 'voter')} known to serve at worst (not all could be reached)"
-        return f"{self.seconds:.0f} s, {format_count(self.elections, 'election')}{worst}"
+    cause: AbortCause | None = None
+    """None if the rollout is complete."""
 
 
 class _RolloutAbortedError(Exception):
-    def __init__(self, status: RolloutStatus, message: str, *, forbidden: bool = False) -> None:
+    def __init__(self, cause: AbortCause, message: str, *, forbidden: bool = False) -> None:
         super().__init__(message)
-        self.status = status
+        self.cause = cause
         self.forbidden = forbidden
 
 
@@ -183,9 +213,10 @@ class RollingUpdate:
         started_at = self._clients.clock.now()
         try:
             message = await self._run_with_lease(change or {})
-            status, forbidden = RolloutStatus.DONE, False
+            status, cause, forbidden = RolloutStatus.DONE, None, False
         except _RolloutAbortedError as aborted:
-            message, status, forbidden = str(aborted), aborted.status, aborted.forbidden
+            message, cause, forbidden = str(aborted), aborted.cause, aborted.forbidden
+            status = ABORT_STATUSES[cause]
             if status is RolloutStatus.BLOCKED:
                 message = self._monitor.add_causes(message)
         last = self._progress.latest
@@ -203,6 +234,7 @@ class RollingUpdate:
             forbidden,
             uncertain,
             self._rollback,
+            cause,
         )
 
     async def _run_with_lease(self, change: Document) -> str:
@@ -212,10 +244,10 @@ class RollingUpdate:
         except RunStartError as error:
             denied = isinstance(error, LeaseDeniedError)
             message = f"{error.message} Nothing was changed"
-            raise _RolloutAbortedError(RolloutStatus.BLOCKED, message, forbidden=denied) from error
+            raise _RolloutAbortedError(AbortCause.LEASE, message, forbidden=denied) from error
         try:
             if self._should_stop():
-                raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request: nothing was changed")
+                raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
             async with self._monitor.reporting_causes(self._emit):
                 return await self._roll_out(change)
         finally:
@@ -225,8 +257,8 @@ class RollingUpdate:
         ensemble, clients = self._ensemble, self._clients
         reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
-            message = f"StatefulSet {ensemble.name} could not be read: {failure_reason(reply)}. It is as it was"
-            raise _RolloutAbortedError(RolloutStatus.FAILED, message)
+            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}. It was not changed"
+            raise _RolloutAbortedError(AbortCause.READ_FAILED, message)
         self._document = reply.value
         on_delete = get_text(reply.value, "spec", "updateStrategy", "type") == "OnDelete"
         original_partition = get_original_partition(reply.value)
@@ -236,7 +268,7 @@ class RollingUpdate:
         else:
             await self._patch(merge_patches(change, build_hold_patch(reply.value)))
             self._partition = get_replicas(reply.value)
-        snapshot = await self._wait_until("the controller to see the change", _is_current)
+        snapshot = await self._wait_until("the StatefulSet controller to observe the change", _is_current)
         self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else original_partition)
         if outdated := list_outdated(snapshot, self._min_ordinal):
             self._emit(describe_order(snapshot, outdated, rollback=self._rollback))
@@ -244,8 +276,8 @@ class RollingUpdate:
             pass
         if not on_delete:
             await self._patch(build_release_patch(self._document))
-        summary = format_count(len(self._replaced), "member was replaced", "members were replaced")
-        return f"{summary}." if self._replaced else "No member had to be replaced."
+        updated = format_count(len(self._replaced), "member")
+        return f"Updated {updated}." if self._replaced else "All members were already up to date."
 
     async def _replace_next(self) -> bool:
         """Replace the next outdated member, and wait until it has rejoined. Return False when none is left.
@@ -267,8 +299,9 @@ class RollingUpdate:
             if self._should_stop() or self._clients.clock.now() - started_at > timeout:
                 await self._hold_again(attempt)
                 if self._should_stop():
-                    raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request")
-                raise _RolloutAbortedError(RolloutStatus.BLOCKED, f"gave up after {timeout:.0f} s: {attempt.status}")
+                    raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
+                message = f"Timed out after {format_duration(timeout)}. {attempt.status}"
+                raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
             if attempt.pod is None or attempt.pod.uid not in self._evicted:
                 await self._advance(snapshot, attempt)
             await self._clients.clock.sleep(POLL_INTERVAL)
@@ -296,14 +329,14 @@ class RollingUpdate:
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
         if member is not None and gate is not None:
-            remedy = f"; it needs: {gate.remedy}" if gate.remedy else ""
-            message = f"{member.pod.name} waits for the {gate.name} gate: {gate.evidence}{remedy}"
+            remedy = f" ({gate.remedy})" if gate.remedy else ""
+            message = f"{member.pod.name} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
             topic = f"{member.pod.name} {gate.name} {gate.status}"
             self._report_waiting(attempt, message, member.pod.name, topic=topic)
         elif member is not None and _is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
-            attempt.status = snapshot.error or "the controller has not seen the change"
+            attempt.status = snapshot.error or "The StatefulSet controller has not observed the change"
 
     async def _release_member(self, snapshot: RolloutSnapshot, member: Member, attempt: _Attempt) -> None:
         """Release or evict a member that has just passed the gates."""
@@ -312,12 +345,12 @@ class RollingUpdate:
         repair = not on_delete and member is not list_outdated(snapshot, self._min_ordinal)[0]
         if attempt.pod != pod.key:
             attempt.pod, attempt.partition, attempt.may_evict, attempt.watermark = pod.key, None, True, None
-            action = f"is down, so it is recreated first, at {sts.current_revision}" if repair else "is being replaced"
-            self._emit(f"{pod.name} {action}.", pod.name)
+            note = f" first, at revision {sts.current_revision}, because it is down" if repair else ""
+            self._emit(f"Restarting {pod.name}{note}", pod.name)
         if is_only_copy(snapshot.cluster_snapshot, snapshot.ensemble, pod):
             attempt.watermark = take_watermark(member.report, attempt.watermark)
         if attempt.may_evict:
-            attempt.status = f"{pod.name} was not deleted"
+            attempt.status = f"Pod {pod.name} was not deleted"
         if not (on_delete or repair or attempt.partition == self._partition):
             attempt.partition = parse_ordinal(pod.name) - sts.first_ordinal
             await self._set_partition(attempt.partition)
@@ -328,7 +361,7 @@ class RollingUpdate:
             if attempt.may_evict and not pod.is_terminating:
                 await self._evict(pod, attempt)
         elif unready := [m.pod.name for m in snapshot.members if m is not member and not m.pod.ready]:
-            message = f"the StatefulSet controller does not replace {pod.name} while {join_names(unready)} is not Ready"
+            message = f"The StatefulSet controller will not replace {pod.name}. Not Ready: {join_names(unready)}"
             self._report_waiting(attempt, message, pod.name, topic=message)
 
     def _choose_next(self, snapshot: RolloutSnapshot) -> Member | None:
@@ -349,7 +382,7 @@ class RollingUpdate:
         """
         pod, waivers = member.pod, self._waivers
         if not self._lease_valid:
-            return Gate(GateName.ALONE, GateStatus.WAITING, "the lease can't be renewed", snapshot.at)
+            return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
         accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
         gates = self._monitor.evaluate_gates(
             pod,
@@ -369,7 +402,9 @@ class RollingUpdate:
             findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,))
             require_acknowledged(findings, waivers.acknowledged)
         except UnacknowledgedFindingError as error:
-            raise _RolloutAbortedError(RolloutStatus.BLOCKED, f"{error.message} {error.hint}".rstrip(".")) from error
+            raise _RolloutAbortedError(
+                AbortCause.UNACKNOWLEDGED, f"{error.message} {error.hint}".rstrip(".")
+            ) from error
         return None
 
     def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
@@ -390,26 +425,26 @@ class RollingUpdate:
         if not isinstance(reply, Rejection) or reply.is_not_found:
             self._evicted.add(pod.uid)
             if isinstance(reply, NoResponse):
-                self._report_waiting(attempt, f"whether {pod.name} was evicted is not known: {reply.error}", pod.name)
+                self._report_waiting(attempt, f"Eviction of {pod.name} has an unknown outcome: {reply.error}", pod.name)
             return
         delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
-        hint = "" if self._partition is None else f". To delete it by hand: {delete_command}"
+        hint = "" if self._partition is None else f". To delete the pod manually: {delete_command}"
         rejection = reply.message.rstrip(".") + hint
         if reply.code == 429:
-            self._report_waiting(attempt, f"{pod.name} may not go yet: {rejection}", pod.name)
+            self._report_waiting(attempt, f"Eviction of {pod.name} refused, retrying: {rejection}", pod.name)
             await self._clients.clock.sleep(max(0.0, (reply.retry_after or 0.0) - POLL_INTERVAL))
         elif reply.is_forbidden and self._partition is not None:
             # A RollingUpdate does not require permission to evict.
             attempt.may_evict = False
-            self._report_waiting(attempt, f"{pod.name} was not evicted: {rejection}", pod.name)
+            self._report_waiting(attempt, f"Eviction of {pod.name} refused: {rejection}", pod.name)
         else:
-            message = f"{pod.name} was not evicted: {rejection}"
-            raise _RolloutAbortedError(RolloutStatus.BLOCKED, message, forbidden=reply.is_forbidden)
+            message = f"Eviction of {pod.name} refused: {rejection}"
+            raise _RolloutAbortedError(AbortCause.EVICTION_REJECTED, message, forbidden=reply.is_forbidden)
 
     def _report_waiting(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
         """Record what the attempt waits for, and emit it unless the last line had the same `topic`."""
         if not topic or topic != attempt.topic:
-            self._emit(f"{status}.", member)
+            self._emit(status, member)
         attempt.status, attempt.topic = status, topic
 
     async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
@@ -436,9 +471,11 @@ class RollingUpdate:
             if pod is not None and self._monitor.has_rejoined(pod):
                 timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
             if self._clients.clock.now() - started_at > timeout:
-                state = snapshot.error or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
-                message = f"waited {timeout:.0f} s in vain for {name} to be back: {state}"
-                raise _RolloutAbortedError(RolloutStatus.BLOCKED, message)
+                state = snapshot.error or (
+                    "the replacement pod was not created" if pod is None else self._monitor.describe_absence(pod)
+                )
+                message = f"{name} did not rejoin within {format_duration(timeout)}: {state}"
+                raise _RolloutAbortedError(AbortCause.NOT_REJOINED, message)
             await self._sleep_or_stop()
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:
@@ -447,7 +484,7 @@ class RollingUpdate:
             self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
         if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
             message = f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
-            raise _RolloutAbortedError(RolloutStatus.FAILED, message)
+            raise _RolloutAbortedError(AbortCause.DATA_LOSS, message)
         if check.loss:
             self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
@@ -456,14 +493,14 @@ class RollingUpdate:
         while not condition(snapshot := await self._poll()):
             if self._clients.clock.now() > deadline:
                 detail = f" ({snapshot.error})" if snapshot.error else ""
-                message = f"waited {self._timeout:.0f} s in vain for {description}{detail}"
-                raise _RolloutAbortedError(RolloutStatus.BLOCKED, message)
+                message = f"Timed out after {format_duration(self._timeout)} waiting for {description}{detail}"
+                raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
             await self._sleep_or_stop()
         return snapshot
 
     async def _sleep_or_stop(self) -> None:
         if self._should_stop():
-            raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request")
+            raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
         await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _poll(self) -> RolloutSnapshot:
@@ -471,15 +508,15 @@ class RollingUpdate:
         try:
             self._lease_valid = await self._lease.renew()
         except RunStartError as error:
-            raise _RolloutAbortedError(RolloutStatus.BLOCKED, error.message.rstrip(".")) from error
+            raise _RolloutAbortedError(AbortCause.LEASE, error.message.rstrip(".")) from error
         snapshot = await take_snapshot(self._monitor, self._clients.clock)
         if snapshot.recreated:
-            raise _RolloutAbortedError(RolloutStatus.FAILED, snapshot.error)
+            raise _RolloutAbortedError(AbortCause.RECREATED, snapshot.error)
         partition = snapshot.statefulset.partition
         observed = snapshot.members and is_spec_observed(snapshot.statefulset)
         if self._partition is not None and observed and partition != self._partition:
-            message = f"someone else has set the partition to {partition}: the update is left to them"
-            raise _RolloutAbortedError(RolloutStatus.STOPPED, message)
+            message = f"Another client set the partition to {partition}. zktui no longer controls this rollout"
+            raise _RolloutAbortedError(AbortCause.PARTITION_CHANGED, message)
         self._progress.record(snapshot, self._clients.clock.now())
         return snapshot
 
@@ -496,14 +533,13 @@ class RollingUpdate:
         reply = await client.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
         if isinstance(reply, Rejection):
             unchanged_note = ". Nothing was changed" if self._partition is None else ""
-            message = f"The change was refused: {reply.message.rstrip('.')}{unchanged_note}"
-            raise _RolloutAbortedError(RolloutStatus.FAILED, message, forbidden=reply.is_forbidden)
+            message = f"The API server rejected the patch: {reply.message.rstrip('.')}{unchanged_note}"
+            raise _RolloutAbortedError(AbortCause.PATCH_REJECTED, message, forbidden=reply.is_forbidden)
         if not isinstance(reply, Success):
             read_reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
             if not isinstance(read_reply, Success) or not is_patch_applied(patch, self._document, read_reply.value):
-                command = command_hints.format_zktui("rollout", "status", ensemble.name, namespace=ensemble.namespace)
-                message = f"Whether the change was carried out is not known: {reply.error}. See {command}"
-                raise _RolloutAbortedError(RolloutStatus.FAILED, message)
+                message = f"The patch may or may not have been applied: {reply.error}"
+                raise _RolloutAbortedError(AbortCause.OUTCOME_UNKNOWN, message)
             reply = read_reply
         self._document = reply.value
 

@@ -31,6 +31,7 @@ from zktui.operations.rollout.revisions import Revision, list_revisions
 from zktui.operations.rollout.rolling_update import (
     MEMBER_TIMEOUT,
     STATEFULSETS,
+    AbortCause,
     ProgressEvent,
     RollingUpdate,
     RolloutResult,
@@ -77,24 +78,19 @@ class RolloutService:
         ensemble: Ensemble,
         request: UpdateRequest,
         on_progress: Callable[[str], object] = lambda _: None,
-        overview: RolloutOverview | None = None,
     ) -> UpdatePlan:
         """Return the update's steps and obstacles.
 
-        Pass `overview` to reuse a fresh read. `on_progress` receives the reason for any wait on the Lease.
+        `on_progress` receives the reason for any wait on the Lease.
         """
         client, action = self.clients.objects, request.action
         reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
             obstacle = obstacle_from_reply(reply, f"StatefulSet {ensemble.name}")
             return UpdatePlan(ensemble, request, obstacles=(obstacle,))
-        revisions = overview.revisions if overview is not None else None
         ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
-        if revisions is None and ends_update:
-            revisions = await list_revisions(client, ensemble.statefulset)
-        snapshot = overview.snapshot if overview is not None else None
-        if snapshot is None and action is not UpdateAction.PAUSE:
-            snapshot = await read_stable_snapshot(ensemble, self.clients)
+        revisions = await list_revisions(client, ensemble.statefulset) if ends_update else None
+        snapshot = None if action is UpdateAction.PAUSE else await read_stable_snapshot(ensemble, self.clients)
         plan = build_update_plan(request, ensemble, reply.value, snapshot, revisions, self.clients.clock.timestamp())
         if plan.fatal_obstacle is not None:
             return plan
@@ -105,7 +101,7 @@ class RolloutService:
         obstacles = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
         if is_held(reply.value) and not ends_update and not is_update_open(snapshot):
             command = command_hints.format_zktui("rollout", "resume", ensemble.name, namespace=ensemble.namespace)
-            held = Obstacle(ObstacleCode.HELD, f"its updates are held: resume them first, with {command}")
+            held = Obstacle(ObstacleCode.HELD, "Rollouts are paused", f"Resume first: {command}")
             obstacles = (*obstacles, held)
         findings = await review_replacements(self.clients, snapshot, get_original_partition(reply.value), plan.revision)
         return replace(plan, obstacles=obstacles, findings=findings)
@@ -149,11 +145,13 @@ class RolloutService:
         reply = await self.clients.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, change)
         seconds = self.clients.clock.now() - started_at
         if isinstance(reply, Success):
-            held_message = f"{ensemble.name} is held at partition {plan.replicas}"
-            return RolloutResult(RolloutStatus.DONE, f"{held_message}: no member is replaced by an update.", seconds)
+            message = f"Rollouts of {ensemble.name} are paused (partition {plan.replicas})."
+            return RolloutResult(RolloutStatus.DONE, message, seconds)
         if isinstance(reply, Rejection):
-            return RolloutResult(RolloutStatus.FAILED, reply.message, seconds, forbidden=reply.is_forbidden)
-        return RolloutResult(RolloutStatus.FAILED, f"whether it is held is not known: {failure_reason(reply)}", seconds)
+            message, cause = f"Cannot pause the rollout: {reply.message}", AbortCause.PATCH_REJECTED
+            return RolloutResult(RolloutStatus.FAILED, message, seconds, forbidden=reply.is_forbidden, cause=cause)
+        message = f"The rollout may or may not be paused: {failure_reason(reply)}"
+        return RolloutResult(RolloutStatus.FAILED, message, seconds, cause=AbortCause.OUTCOME_UNKNOWN)
 
     async def plan_deploy(
         self,
@@ -200,4 +198,4 @@ class RolloutService:
         if fatal_obstacle is not None:
             raise RunStartError(f"{fatal_obstacle.text}. Nothing was changed.", fatal_obstacle.hint)
         if confirmation != expected:
-            raise ConfirmationMissingError(f"Not begun: type {expected}.", "Nothing was changed.")
+            raise ConfirmationMissingError(f"Not confirmed. Type {expected} to confirm.", "Nothing was changed.")

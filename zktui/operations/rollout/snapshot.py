@@ -86,7 +86,7 @@ async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> RolloutSnapshot
     statefulset, pods = cluster_snapshot.get_statefulset(ensemble), cluster_snapshot.pods[ensemble.key]
     name_exists = any(s.name == ensemble.name for s in cluster_snapshot.statefulsets[ensemble.namespace].value or ())
     if name_exists and statefulset.absent:
-        error = f"StatefulSet {ensemble.name} was deleted and created again"
+        error = f"StatefulSet {ensemble.name} was deleted and recreated"
         return replace(_build_failed_snapshot(cluster_snapshot, ensemble, error), recreated=True)
     if statefulset.value is None or pods.value is None:
         return _build_failed_snapshot(cluster_snapshot, ensemble, statefulset.reason or pods.reason)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -58,8 +57,8 @@ class UpdatePlan(Struct, frozen=True):
 
     ensemble: Ensemble
     request: UpdateRequest
-    steps: tuple[str, ...] = ()
-    """The changes as lines of text. A continuation line is indented."""
+    changes: tuple[str, ...] = ()
+    """The changes to the pod template as lines of text. A continuation line is indented."""
     patch: Document | None = None
     """The strategic merge patch for the StatefulSet, or None to release an update that is already open."""
     obstacles: tuple[Obstacle, ...] = ()
@@ -70,6 +69,8 @@ class UpdatePlan(Struct, frozen=True):
     replicas: int = 0
     revision: str = ""
     """The name of the revision that the members get; empty if the change creates a new one."""
+    revision_number: int | None = None
+    """For UNDO, the number of that revision."""
     rollback: bool = False
     """Whether the update restores an earlier template."""
     findings: tuple[Finding, ...] = ()
@@ -107,17 +108,13 @@ def build_update_plan(
         case UpdateAction.RESTART:
             restarted_at = format_rfc3339(timestamp)
             template = {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: restarted_at}}}
-            steps = ("Each member is replaced by one of the same template, one after another.",)
-            plan = UpdatePlan(ensemble, request, steps, {"spec": {"template": template}})
+            plan = UpdatePlan(ensemble, request, patch={"spec": {"template": template}})
         case UpdateAction.RESUME:
-            steps = ("The members that still have the old template are replaced, one after another.",)
             up_to_date = snapshot is not None and not is_update_open(snapshot) and not is_held(document)
-            obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "No update is open"),) if up_to_date else ()
+            obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "No rollout is paused or in progress"),) if up_to_date else ()
             sts = snapshot.statefulset if snapshot is not None else ensemble.statefulset
             rollback = is_rollback(sts, history.value if isinstance(history, Success) else ())
-            plan = UpdatePlan(
-                ensemble, request, steps, obstacles=obstacles, revision=sts.update_revision, rollback=rollback
-            )
+            plan = UpdatePlan(ensemble, request, obstacles=obstacles, revision=sts.update_revision, rollback=rollback)
         case UpdateAction.UNDO:
             plan = _plan_undo(request, ensemble, history)
         case UpdateAction.PAUSE:
@@ -143,50 +140,47 @@ def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[
     target = select_undo_target(history.value, request.revision)
     if isinstance(target, Rejection):
         history_command = command_hints.format_zktui("rollout", "history", ensemble.name, namespace=ensemble.namespace)
-        obstacle = Obstacle(ObstacleCode.CONFLICT, target.message, f"See {history_command}")
+        obstacle = Obstacle(ObstacleCode.CONFLICT, target.message, f"To list the revisions: {history_command}")
         return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     if target is history.value[-1]:
-        message = f"The template is that of revision {target.number} already"
+        message = f"The StatefulSet is already at revision {target.number}"
         return UpdatePlan(ensemble, request, obstacles=(Obstacle(ObstacleCode.NO_CHANGE, message),))
-    steps = (f"Back to revision {target.number} ({target.name}):", *_describe_changes(history.value, target))
-    return UpdatePlan(ensemble, request, steps, target.data, revision=target.name, rollback=True)
-
-
-def _describe_changes(revisions: Sequence[Revision], target: Revision) -> Iterator[str]:
-    for difference in diff_documents(revisions[-1].template, target.template):
-        yield from (f"    {line}" for line in difference.format_lines())
+    differences = diff_documents(history.value[-1].template, target.template)
+    changes = tuple(line for difference in differences for line in difference.format_lines())
+    return UpdatePlan(
+        ensemble, request, changes, target.data, revision=target.name, revision_number=target.number, rollback=True
+    )
 
 
 def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
     no_change_reason = ""
     if get_text(document, "spec", "updateStrategy", "type") == "OnDelete":
-        no_change_reason = "Under OnDelete no member is replaced automatically"
+        no_change_reason = "The OnDelete strategy never restarts members automatically"
     elif get_partition(document) >= get_replicas(document):
-        no_change_reason = f"It is held already, at partition {get_partition(document)}"
+        no_change_reason = f"Rollouts are already paused (partition {get_partition(document)})"
     obstacles = (Obstacle(ObstacleCode.NO_CHANGE, no_change_reason),) if no_change_reason else ()
-    steps = ("No member is replaced by an update until it is resumed.",)
-    return UpdatePlan(ensemble, request, steps, build_hold_patch(document), obstacles, replicas=get_replicas(document))
+    return UpdatePlan(ensemble, request, (), build_hold_patch(document), obstacles, replicas=get_replicas(document))
 
 
 def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
     name, requirements = request.container or ensemble.container, request.resources
     container = find_template_container(document, name)
     if not requirements:
-        hint = "Give requests or limits, such as cpu=300m"
-        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, "Nothing was asked for", hint)
+        hint = "Specify requests or limits, such as cpu=300m."
+        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, "No resources were specified", hint)
         return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     if container is None:
-        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, f"There is no container {name}")
+        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, f"Container {name} not found")
         return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     current = get_mapping(container, "resources")
     parts = (("requests", requirements.requests), ("limits", requirements.limits))
     requested = [(kind, key, value) for kind, part in parts for key, value in part.items()]
-    steps = tuple(
-        f"{kind} {key}: {get_text(current, kind, key) or 'not set'} -> {value}" for kind, key, value in requested
+    changes = tuple(
+        f"{kind}.{key}: {get_text(current, kind, key) or 'not set'} -> {value}" for kind, key, value in requested
     )
     obstacles: tuple[Obstacle, ...] = ()
     if error := find_resources_error(container, requirements):
-        obstacles = (Obstacle(ObstacleCode.CONFLICT, error, "Choose amounts that fit each other and the heap."),)
+        obstacles = (Obstacle(ObstacleCode.CONFLICT, error, "Choose other requests or limits."),)
     elif all(get_mapping(current, kind).get(key) == value for kind, key, value in requested):
-        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The members have these resources already"),)
-    return UpdatePlan(ensemble, request, steps, build_resources_patch(name, requirements), obstacles)
+        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The StatefulSet already has these resources"),)
+    return UpdatePlan(ensemble, request, changes, build_resources_patch(name, requirements), obstacles)

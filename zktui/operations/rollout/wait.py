@@ -81,8 +81,8 @@ async def list_unready_reasons(snapshot: RolloutSnapshot, clients: RolloutClient
             reasons.append(f"{member.pod.name}: {reason or member.report.error or member.pod.status}")
     missing = snapshot.statefulset.replicas - len(snapshot.members)
     if missing > 0:
-        reasons.append(f"{format_count(missing, 'pod')} of {snapshot.statefulset.replicas} not made yet")
-    return tuple(reasons) or (snapshot.quorum.reason or snapshot.error or "not every voter serves",)
+        reasons.append(f"{format_count(missing, 'pod')} of {snapshot.statefulset.replicas} not created yet")
+    return tuple(reasons) or (snapshot.quorum.reason or snapshot.error or "Not all voters are up",)
 
 
 def pod_waiting_reason(pod: Document) -> str:

@@ -3,44 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from msgspec import Struct
-
-from zktui.maintenance.model.run import Finding
-from zktui.tui.widgets.page import PageRow
+from zktui.maintenance.model.errors import RunStartError
+from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.util.concurrency import spawn_task
 
 ProgressCallback = Callable[[float, str], None]
 """A callback that receives a timestamp in seconds since the epoch, and a message that may be unsanitized."""
-
-
-class OperationPreview(Struct, frozen=True):
-    """The information that is shown before the user confirms an operation."""
-
-    rows: tuple[PageRow, ...]
-    """The current state and the planned changes."""
-    obstacles: tuple[str, ...] = ()
-    confirmation: str = ""
-    """The text that the user must type, or "" if a key press is enough."""
-    can_start: bool = True
-    """False if there is nothing to do, or if no confirmation can override the obstacles."""
-    view_only: bool = False
-    """Whether the operation only displays information and has nothing to execute."""
-    findings: tuple[Finding, ...] = ()
-    """The warnings and stops. The screen starts the operation only after a typed confirmation of every stop."""
-
-
-def list_stop_codes(findings: Iterable[Finding]) -> frozenset[str]:
-    """Return the codes that the user has accepted by the time an operation with these findings is executed."""
-    return frozenset(finding.code for finding in findings if finding.needs_acknowledgment)
-
-
-class OperationResult(Struct, frozen=True):
-    succeeded: bool
-    text: str
 
 
 class Operation(Protocol):
@@ -64,7 +36,7 @@ class Operation(Protocol):
         ...
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
-        """Execute the prepared operation. It never raises, and is never cancelled."""
+        """Execute the prepared operation. It is never cancelled. Raises `RunStartError` if nothing was changed."""
         ...
 
     def stop(self) -> None: ...
@@ -79,8 +51,8 @@ class OperationRun:
     result: OperationResult | None = None
 
 
-CRASH_MESSAGE = "zktui failed while doing this"
-CRASH_HINT = "What it had sent may have been carried out: look at the ensemble before you begin it again."
+CRASH_MESSAGE = "Internal error"
+CRASH_HINT = "Some changes may have been applied. Check the ensemble before you retry."
 
 
 def _reraise(error: Exception) -> str:
@@ -117,10 +89,11 @@ class OperationRunner:
                 run.result = await operation.execute(
                     confirmation, lambda timestamp, text: run.lines.append((timestamp, text))
                 )
+            except RunStartError as error:
+                run.result = OperationResult(False, f"{error.message} {error.hint}".strip())
             except Exception as error:  # noqa: BLE001  # A crashed run must not appear to run forever.
-                run.result = OperationResult(
-                    False, f"{CRASH_MESSAGE} ({type(error).__name__}). {CRASH_HINT} {self._report_error(error)}"
-                )
+                text = f"{CRASH_MESSAGE} ({type(error).__name__}). {CRASH_HINT} {self._report_error(error)}"
+                run.result = OperationResult(False, text, is_unknown=True)
             self._on_finished(run)
 
         self._task = spawn_task(execute(), f"work: {operation.title}")

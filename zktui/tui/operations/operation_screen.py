@@ -13,16 +13,10 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.operations.operation import (
-    Operation,
-    OperationPreview,
-    OperationResult,
-    OperationRun,
-    OperationRunner,
-    list_stop_codes,
-)
+from zktui.tui.operations.operation import Operation, OperationRun, OperationRunner
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.member_problems import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
@@ -30,25 +24,29 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, PageRow, build_row
+from zktui.tui.widgets.page import Page, PageRow, build_heading, build_row
 from zktui.tui.widgets.pane import Pane
+from zktui.util.document import FAILED, Document, Paragraph, Styled, TextStyle, build_section
 from zktui.util.text import format_time
 
 REFRESH_INTERVAL = 0.2
 """Seconds between checks for new progress lines."""
-BLANK_ROW = build_row()
+MAX_CONFIRMED_PROBLEMS = 3
+"""The number of problems that the confirmation repeats. The preview lists them all."""
 
 
 class OperationScreen(CancelOnRemoveMixin, Screen[None]):
     """Previews an operation and shows its progress. Closing the screen stops nothing, and reopening shows the run."""
 
-    ERROR_SUBJECT = "This screen"
-    ERROR_HINT = "r reloads; work in progress continues."
+    ERROR_SUBJECT = "The operation screen"
+    ERROR_HINT = "Press r to reload. A running operation continues."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("s", "start", "Start"),
+        Binding("enter", "start", "Start"),
+        Binding("s", "start", "Start", show=False),
         Binding("x", "stop", "Stop"),
-        Binding("r", "reload", "Read again"),
+        Binding("r", "reload", "Refresh"),
         Binding("escape", "dismiss", "Back"),
     ]
 
@@ -78,7 +76,7 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         self._operation = shown
         self._first_seen = FirstSeenTracker()
         self._preview: OperationPreview | None = None
-        self._page = Page(follow=self._run is not None)
+        self._page = Page()
         self._pane = Pane(self._page)
         self._painted_state = (-1, False)
 
@@ -98,11 +96,10 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
     def action_reload(self) -> None:
         """Reload the preview, and discard the result of a finished run."""
         if self._runner.active_run is None:
-            self._run = None
+            self._run = self._preview = None
             self.run_worker(self._prepare, name="operation: prepare", exclusive=True)
 
     async def _prepare(self) -> None:
-        self._preview = None
         self._paint()
         self._preview = await self._operation.prepare()
         self._paint()
@@ -129,25 +126,22 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         if run is not None:
             self._painted_state = (len(run.lines), run.result is not None)
             self._page.show(_build_progress_rows(run))
-            self._page.scroll_end(animate=False)
+            # The result comes first, and the progress lines follow it.
+            (self._page.scroll_end if run.result is None else self._page.scroll_home)(animate=False)
             self._pane.set_title_spans(f"{self._operation.title} ", _build_status_span(run.result))
         elif self._preview is None:
-            self._page.show([build_row(" ", [Span("Reading. Nothing is changed.", Tone.DIM)])])
-            self._pane.set_title_spans(f"{self._operation.title} ", Span("… reading", Tone.WAITING))
+            self._page.show([build_row(" ", [Span("Running checks (dry run)…", Tone.DIM)])])
+            self._pane.set_title_spans(f"{self._operation.title} ", Span("… loading", Tone.WAITING))
         else:
-            self._page.show(_build_preview_rows(self._preview))
-            ready = self._preview.can_start
-            status = Span("✓ s starts it", Tone.SAFE) if ready else Span("✗ nothing to start", Tone.BLOCKED)
-            if self._preview.view_only:
-                status = Span("· read-only", Tone.DIM)
-            elif ready and (self._preview.obstacles or list_stop_codes(self._preview.findings)):
-                status = Span("! blocked: see below", Tone.WAITING)
-            self._pane.set_title_spans(f"{self._operation.title} ", status)
+            self._page.show(build_document_rows(self._preview.document))
+            self._pane.set_title_spans(
+                f"{self._operation.title} ", Span("· nothing changed yet" if self._preview.can_start else "", Tone.DIM)
+            )
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        if action == "start" and self._preview is not None and self._preview.view_only:
+        if action == "start" and self._preview is not None and self._preview.is_view_only:
             return False
         if action == "start":
             return True if self._run is None and self._preview is not None and self._preview.can_start else None
@@ -161,7 +155,7 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         preview = self._preview
         if preview is None or not preview.can_start or self._run is not None:
             return
-        self._acknowledge(preview, [finding for finding in preview.findings if finding.needs_acknowledgment])
+        self._acknowledge(preview, preview.stops)
 
     def _acknowledge(self, preview: OperationPreview, stops: Sequence[Finding]) -> None:
         """Ask for a typed confirmation of each stop in turn, and then ask whether to start."""
@@ -173,17 +167,16 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
             if confirmed:
                 self._acknowledge(preview, stops[1:])
 
-        rows = [build_row("", [Span(stops[0].text, Tone.BLOCKED)])]
+        rows = [build_row("", [Span(to_sentence(stops[0].text), Tone.BLOCKED)])]
         confirmation = get_confirmation(stops[0].code) or stops[0].code
-        dialog = ConfirmScreen("Accept this risk?", rows, "accept it", confirmation=confirmation, danger=True)
+        dialog = ConfirmScreen("Accept this risk?", rows, "accept the risk", confirmation=confirmation, danger=True)
         get_app(self).push_screen(dialog, on_answered)
 
     def _confirm(self, preview: OperationPreview) -> None:
-        rows = [build_row("", [Span(f"! {obstacle}", Tone.WAITING)]) for obstacle in preview.obstacles]
-        rows = rows or [build_row("", [Span("Nothing blocks it now.", Tone.SAFE)])]
+        rows = build_document_rows(_build_confirmation(preview), full_names=True)
         confirmation, title = preview.confirmation, f"{self._operation.title}?"
         dialog = ConfirmScreen(
-            title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.obstacles or confirmation)
+            title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.problems or confirmation)
         )
 
         def on_answered(confirmed: bool | None) -> None:
@@ -195,38 +188,43 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         get_app(self).push_screen(dialog, on_answered)
 
     def action_stop(self) -> None:
-        rows = [build_row("", [Span("The request already sent will finish; nothing else is started.")])]
+        rows = [build_row("", [Span("The current request finishes. No further changes are made.")])]
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
                 self._operation.stop()
 
         get_app(self).push_screen(
-            ConfirmScreen("Stop it?", rows, "stop it", "keep it running", unguarded=True), on_answered
+            ConfirmScreen("Stop this operation?", rows, "stop", "keep running", unguarded=True), on_answered
         )
 
 
 def _build_status_span(result: OperationResult | None) -> Span:
     if result is None:
-        return Span("▸ under way", Tone.WAITING)
-    return Span("✓ done", Tone.SAFE) if result.succeeded else Span("✗ not done", Tone.BLOCKED)
+        return Span("▸ running", Tone.WAITING)
+    if result.is_unknown:
+        return Span("? outcome unknown", Tone.WAITING)
+    return Span("✓ done", Tone.SAFE) if result.succeeded else Span("✗ not completed", Tone.BLOCKED)
 
 
-def _build_preview_rows(preview: OperationPreview) -> Sequence[PageRow]:
-    if preview.view_only:
-        return preview.rows
-    rows = [build_row(Span(" ! ", Tone.WAITING), [Span(obstacle, Tone.WAITING)]) for obstacle in preview.obstacles]
-    if not rows and not list_stop_codes(preview.findings):
-        rows = [build_row(Span(" ✓ ", Tone.SAFE), [Span("nothing blocks it now", Tone.SAFE)])]
-    for finding in preview.findings:
-        mark, tone = (" ✗ ", Tone.BLOCKED) if finding.needs_acknowledgment else (" ! ", Tone.WAITING)
-        rows.append(build_row(Span(mark, tone), [Span(finding.text, tone)]))
-    return [*rows, BLANK_ROW, *preview.rows]
+def _build_confirmation(preview: OperationPreview) -> Document:
+    """Repeat the summary, and the problems that the confirmation overrides."""
+    shown = preview.problems[:MAX_CONFIRMED_PROBLEMS]
+    hidden = len(preview.problems) - len(shown)
+    return (
+        build_section("", Paragraph(Styled(preview.summary, TextStyle.STRONG))),
+        build_section(
+            "",
+            Paragraph(Styled("You are overriding:", TextStyle.WARNING)) if shown else None,
+            (Paragraph(to_sentence(problem.text), FAILED) for problem in shown),
+            Paragraph(f"and {hidden} more (see the preview)", indent=1) if hidden else None,
+        ),
+    )
 
 
 def _build_progress_rows(run: OperationRun) -> Sequence[PageRow]:
-    rows = [build_row([Span(f" {format_time(timestamp)}  ", Tone.DIM)], text) for timestamp, text in run.lines]
+    rows = [build_row([Span(f" {format_time(at)}  ", Tone.DIM)], text, shorten=True) for at, text in run.lines]
     if run.result is None:
         return [*rows, build_row(" ", [Span("…", Tone.WAITING)])]
-    mark, tone = ("✓", Tone.SAFE) if run.result.succeeded else ("✗", Tone.BLOCKED)
-    return [*rows, BLANK_ROW, build_row(Span(f" {mark} ", tone), [Span(run.result.text, tone)])]
+    progress = [build_row(), build_heading("Progress"), *rows] if rows else []
+    return [*build_document_rows(run.result.document), *progress]

@@ -32,7 +32,7 @@ def iter_operation_commands(
 
     if runner.active_run is not None:
         yield SystemCommand(
-            f"Under way: {runner.active_run.operation.title}", "show its progress", lambda: open_operation(None)
+            f"Running: {runner.active_run.operation.title}", "Show its progress", lambda: open_operation(None)
         )
     if session.objects is not None and not session.settings.all_namespaces:
         yield _build_deploy_command(app, session, open_operation)
@@ -59,7 +59,7 @@ def _build_deploy_command(
 
     return SystemCommand(
         "Deploy an ensemble",
-        f"{command_hints.format_zktui('deploy')}: shows what would be created first",
+        f"{command_hints.format_zktui('deploy')} (shows a preview first)",
         lambda: app.push_screen(DeployFormScreen(session.context.namespace), on_submitted),
     )
 
@@ -100,7 +100,7 @@ def _iter_rollout_commands(
         command = format_command(
             *((action.value,) if action is UpdateAction.SET_RESOURCES else ("rollout", action.value))
         )
-        yield SystemCommand(ACTION_TITLES[action], f"{command}: shows what would happen first", make_opener(action))
+        yield SystemCommand(ACTION_TITLES[action], f"{command} (shows a preview first)", make_opener(action))
 
 
 def _iter_finish_commands(
@@ -111,10 +111,10 @@ def _iter_finish_commands(
 
     for drill in drills.list_unfinished():
         create_operation = partial(FinishDrillOperation, drills, drill)
-        title = f"Drill: finish the one of {drill.namespace}/{drill.name} that was cut off"
+        title = f"Drill: finish the interrupted storage drill on {drill.namespace}/{drill.name}"
         yield SystemCommand(
             title,
-            f"{drill.finish_command}: shows what would happen first",
+            f"{drill.finish_command} (shows a preview first)",
             lambda create=create_operation: open_operation(create()),
         )
 
@@ -124,16 +124,18 @@ def _iter_drill_commands(
 ) -> Iterator[SystemCommand]:
     from zktui.tui.operations.drill import ProcessDrillOperation, StorageDrillOperation  # noqa: PLC0415  # as above
 
-    hint = "shows what would happen first, and asks for a typed name"
+    hint = "(shows a preview first)"
     for member in view.members:
         name = member.pod.name
         create_operation = partial(ProcessDrillOperation, drills, view.ensemble, name)
-        command = f"{command_hints.format_zktui('drill', 'process', name, namespace=view.ensemble.namespace)}: {hint}"
+        command = f"{command_hints.format_zktui('drill', 'process', name, namespace=view.ensemble.namespace)} {hint}"
         yield SystemCommand(
-            f"Drill: end the server of {name}", command, lambda create=create_operation: open_operation(create())
+            f"Drill: kill the ZooKeeper process in {name}",
+            command,
+            lambda create=create_operation: open_operation(create()),
         )
-    for orphan, scope in ((True, "keep its pods"), (False, "and its pods, an outage")):
+    for orphan, scope in ((True, "pods keep running"), (False, "with outage")):
         create_operation = partial(StorageDrillOperation, drills, view.ensemble, orphan=orphan)
-        title = f"Drill: delete the StatefulSet, {scope}"
-        command = f"{command_hints.format_zktui('drill', 'storage', namespace=view.ensemble.namespace)}: {hint}"
+        title = f"Drill: delete and recreate the StatefulSet ({scope})"
+        command = f"{command_hints.format_zktui('drill', 'storage', namespace=view.ensemble.namespace)} {hint}"
         yield SystemCommand(title, command, lambda create=create_operation: open_operation(create()))

@@ -19,8 +19,8 @@ from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements | None]):
     """Asks for requests and limits in the syntax of kubectl set resources. The result is None if the user cancels."""
 
-    ERROR_SUBJECT = "This question"
-    ERROR_HINT = "esc leaves it; nothing has been done."
+    ERROR_SUBJECT = "The resources form"
+    ERROR_HINT = "Press esc to close it. Nothing was changed."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss(None)", "Back")]
     DEFAULT_CSS = """
     ResourcesFormScreen { align: center middle; background: $background 60%; }
@@ -36,9 +36,9 @@ class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements |
         with Vertical() as box:
             box.border_title = to_content("CPU and memory of each member")
             yield Static(to_content(Span("requests", Tone.STRONG)))
-            yield Input(placeholder="cpu=300m,memory=1Gi", compact=True, id="requests")
+            yield Input(placeholder="e.g. cpu=300m,memory=1Gi", compact=True, id="requests")
             yield Static(to_content(Span("limits", Tone.STRONG)))
-            yield Input(placeholder="memory=1Gi", compact=True, id="limits")
+            yield Input(placeholder="e.g. memory=1Gi", compact=True, id="limits")
             yield Static(id="status")
 
     def on_mount(self) -> None:
@@ -47,7 +47,7 @@ class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements |
     def _show_status(self, error: str) -> None:
         keys = [
             Span("enter ", Tone.KEY),
-            Span("look at what would change   "),
+            Span("preview   "),
             Span("esc ", Tone.KEY),
             Span("back"),
         ]
@@ -69,4 +69,4 @@ class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements |
         if resources:
             self.dismiss(resources)
         else:
-            self._show_status("nothing was asked for")
+            self._show_status("Enter requests, limits or both.")

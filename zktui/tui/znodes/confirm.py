@@ -5,23 +5,20 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from zktui.tui.support.text import Span
-from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
-from zktui.tui.widgets.page import build_row
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.znodes.progress import ProgressTask
-from zktui.znodes.edit.describe import describe_plan
+from zktui.znodes.edit.documents import build_plan_document, format_title
 from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 
-_MAX_SHOWN = 2
-"""The maximum number of entries of each list, so that the dialog fits into 23 rows."""
+_MAX_SHOWN = 5
+"""The maximum number of entries of each list. The dialog scrolls if they do not fit."""
 
 
 class EditQuestion(NamedTuple):
-    title: str
     verb: str
-    """The action of the dialog's confirmation key, for example "delete it"."""
+    """The action of the dialog's confirmation key, for example "delete"."""
     path: str = ""
     """The znode that the change is about. Typing it in the dialog is the only way to lift its protection."""
     must_type_path: bool = False
@@ -41,7 +38,7 @@ class PlanDialog:
         return self._task.start_phase("Planning", DEFAULT_RATE)
 
     def start_writing(self, total: int, rate: float) -> Progress:
-        return self._task.start_phase("Changing", rate, total)
+        return self._task.start_phase("Applying", rate, total)
 
     def show_plan(self, plan: EditPlan) -> None:
         """Do nothing, because `confirm` shows the plan in its dialog."""
@@ -51,19 +48,15 @@ class PlanDialog:
 
     def confirm(self, plan: EditPlan) -> bool:
         question, path = self._question, self._get_confirmation_path(plan)
-        lines = list(describe_plan(plan, _MAX_SHOWN))
         protection = plan.protected.get(path)
         if question.optional and not protection and not plan.has_warnings:
             return True
-        rows = [build_row("", Span(plan.edit.description, Tone.STRONG))]
-        rows += [build_row("", Span(line.text, Tone.WAITING if line.is_warning else Tone.PLAIN)) for line in lines]
-        if protection:
-            rows.append(build_row("", Span(f"⚠ {path} is protected ({protection}).", Tone.BLOCKED)))
-        rows.append(build_row("", Span(f"On {plan.ensemble_id}. A backup is kept.", Tone.DIM)))
+        title = f"{format_title(plan.edit)}?"
+        rows = build_document_rows(build_plan_document(plan, _MAX_SHOWN), full_names=True)
         confirmation = path if question.must_type_path or protection else ""
         return self._task.ask(
             lambda: ConfirmScreen(
-                question.title, rows, question.verb, "cancel", confirmation=confirmation, danger=bool(confirmation)
+                title, rows, question.verb, "cancel", confirmation=confirmation, danger=bool(confirmation)
             )
         )
 

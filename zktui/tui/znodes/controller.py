@@ -323,7 +323,7 @@ class BrowserController:
                 return f"{path} does not exist" if error.not_found else error.reason
         if branch.state is not BranchState.LISTED:
             branch.pin(name)
-        return None if name in branch.names else f"{path} came and went"
+        return None if name in branch.names else f"{path} was just deleted"
 
     # -- deleted znodes
 
@@ -349,7 +349,7 @@ class BrowserController:
         for path in {join_path(branch.path, name) for name in branch.deleted} - self._deleted_at.keys():
             self._deleted_at[path] = time.monotonic()
             if f"{self._selected}/".startswith(f"{path}/"):
-                self._on_data(self._selected, BrowserError(f"{self._selected} does not exist any more", not_found=True))
+                self._on_data(self._selected, BrowserError(f"{self._selected} was deleted", not_found=True))
 
     def _mark_present(self, path: str) -> None:
         """Record that the znode exists, restoring its row if it was deleted and has been created again."""

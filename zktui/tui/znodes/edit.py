@@ -13,19 +13,19 @@ from textual.app import App
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.external_editor import can_edit, edit_text
 from zktui.tui.znodes.confirm import EditQuestion, PlanDialog
 from zktui.tui.znodes.forms import build_acl_form, build_create_form
 from zktui.tui.znodes.progress import DiffScreen, ProgressScreen, ProgressTask, has_conflict_markers, merge_with_markers
-from zktui.util.text import format_count, format_time, sanitize
+from zktui.util.text import sanitize
 from zktui.znodes.edit import single_znode
 from zktui.znodes.edit.backup import find_last_change
 from zktui.znodes.edit.delete import build_delete_edit
-from zktui.znodes.edit.describe import describe_failure, describe_leftovers
+from zktui.znodes.edit.documents import build_result_report
 from zktui.znodes.edit.execute import EditResult, WriteAccess, execute_edit
 from zktui.znodes.edit.operations import Edit
 from zktui.znodes.edit.undo import build_undo_edit
-from zktui.znodes.edit.writer import EditOutcome
 from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
 from zktui.znodes.fetch import fetch_znode
 from zktui.znodes.formats.render import format_size
@@ -33,7 +33,10 @@ from zktui.znodes.progress import DEFAULT_RATE, Progress
 from zktui.znodes.tree_model import get_basename
 
 T = TypeVar("T")
-HEX_HEADER = "# Not plain text: its bytes, in hex."
+HEX_HEADER = "# Binary data, shown as hex bytes."
+EPHEMERAL_NOTE = "It exists until zktui exits or loses its session."
+MAX_NOTIFIED = 2
+"""The maximum number of entries of each list in a notification."""
 
 
 class ZnodeEditor:
@@ -53,14 +56,13 @@ class ZnodeEditor:
         znode = await self._app.push_screen_wait(build_create_form(parent))
         if znode is None:
             return ""
-        question = EditQuestion(f"Create {znode.path}?", "create it", optional=True)
+        question = EditQuestion("create", optional=True)
         execution = await self._execute(
             single_znode.build_create_edit(znode), question, held if znode.mode.is_ephemeral else None
         )
         outcome = execution and execution.outcome
         path = outcome.last_result.path if outcome is not None and outcome.last_result is not None else ""
-        lifetime = ", until zktui exits or loses the session" if znode.mode.is_ephemeral else ""
-        self._report_result(execution, lambda _: f"Created {path}{lifetime}")
+        self._report_result(execution, EPHEMERAL_NOTE if znode.mode.is_ephemeral else "")
         return path
 
     async def set_acl(self, path: str) -> bool:
@@ -69,12 +71,8 @@ class ZnodeEditor:
             return False
         acl, recursive = answer
         edit = single_znode.build_acl_edit(path, acl, recursive=recursive, expected_stat=znode.stat)
-        execution = await self._execute(
-            edit, EditQuestion(f"Change the ACL of {path}?", "change it", path, must_type_path=True)
-        )
-        return self._report_result(
-            execution, lambda outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}"
-        )
+        execution = await self._execute(edit, EditQuestion("change the ACL", path, must_type_path=True))
+        return self._report_result(execution)
 
     async def edit(self, path: str) -> bool:
         """Open the value in the user's editor, show the diff, and write it if the znode's version is unchanged."""
@@ -90,13 +88,13 @@ class ZnodeEditor:
                 if not text.endswith("\n") and edited.endswith("\n"):
                     edited = edited[:-1]  # editors add a final newline that the user did not intend
             if edited == text:
-                self._notify(f"{path} stays as it is: its value was not changed.", "information")
+                self._notify(f"No changes to {path}.", "information")
                 return False
             data = _from_editor_text(edited, as_hex=as_hex)
             if data is None:
-                warning = "These are not pairs of hex digits: e edits it again."
+                warning = "Invalid hex: each byte needs two hex digits. Press e to edit."
             title = (
-                Span("Change ", Tone.STRONG),
+                Span("Edit ", Tone.STRONG),
                 f"{path} · v{original.stat.version} · {format_size(len(data or b''))}",
             )
             answer = await self._app.push_screen_wait(DiffScreen(title, text, edited, warning))
@@ -106,15 +104,15 @@ class ZnodeEditor:
             if open_editor or data is None:
                 continue
             if has_conflict_markers(edited) and not has_conflict_markers(text):
-                warning = "It still has marks of a conflict: e edits it again."
+                warning = "Conflict markers remain. Press e to resolve them."
                 continue
-            question = EditQuestion(f"Change {path}?", "write it", path, optional=True)
+            question = EditQuestion("write", path, optional=True)
             execution = await self._execute(
                 single_znode.build_set_edit(path, data, expected_stat=original.stat), question
             )
             outcome = execution and execution.outcome
             if outcome is not None and outcome.error is None:
-                return self._report_result(execution, lambda _: f"Wrote {path}")
+                return self._report_result(execution)
             # Whatever the outcome was, the znode's current value determines the next step.
             current = await self._read("Reading", lambda client, _: fetch_znode(client, path))
             theirs = _to_editor_text(current.data, as_hex=as_hex) if current is not None else None
@@ -122,12 +120,12 @@ class ZnodeEditor:
                 self._notify(f"{path} was not written. {self._save_unwritten(path, edited)}")
                 return False
             if current.data == data:
-                self._notify(f"Wrote {path}. U undoes it.", "information")
+                self._notify(f"Wrote {path}. Press U to undo.", "information")
                 return True
             if theirs == text:
-                warning = f"It was not written: {outcome.error}." if outcome is not None else "It was not written."
+                warning = f"Not written: {outcome.error}." if outcome is not None else "Not written."
             else:
-                warning = "Another client changed it meanwhile: this is over what is there now."
+                warning = "Another client changed this znode. The diff is against its current value."
                 edited, open_editor = merge_with_markers(edited, theirs), True
             original, text = current, theirs
 
@@ -135,9 +133,9 @@ class ZnodeEditor:
         if path == "/":
             self._notify("/ cannot be deleted from the browser.")
             return False
-        question = EditQuestion(f"Delete {path}?", "delete it", path, must_type_path=True)
+        question = EditQuestion("delete", path, must_type_path=True)
         execution = await self._execute(build_delete_edit(path, recursive=True), question)
-        return self._report_result(execution, lambda outcome: f"Deleted {format_count(outcome.applied, 'znode')}")
+        return self._report_result(execution)
 
     async def undo(self) -> bool:
         """Undo the last change of this ensemble that is not undone."""
@@ -149,12 +147,9 @@ class ZnodeEditor:
         if backups is None:
             return False
         if (backup := backups[0]) is None:
-            self._notify("There is no change of this ensemble to undo.", "information")
+            self._notify("Nothing to undo on this ensemble.", "information")
             return False
-        question = EditQuestion(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
-        return self._report_result(
-            await self._execute(build_undo_edit(backup), question), lambda _: f"Undone: {backup.description}"
-        )
+        return self._report_result(await self._execute(build_undo_edit(backup), EditQuestion("undo")))
 
     async def _read(self, label: str, work: Callable[[ZnodeClient, Progress], T]) -> T | None:
         """Return the result of `work` on a read-only session, or None after showing its error."""
@@ -176,7 +171,7 @@ class ZnodeEditor:
                 return execute_edit(edit, self._open_client(), PlanDialog(task, question), access)
             except ProtectedZnodesError as error:
                 flag = shlex.join(["--unprotect", next(iter(error.reasons))])
-                raise ChangeRefusedError(str(error), f"To go ahead, use zktui znode with {flag}") from None
+                raise ChangeRefusedError(str(error), f"To override this, run zktui znode with {flag}") from None
             except ChangeRefusedError as error:  # its hint may name flags, which the browser does not have
                 raise ChangeRefusedError(
                     str(error), f"With zktui znode: {error.hint}" if "--" in error.hint else error.hint
@@ -191,22 +186,14 @@ class ZnodeEditor:
             return None
         return result[0]
 
-    def _report_result(self, execution: EditResult | None, summarize: Callable[[EditOutcome], str]) -> bool:
+    def _report_result(self, execution: EditResult | None, note: str = "") -> bool:
         """Show the outcome, and return whether anything may have changed."""
         if execution is None or execution.outcome is None:
             return False
-        plan, outcome = execution.plan, execution.outcome
-        is_undo = plan.edit.undoes is not None
-        undo_hint = " U undoes it." if outcome.backup_id and not is_undo else ""
-        problems = list(describe_leftovers(outcome, 2))
-        if outcome.error is not None:
-            self._notify("\n".join([describe_failure(outcome, plan.total) + undo_hint, *problems]))
-        elif is_undo and (missed := plan.skipped.count + outcome.skipped.count):
-            self._notify("\n".join([f"{summarize(outcome)}, except for {format_count(missed, 'znode')}.", *problems]))
-        else:
-            message = summarize(outcome) if plan.total or is_undo else "There was nothing to change"
-            self._notify(f"{message}.{undo_hint}", "information")
-        return bool(outcome.backup_id)
+        report = build_result_report(execution.plan, execution.outcome, MAX_NOTIFIED, note=note)
+        lines = ((row.head + row.body).plain.strip() for row in build_document_rows(report.document, full_names=True))
+        self._notify("\n".join(lines), "information" if report.is_complete else "warning")
+        return bool(execution.outcome.backup_id)
 
     def _save_unwritten(self, path: str, text: str) -> str:
         """Save an edit that could not be written, and return a sentence that says where."""
@@ -219,8 +206,8 @@ class ZnodeEditor:
             file.touch(mode=0o600)
             file.write_text(text, "utf-8", "surrogateescape", newline="")
         except OSError as error:
-            return f"Your text could not be saved to {file}: {error.strerror}."
-        return f"Your text is saved in {file}."
+            return f"Cannot save your edit to {file}: {error.strerror}."
+        return f"Your edit is saved in {file}."
 
     def _notify(self, message: str, severity: str = "warning") -> None:
         timeout = 4 if severity == "information" else 12

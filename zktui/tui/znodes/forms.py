@@ -18,14 +18,23 @@ CREATE_MODES = {mode.name.lower().replace("_", " "): mode for mode in CreateMode
 def build_route_form(route: SessionRoute, members: Sequence[str]) -> FormScreen[SessionRoute]:
     login, tls, port = route.credentials.login, route.credentials.tls or TlsFiles(), route.credentials.port
     fields = (
-        FormField("member", "member", f"any of {', '.join(members)}", route.member),
-        FormField("user", "user", "none; digest:USER or sasl:USER", f"{login.scheme}:{login.user}" if login else ""),
+        FormField(
+            "member",
+            "member",
+            f"{members[0]} or another member (default: any)" if members else "default: any",
+            route.member,
+        ),
+        FormField(
+            "user", "user", "digest:USER or sasl:USER (default: none)", f"{login.scheme}:{login.user}" if login else ""
+        ),
         FormField("password", "password", f"${PASSWORD_ENV_VAR}", login.password if login else "", secret=True),
-        FormField("address", "address", "port-forward; or HOST:PORT,…/chroot", route.address),
-        FormField("port", "port", "the ensemble's client port", str(port or "")),
-        FormField("tls", "TLS", "no; yes, or the CA's file", (tls.ca or "yes") if route.credentials.tls else ""),
-        FormField("cert", "certificate", "none; a PEM file", tls.cert),
-        FormField("key", "its key", "in the same file", tls.key),
+        FormField("address", "address", "HOST:PORT,…/chroot (default: port-forward)", route.address),
+        FormField("port", "port", "default: the ensemble's client port", str(port or "")),
+        FormField(
+            "tls", "TLS", "yes, no or a CA file (default: no)", (tls.ca or "yes") if route.credentials.tls else ""
+        ),
+        FormField("cert", "certificate", "PEM file (default: none)", tls.cert),
+        FormField("key", "private key", "PEM file (default: the certificate file)", tls.key),
         FormField("key-password", "key password", "none", tls.password, secret=True),
     )
     return FormScreen("Connect", fields, "connect", _parse_route)
@@ -36,10 +45,10 @@ def _parse_route(values: FormValues) -> SessionRoute | str:
     if values["user"]:
         scheme, _, user = values["user"].partition(":")
         if scheme not in ("digest", "sasl") or not user or ":" in user:
-            return "the user is digest:USER or sasl:USER"
+            return "The user must be digest:USER or sasl:USER."
         login = Login(scheme, user, values["password"] or os.environ.get(PASSWORD_ENV_VAR, ""))
     if port and not (port.isdecimal() and len(port) < 6 and 0 < int(port) < 65536):
-        return "the port is a number from 1 to 65535"
+        return "The port must be a number from 1 to 65535."
     if values["tls"] not in ("", "no") or values["cert"]:
         ca = "" if values["tls"] in ("yes", "no") else values["tls"]
         ca, cert, key = map(os.path.expanduser, (ca, values["cert"], values["key"]))
@@ -50,12 +59,12 @@ def _parse_route(values: FormValues) -> SessionRoute | str:
 def build_create_form(parent: str) -> FormScreen[CreateZnode]:
     fields = (
         FormField("path", "path", "/path/of/the/new/znode", parent.rstrip("/") + "/"),
-        FormField("value", "value", "none (null); E edits it later", keep_whitespace=True),
-        FormField("mode", "mode", "persistent; ephemeral, sequential, container, ttl"),
-        FormField("ttl", "TTL", "seconds, for the mode ttl"),
+        FormField("value", "value", "default: null (press E later to edit it)", keep_whitespace=True),
+        FormField("mode", "mode", "persistent (default), ephemeral, sequential, container, ttl"),
+        FormField("ttl", "TTL", "seconds (ttl modes only)"),
         FormField("acl", "ACL", format_entry(OPEN_ACL[0])),
     )
-    return FormScreen("Create a znode", fields, "create it", _parse_new_znode)
+    return FormScreen("Create a znode", fields, "create", _parse_new_znode)
 
 
 def _parse_new_znode(values: FormValues) -> CreateZnode | str:
@@ -63,10 +72,10 @@ def _parse_new_znode(values: FormValues) -> CreateZnode | str:
     if error := find_path_error(values["path"], sequential=mode is not None and mode.is_sequential):
         return error
     if mode is None:
-        return f"the mode is one of: {', '.join(CREATE_MODES)}"
+        return f"The mode must be one of: {', '.join(CREATE_MODES)}"
     has_ttl = mode.has_ttl
     if has_ttl != bool(ttl) or (has_ttl and not (ttl.isdecimal() and len(ttl) < 10 and int(ttl))):
-        return "the modes ttl and ttl sequential need a TTL in seconds, and no other takes one"
+        return "The ttl modes need a TTL in seconds. Other modes must not have one."
     if isinstance(acl, str):
         return acl
     return CreateZnode(values["path"], values["value"].encode() or None, acl or OPEN_ACL, mode, int(ttl or 0) * 1000)
@@ -76,16 +85,16 @@ def build_acl_form(path: str, current: Sequence[AclEntry]) -> FormScreen[tuple[t
     """Return a form whose result is the ACL entries, and whether they apply to the whole subtree."""
 
     def parse(values: FormValues) -> tuple[tuple[AclEntry, ...], bool] | str:
-        acl = _parse_acl(values["acl"]) or "an ACL needs at least one entry"
+        acl = _parse_acl(values["acl"]) or "An ACL needs at least one entry."
         if values["recursive"] not in ("", "no", "yes"):
-            return "recursive is yes or no"
+            return "Recursive must be yes or no."
         return acl if isinstance(acl, str) else (acl, values["recursive"] == "yes")
 
     fields = (
         FormField("acl", "ACL", "SCHEME:ID:PERMS; …", "; ".join(map(format_entry, current))),
-        FormField("recursive", "recursive", "no; or yes"),
+        FormField("recursive", "recursive", "yes or no (default: no)"),
     )
-    return FormScreen(f"ACL of {path}", fields, "review it", parse)
+    return FormScreen(f"ACL of {path}", fields, "preview", parse)
 
 
 def _parse_acl(text: str) -> tuple[AclEntry, ...] | str:

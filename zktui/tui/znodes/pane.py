@@ -46,17 +46,17 @@ VALUE_TOOLS = ("save", "pipe")
 """Tools that need no session of their own."""
 READ_ERROR_KEY = "read znodes"
 """The key under which an internal error in a read is reported and cleared."""
-_WAITING_MESSAGE = "Waiting for a member that serves."
+_WAITING_MESSAGE = "Waiting for a member to come up."
 
 
 class ZnodePane(CancelOnRemoveMixin, Horizontal):
     """Browses the znodes of the current ensemble. `focus()` focuses the tree."""
 
-    ERROR_SUBJECT = "What is shown of znodes"
-    ERROR_HINT = "r reads again."
+    ERROR_SUBJECT = "The znode browser"
+    ERROR_HINT = "Press r to refresh."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("slash", "filter", "Filter siblings", key_display="/"),
-        Binding("escape", "clear_filter", "No filter"),
+        Binding("escape", "clear_filter", "Clear filter"),
         Binding("g", "go", "Go to"),
         Binding("v", "cycle_format", "View as"),
         Binding("s", "show_stat", "Stat"),
@@ -64,7 +64,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         Binding("r", "refresh", "Refresh"),
         Binding("y", "copy", "Copy path"),
         Binding("Y", "copy_value", "Copy value"),
-        Binding("F", "tool('find')", "Find below"),
+        Binding("F", "tool('find')", "Search subtree"),
         Binding("E", "tool('edit')", "Edit"),
         Binding("C", "tool('create')", "Create"),
         Binding("D,delete", "tool('delete')", "Delete", key_display="D"),
@@ -72,8 +72,8 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         Binding("backspace", "back", "Back", key_display="⌫"),
         Binding("asterisk", "bookmark", "Bookmark", key_display="*"),
         Binding("w", "tool('save')", "Save value"),
-        Binding("T", "tool('usage')", "Totals below"),
-        Binding("L", "tool('connect')", "Log in, member"),
+        Binding("T", "tool('usage')", "Subtree sizes"),
+        Binding("L", "tool('connect')", "Connection"),
         Binding("vertical_line", "tool('pipe')", "Pipe value", key_display="|"),
         Binding("equals_sign", "tool('compare')", "Compare", key_display="="),
         Binding("X", "tool('export')", "Export"),
@@ -168,7 +168,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             self._filtered_branch, self._has_data = None, False
             self._router.route = SessionRoute()
             self._history.set_ensemble(f"{key.namespace}/{key.name}" if key else "")
-            self._value_pane.show_message(_WAITING_MESSAGE if view else "There is no ensemble to browse.")
+            self._value_pane.show_message(_WAITING_MESSAGE if view else "No ensemble to browse.")
         self._controller.set_ensemble(view, reset=switched)
         serving = view is not None and any(member.role.is_serving for member in view.members)
         if serving != self._serving:
@@ -221,9 +221,9 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         route, member = self._router.route, self._controller.connected_member
         spans: list[Span] = []
         if self._stale_since and self._has_data:
-            spans.append(Span(f" · ⚠ old: as read before {self._stale_since.removeprefix('before ')}", Tone.BLOCKED))
+            spans.append(Span(f" · ⚠ stale: read before {self._stale_since.removeprefix('before ')}", Tone.BLOCKED))
         if route == SessionRoute():
-            spans.append(Span(f" · by {member}" if member and not self._stale_since else "", Tone.DIM))
+            spans.append(Span(f" · via {member}" if member and not self._stale_since else "", Tone.DIM))
         else:
             user = f" as {route.credentials.login.user}" if route.credentials.login else ""
             spans.insert(0, Span(f" · by {member or route.address or route.member or 'any'}{user}", Tone.WAITING))
@@ -289,7 +289,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         self._filtered_branch = self._tree.model.find_branch(path)
         if self._filtered_branch is not None:
             self._cursor_before_filter = self._tree.cursor
-            self._prompt.ask("filter", "/", f"part of a name below {path}", self._filtered_branch.filter)
+            self._prompt.ask("filter", "/", f"filter the children of {path}", self._filtered_branch.filter)
 
     def action_clear_filter(self) -> None:
         for branch in list(self._tree.model.iter_branches()):
@@ -324,7 +324,8 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         path = self._tree.cursor
         bookmarked = self._history.toggle_bookmark(path)
         self.notify(
-            f"{'Bookmarked' if bookmarked else 'No longer bookmarked:'} {path!a}. g and ↑ go there.", markup=False
+            f"Bookmarked {path!a}. Press g, then ↑ to return." if bookmarked else f"Removed bookmark {path!a}.",
+            markup=False,
         )
 
     def action_cycle_format(self) -> None:

@@ -51,8 +51,8 @@ async def run_pipe(command: str, data: bytes) -> tuple[bytes, int | None]:
 
 
 class PipeScreen(CancelOnRemoveMixin, Screen[None]):
-    ERROR_SUBJECT = "The command's output"
-    ERROR_HINT = "esc leaves it."
+    ERROR_SUBJECT = "The command output"
+    ERROR_HINT = "Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "copy", "Copy"), Binding("escape", "dismiss", "Back")]
 
     def __init__(self, path: str, command: str, data: bytes) -> None:
@@ -68,7 +68,7 @@ class PipeScreen(CancelOnRemoveMixin, Screen[None]):
 
     def on_mount(self) -> None:
         self._pane.set_title_spans(self._heading)
-        self._view.show_notice("Running… esc ends it.", Tone.WAITING)
+        self._view.show_notice("Running… Press esc to stop.", Tone.WAITING)
         self._view.focus()
         self.run_worker(self._run, name="pipe")
 
@@ -76,7 +76,7 @@ class PipeScreen(CancelOnRemoveMixin, Screen[None]):
         self._output, code = await run_pipe(self._command, self._data)
         rendered = await asyncio.to_thread(render_value, self._output, DisplayFormat.TEXT, 16)
         self._view.show_rows(rendered.rows, rendered.display_format)
-        ending = f"ended after {format_size(MAX_OUTPUT_BYTES)}" if code is None else f"exit code {code}"
+        ending = f"output truncated at {format_size(MAX_OUTPUT_BYTES)}" if code is None else f"exit code {code}"
         self._pane.set_title_spans(self._heading, Span(f" · {ending}", Tone.DIM if code == 0 else Tone.BLOCKED))
 
     def action_copy(self) -> None:

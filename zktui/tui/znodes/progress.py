@@ -56,8 +56,8 @@ class DialogRequested(Message):
 class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
     """Runs one function in a thread. The result is its return value, or a message that explains its failure."""
 
-    ERROR_SUBJECT = "This work"
-    ERROR_HINT = "x stops it."
+    ERROR_SUBJECT = "The progress dialog"
+    ERROR_HINT = "Press x to stop."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("x,escape", "stop", "Stop", key_display="x")]
     DEFAULT_CSS = """
     ProgressScreen { align: center middle; background: transparent; }
@@ -122,7 +122,7 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
         except BrowserError as error:
             self.dismiss(f"{error.reason}.")
         except Exception as error:  # noqa: BLE001  # the screen must close after any error
-            self.dismiss(f"zktui failed ({type(error).__name__}). {self.report_error(error)}")
+            self.dismiss(f"Internal error ({type(error).__name__}). {self.report_error(error)}")
         finally:
             self._threads.close()
 
@@ -144,12 +144,12 @@ DiffAnswer = Literal["write", "edit"]
 class DiffScreen(ErrorBoundaryMixin, Screen[DiffAnswer | None]):
     """Shows the diff of a change to a value, and asks whether to write it."""
 
-    ERROR_SUBJECT = "This difference"
-    ERROR_HINT = "esc leaves it; nothing has been written."
+    ERROR_SUBJECT = "The diff"
+    ERROR_HINT = "Nothing was changed. Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "answer('write')", "Write"),
         Binding("e,E", "answer('edit')", "Edit again", key_display="e"),
-        Binding("escape", "dismiss(None)", "Leave it as it is"),
+        Binding("escape", "dismiss(None)", "Discard"),
     ]
 
     def __init__(self, title: Sequence[Span | str], old: str, new: str, warning: str = "") -> None:
@@ -180,7 +180,7 @@ def build_diff_lines(old: str, new: str) -> Iterator[tuple[str, Tone]]:
     lines = difflib.unified_diff(old.split("\n"), new.split("\n"), lineterm="", n=3)
     for number, line in enumerate(lines):
         if number > MAX_DIFF_LINES:
-            yield "… and more", Tone.DIM
+            yield "… diff truncated", Tone.DIM
             return
         if number > 1:  # the first two lines are file headers
             yield line, tones.get(line[:1], Tone.PLAIN)

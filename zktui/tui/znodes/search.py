@@ -85,7 +85,7 @@ def make_match_builder(text: str) -> RowBuilder:
             if name_matches or offset >= 0:
                 start, end = max(0, offset - CONTEXT_BYTES), offset + len(needle) + CONTEXT_BYTES
                 excerpt = data[start:end].decode("utf-8", "replace")
-                match_cell = build_cell(f"…{excerpt}…") if offset >= 0 else build_cell("its name", Tone.DIM)
+                match_cell = build_cell(f"…{excerpt}…") if offset >= 0 else build_cell("name matches", Tone.DIM)
                 yield MATCH_TABLE.build_row(znode.path, znode, match_cell)
 
     return build_rows
@@ -104,8 +104,8 @@ def make_usage_builder(root: str) -> RowBuilder:
 class WalkScreen(CancelOnRemoveMixin, Screen[str]):
     """Shows rows for a subtree while it is read. Enter closes the screen with the path under the cursor."""
 
-    ERROR_SUBJECT = "What was found"
-    ERROR_HINT = "esc leaves it."
+    ERROR_SUBJECT = "The search results"
+    ERROR_HINT = "Press esc to close them."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "go", "Go to"),
         Binding("x", "stop", "Stop"),
@@ -155,9 +155,9 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
                 self._rows += batch[: MAX_ROWS - len(self._rows)]
                 self._grid.set_rows(self._rows)
                 if len(self._rows) == MAX_ROWS:
-                    self._end_message = f"ended after {MAX_ROWS:,}: a narrower search tells more"
+                    self._end_message = f"stopped at {MAX_ROWS:,} results; narrow the search"
                     break
-            self._end_message = self._end_message or "all read"
+            self._end_message = self._end_message or "complete"
         except StoppedError:
             self._end_message = "stopped"
         except BrowserError as error:
@@ -167,7 +167,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
                 with suppress(RuntimeError):
                     self._threads.submit(client.close)
             self._threads.close()
-        self._grid.set_empty_message("Nothing was found." if self._end_message == "all read" else "")
+        self._grid.set_empty_message("No matches." if self._end_message == "complete" else "")
         self._update_title()
         self.refresh_bindings()
 
@@ -194,7 +194,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
         tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._end_message else Tone.WAITING
         self._pane.set_title_spans(
             Span(self._heading, Tone.STRONG),
-            f" below {self._root} · {len(self._rows):,} found in {self._progress.znode_count:,} reads{denied} · ",
+            f" under {self._root} · {len(self._rows):,} found, {self._progress.znode_count:,} scanned{denied} · ",
             Span(state, tone),
         )
 

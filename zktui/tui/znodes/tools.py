@@ -82,22 +82,22 @@ class ZnodeTools:
 
         match name:
             case "find":
-                ask(f"find below {path}", "in names and values", "", partial(self._find, view, path))
+                ask(f"search {path}", "text in names or values", "", partial(self._find, view, path))
             case "save" if self._value_pane.require_value("save"):
-                ask("save to", "a new file", file, self._value_pane.save)
+                ask("save to", "new file", file, self._value_pane.save)
             case "pipe" if data := self._value_pane.require_value("pipe"):
                 pipe = partial(self._pipe, self._value_pane.path, data)
-                ask("|", "a command, such as jq .", self._last_pipe_command, pipe)
+                ask("|", "shell command, such as jq .", self._last_pipe_command, pipe)
             case "export":
-                ask("export to", "a new file; .gz packs it", f"{file}.jsonl", partial(editor.export, path))
+                ask("export to", "new file (.gz is compressed)", f"{file}.jsonl", partial(editor.export, path))
             case "import":
-                ask(f"import into {path}", "an export's file", "", lambda answer: compare(f"file:{answer}"))
+                ask(f"import into {path}", "export file", "", lambda answer: compare(f"file:{answer}"))
             case "compare":
                 others = [
                     _format_name(other) for other in self._session.store.get_view().ensembles if other.key != view.key
                 ]
                 suggestions = [f"{side}:{path}" for side in (*(pod.name for pod in rank_pods(view)), *others)]
-                ask("compare with", "/path, MEMBER:/path, a file; ↑", "", compare, suggestions)
+                ask("compare with", "/path, MEMBER:/path or a file (↑ for suggestions)", "", compare, suggestions)
             case "copy" | "move":
                 ask(f"{name} to", "/path/of/the/new/znode", path, copy)
             case "usage":
@@ -136,7 +136,7 @@ class ZnodeTools:
         if "/" not in name:
             return self._router.make_opener(view.ensemble, rank_pods(view), route._replace(member=name))()
         if (other := next((candidate for candidate in ensembles if _format_name(candidate) == name), None)) is None:
-            raise ConnectionLostError(f"There is no ensemble {name} in view")
+            raise ConnectionLostError(f"Ensemble {name} not found")
         return self._router.make_opener(other.ensemble, rank_pods(other), SessionRoute())()
 
     async def _change_route(self, view: EnsembleView, path: str) -> None:

@@ -25,7 +25,6 @@ from zktui.tui.znodes.edit import ZnodeEditor
 from zktui.tui.znodes.progress import build_diff_lines
 from zktui.util.text import format_count
 from zktui.znodes.acl import format_entry
-from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.apply_diff import (
     Comparison,
     build_diff_edit,
@@ -52,11 +51,8 @@ class SubtreeEditor(ZnodeEditor):
 
     async def copy(self, source: str, target: str, *, move: bool) -> bool:
         """Copy or move a subtree to a new path. Writing over existing znodes is left to the comparison."""
-        verb = "move" if move else "copy"
-        question = EditQuestion(f"{verb.capitalize()} {source}?", f"{verb} it", source, must_type_path=move)
-        execution = await self._execute(build_copy_edit(source, target, move=move), question)
-        copied = format_count(execution.plan.counts[ChangeKind.CREATE] if execution is not None else 0, "znode")
-        return self._report_result(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
+        question = EditQuestion("move" if move else "copy", source, must_type_path=move)
+        return self._report_result(await self._execute(build_copy_edit(source, target, move=move), question))
 
     async def export(self, path: str, name: str) -> bool:
         def write(client: ZnodeClient, progress: Progress) -> ExportStream:
@@ -73,7 +69,7 @@ class SubtreeEditor(ZnodeEditor):
             self._notify(message, "information")
         else:
             gaps = f"{stream.unreadable:,} unreadable, {stream.masked:,} with a masked ACL"
-            self._notify(f"{message} It is incomplete: {gaps}. Press L to log in.")
+            self._notify(f"{message} The export is incomplete: {gaps}. Press L to log in.")
         return False
 
     async def compare(
@@ -103,20 +99,18 @@ class SubtreeEditor(ZnodeEditor):
         if not selected:
             return False
         replaces = any(difference.left is not None for difference in selected)
-        execution = await self._execute(
-            build_diff_edit(path, selected), EditQuestion(f"Change {path}?", "apply it", path, replaces)
-        )
-        return self._report_result(execution, lambda outcome: f"Made {format_count(outcome.applied, 'change')}")
+        execution = await self._execute(build_diff_edit(path, selected), EditQuestion("apply", path, replaces))
+        return self._report_result(execution)
 
 
 class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
     """Shows a row for each znode that differs. The result is the differences that the user chose to apply here."""
 
-    ERROR_SUBJECT = "This comparison"
-    ERROR_HINT = "esc leaves it; nothing has been written."
+    ERROR_SUBJECT = "The comparison"
+    ERROR_HINT = "Nothing was changed. Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("a", "mark_all", "Choose all but deletions"),
-        Binding("enter", "apply", "Apply the chosen"),
+        Binding("a", "mark_all", "Select all except deletions"),
+        Binding("enter", "apply", "Apply selected"),
         Binding("escape", "dismiss(None)", "Back"),
     ]
 
@@ -125,16 +119,16 @@ class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
         self._comparison, self._other = comparison, other.removeprefix("file:")
         self._by_path = {difference.path: difference for difference in comparison.differences}
         self._obstacles = find_obstacles(comparison)
-        self._grid = Grid(COMPARISON_TABLE.columns, empty_message="Both are the same.", markable=not read_only)
+        self._grid = Grid(COMPARISON_TABLE.columns, empty_message="No differences.", markable=not read_only)
         self._page = Page()
 
     def compose(self) -> ComposeResult:
         comparison, list_pane, diff_pane = self._comparison, GridPane(self._grid), Pane(self._page)
         summary = f"{len(comparison.differences):,} differ" + (
-            f", {comparison.same_count:,} same" if comparison.is_complete else ", and more"
+            f", {comparison.same_count:,} same" if comparison.is_complete else " (list truncated)"
         )
         list_pane.set_title_spans(Span(summary, Tone.STRONG), f" · {comparison.root} and {self._other}")
-        diff_pane.set_title_spans("- here  + there", " · space chooses a line" if self._grid.markable else "")
+        diff_pane.set_title_spans("- current  + other", " · space selects" if self._grid.markable else "")
         yield from (list_pane, diff_pane, KeyBar())
 
     def on_mount(self) -> None:
@@ -162,7 +156,11 @@ class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
 
     def action_apply(self) -> None:
         marks = self._grid.marks
-        if problem := find_selection_error(self._comparison, marks) if marks else "Choose lines first, by space or a.":
+        if (
+            problem := find_selection_error(self._comparison, marks)
+            if marks
+            else "Nothing selected. Press space or a to select."
+        ):
             self.notify(problem, severity="warning", markup=False)
         else:
             self.dismiss([difference for difference in self._comparison.differences if difference.path in marks])
@@ -174,11 +172,11 @@ def _get_effect(difference: Difference) -> str:
 
 def _format_record(record: ZnodeRecord | None) -> str:
     if record is None:
-        return "(no such znode)"
+        return "(does not exist)"
     data = record.data or b""
     size = "null" if record.data is None else format_size(len(data))
     header = f"({size}; {' '.join(map(format_entry, record.acl or ()))})"
-    truncation_note = f"\n(the first {format_size(MAX_DIFF_BYTES)} are shown)" if len(data) > MAX_DIFF_BYTES else ""
+    truncation_note = f"\n(truncated to {format_size(MAX_DIFF_BYTES)})" if len(data) > MAX_DIFF_BYTES else ""
     return (
         record.read_error or f"{header}\n{data[:MAX_DIFF_BYTES].decode('utf-8', 'backslashreplace')}{truncation_note}"
     )
@@ -194,17 +192,17 @@ def _expand_path(name: str) -> Path:
     try:
         return Path(name).expanduser()
     except RuntimeError:
-        raise ChangeRefusedError(f"{name}: there is no such home directory.") from None
+        raise ChangeRefusedError(f"Cannot expand {name}: home directory not found.") from None
 
 
 def _build_difference_cell(difference: Difference) -> TableCell:
-    one_sided = {CREATES: "only there", DELETES: "only here"}
+    one_sided = {CREATES: "only in other", DELETES: "only in current"}
     return build_cell(one_sided.get(_get_effect(difference), f"conflict: {', '.join(difference.kinds)}"))
 
 
 def _build_effect_cell(difference: Difference, obstacle: str | None) -> TableCell:
     if obstacle:
-        return build_cell(f"left out: {obstacle}", Tone.DIM)
+        return build_cell(f"skipped: {obstacle}", Tone.DIM)
     effect = _get_effect(difference)
     return build_cell(effect, {CREATES: Tone.SAFE, OVERWRITES: Tone.WAITING, DELETES: Tone.BLOCKED}[effect])
 
@@ -212,5 +210,5 @@ def _build_effect_cell(difference: Difference, obstacle: str | None) -> TableCel
 COMPARISON_TABLE = TableLayout[Difference, str, str | None](
     (Column("ZNODE", 24, 100), lambda difference, root, _: build_cell(to_absolute(difference.path, root))),
     (Column("DIFFERENCE", 10, 30), lambda difference, _, __: _build_difference_cell(difference)),
-    (Column("APPLYING IT", 11, 30), lambda difference, _, obstacle: _build_effect_cell(difference, obstacle)),
+    (Column("IF APPLIED", 11, 30), lambda difference, _, obstacle: _build_effect_cell(difference, obstacle)),
 )

@@ -256,9 +256,9 @@ class ZnodeTree(VirtualLineView):
             case BranchState.NOT_LOADED | BranchState.LOADING:
                 return "reading…", Tone.WAITING
             case BranchState.FAILED:
-                return f"⚠ {sanitize(branch.error)} (r reads again)", Tone.BLOCKED
+                return f"⚠ {sanitize(branch.error)} (press r to retry)", Tone.BLOCKED
             case BranchState.TOO_MANY:
-                return f"{count} children: ⏎ lists all, g goes to one", Tone.WAITING
+                return f"{count} children: ⏎ to list all, g to go to one", Tone.WAITING
             case BranchState.LISTED if branch.filter:
                 return f"{len(branch):,} of {len(branch.names):,} match “{sanitize(branch.filter)}”", Tone.KEY
             case BranchState.LISTED:

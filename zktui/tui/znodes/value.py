@@ -225,11 +225,11 @@ class ValuePane(Pane):
             self._loading_since = time.monotonic()
         waited = time.monotonic() - self._loading_since
         if not serving:
-            self.data_view.show_notice("⚠ No member serves. This znode is read once one does.", Tone.BLOCKED)
+            self.data_view.show_notice("⚠ No member is up. Waiting to read this znode.", Tone.BLOCKED)
         elif waited < SLOW_READ_SECONDS:
             self.data_view.show_notice("Reading…", Tone.WAITING)
         else:
-            self.data_view.show_notice(f"⚠ No answer for {waited:.0f} s; still trying.", Tone.BLOCKED)
+            self.data_view.show_notice(f"⚠ No response for {waited:.0f}s. Retrying.", Tone.BLOCKED)
         self._update_title()
 
     def show(self, path: str, result: Znode | BrowserError, last: Znode | None = None) -> None:
@@ -243,7 +243,7 @@ class ValuePane(Pane):
         if self._znode is not None:
             self._paint(is_update=is_update)
         elif isinstance(result, BrowserError):
-            suffix = " Its value was not read before." if self._deleted else ""
+            suffix = " Its last value is unknown." if self._deleted else ""
             self.data_view.show_notice(f"⚠ {result.reason}{'.' if suffix else ''}{suffix}", Tone.BLOCKED)
             if result.denied:
                 self.show_details(path, (f"{UNREADABLE_NOT_WATCHED_MESSAGE} Press L to log in.",))
@@ -311,7 +311,7 @@ class ValuePane(Pane):
             labels = ["stat"] if self.showing_stat else summarize_znode(self._znode, self._format_label)
         spans = [Span(f" · {label}") for label in labels]
         if self._deleted:
-            spans.insert(0, Span(" · deleted; its last value", Tone.BLOCKED) if self._znode else Span(" · deleted"))
+            spans.insert(0, Span(" · deleted (last known value)", Tone.BLOCKED) if self._znode else Span(" · deleted"))
         available = self.size.width - 4 - sum(measure_width(sanitize(span.text)) for span in spans)
         self.set_title_spans(Span(elide_middle(sanitize(self.path), max(20, available))), *spans)
 
@@ -332,11 +332,11 @@ class ValuePane(Pane):
         """Return the complete value that is shown. Otherwise notify the user, naming `verb`, and return None."""
         znode = self._znode
         if znode is None or not znode.data:
-            self.notify(f"There is no value to {verb}.", severity="warning", markup=False)
+            self.notify(f"No data to {verb}.", severity="warning", markup=False)
             return None
         if znode.truncated:
             total, read = format_size(znode.stat.data_length), format_size(len(znode.data))
-            message = f"It has {total}, of which {read} were read: too much to {verb}."
+            message = f"The value is too large to {verb}: {total}, of which {read} were read."
             self.notify(message, severity="warning", markup=False)
             return None
         return znode.data
@@ -350,7 +350,7 @@ class ValuePane(Pane):
             await self._threads.run(partial(_write_private_file, name, data))
         except (OSError, RuntimeError) as error:  # RuntimeError is for the home of an unknown user
             reason = getattr(error, "strerror", None) or str(error)
-            self.notify(f"Nothing was saved to {name}: {reason}.", severity="warning", markup=False)
+            self.notify(f"Cannot save to {name}: {reason}.", severity="warning", markup=False)
         else:
             self.notify(f"Saved {format_size(len(data))} to {name}", markup=False, timeout=4)
 
@@ -362,11 +362,11 @@ class ValuePane(Pane):
         try:
             text, suffix = data.decode(), ""
         except UnicodeDecodeError:
-            text, suffix = data.hex(), " as hex, since it is no text"
+            text, suffix = data.hex(), " as hex (binary data)"
         get_app(self).copy_to_clipboard(text)
         message = f"Copied the value of {self.path!a}: {format_size(len(data))}{suffix}"
         if len(text.encode()) * 4 // 3 > MAX_CLIPBOARD_BYTES:
-            self.notify(f"{message}. Some terminals take no more than 56 KB.", severity="warning", markup=False)
+            self.notify(f"{message}. Some terminals limit the clipboard to 56 KB.", severity="warning", markup=False)
         else:
             self.notify(message, markup=False, timeout=2)
 

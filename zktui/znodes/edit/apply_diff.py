@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.znodes.acl import is_masked
 from zktui.znodes.edit.merge import MergePair, choose_import_acl, merge_znode
-from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem
+from zktui.znodes.edit.operations import DeleteZnode, Edit, EditKind, PlanItem
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.paths import get_parent_path, is_within, to_absolute
 from zktui.znodes.progress import Progress
@@ -76,7 +76,7 @@ def find_selection_error(comparison: Comparison, chosen: Collection[str]) -> str
     """Return why exactly these differences cannot be applied, or ""."""
     if not comparison.is_complete:
         limits = f"over {MAX_DIFFERENCES:,}, or {MAX_DIFFERENCE_BYTES >> 20} MB"
-        return f"There are too many differences to choose from ({limits})."
+        return f"Too many differences to select from ({limits})."
     by_path = {difference.path: difference for difference in comparison.differences}
     obstacles = find_obstacles(comparison)
     for path in by_path:
@@ -84,9 +84,9 @@ def find_selection_error(comparison: Comparison, chosen: Collection[str]) -> str
         if path in chosen and path in obstacles:
             return f"{full_path} cannot be changed ({obstacles[path]})."
         if parent is not None and parent.left is None and path in chosen and parent.path not in chosen:
-            return f"{full_path} needs its parent. Choose that too."
+            return f"{full_path} needs its parent. Select it too."
         if parent is not None and parent.right is None and parent.path in chosen and path not in chosen:
-            return f"{get_parent_path(full_path)} cannot be deleted without {full_path}. Choose that too."
+            return f"{get_parent_path(full_path)} cannot be deleted without {full_path}. Select it too."
     return ""
 
 
@@ -103,4 +103,4 @@ def build_diff_edit(root: str, chosen: Sequence[Difference]) -> Edit:
             elif local is not None:
                 yield DeleteZnode(local._replace(data=None))
 
-    return Edit(f"import {root}", compute, advances_counters=True)
+    return Edit(f"import {root}", compute, EditKind.IMPORT, root, advances_counters=True)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.znodes.edit.actions import SkippedZnode
 from zktui.znodes.edit.merge import AclChoice, MergePair, MergeVerdict, get_verdict, merge_znode, pair_with_targets
-from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, UpdateZnode
+from zktui.znodes.edit.operations import DeleteZnode, Edit, EditKind, PlanItem, UpdateZnode
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_stats
 from zktui.znodes.paths import is_within, to_absolute, to_relative
@@ -42,7 +42,8 @@ def build_copy_edit(
             elif get_verdict(operation) is not MergeVerdict.SAME:
                 yield operation
 
-    return Edit(f"{'mv' if move else 'cp'} {source} {target}", compute, advances_counters=True)
+    kind = EditKind.MOVE if move else EditKind.COPY
+    return Edit(f"{'mv' if move else 'cp'} {source} {target}", compute, kind, source, target, advances_counters=True)
 
 
 def _check_paths(client: ZnodeClient, source: str, target: str, *, move: bool, overwrite: bool) -> None:
@@ -54,7 +55,7 @@ def _check_paths(client: ZnodeClient, source: str, target: str, *, move: bool, o
             f"{reserved} is reserved by ZooKeeper and cannot be changed.", "Choose another target."
         )
     if not overwrite and fetch_stats(client, [target])[0] is not None:
-        raise ChangeRefusedError(f"{target} already exists.", "Use --overwrite to write over it.")
+        raise ChangeRefusedError(f"{target} already exists.", "Use --overwrite to replace its data.")
 
 
 def _plan_source_deletion(path: str, pair: MergePair) -> DeleteZnode:
@@ -63,7 +64,7 @@ def _plan_source_deletion(path: str, pair: MergePair) -> DeleteZnode:
         raise ZnodeError(path, ZnodeErrorReason.NO_AUTH, "nothing was moved")
     if pair.skip_reason:
         raise ChangeRefusedError(
-            f"{path} cannot be moved to {pair.path}: it is {pair.skip_reason}.", "A copy would leave it out."
+            f"{path} cannot be moved to {pair.path}: it is {pair.skip_reason}.", "A copy would skip it."
         )
     if target is not None and target.stat.ephemeral_owner:
         raise ChangeRefusedError(f"{pair.path} is ephemeral, so the data of {path} would be lost with its session.")

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.text import format_count
-from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanBlocker, PlanItem
+from zktui.znodes.edit.operations import DeleteZnode, Edit, EditKind, PlanBlocker, PlanItem
 from zktui.znodes.edit.single_znode import require_version
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_znode
@@ -34,7 +34,9 @@ def build_delete_edit(path: str, *, recursive: bool = False, version: int | None
                 require_version(znode, version)
             yield from plan_deletion(znode)
 
-    return Edit(f"rm -r {path}", compute_subtree) if recursive else Edit(f"rm {path}", compute_one)
+    if recursive:
+        return Edit(f"rm -r {path}", compute_subtree, EditKind.DELETE, path)
+    return Edit(f"rm {path}", compute_one, EditKind.DELETE, path)
 
 
 def plan_deletion(znode: ZnodeState) -> Iterator[PlanItem]:

@@ -18,7 +18,7 @@ from zktui.znodes.edit.merge import (
     merge_znode,
     pair_with_targets,
 )
-from zktui.znodes.edit.operations import Edit, PlanBlocker, PlanItem
+from zktui.znodes.edit.operations import Edit, EditKind, PlanBlocker, PlanItem
 from zktui.znodes.edit.single_znode import plan_missing_parents
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import fetch_stats
@@ -49,7 +49,7 @@ def build_import_edit(
         if options.delete and fetch_stats(client, [root])[0] is not None:
             yield from _plan_surplus_deletions(client, root, records, progress)
 
-    return Edit(f"import {root}", compute, advances_counters=True)
+    return Edit(f"import {root}", compute, EditKind.IMPORT, root, advances_counters=True)
 
 
 def _plan_merge(
@@ -86,8 +86,8 @@ def _plan_merge(
         if verdict is not MergeVerdict.SAME:
             yield operation
     if conflicts and not options.overwrite:
-        message = f"{format_count(conflicts, 'znode')} would get other data or another ACL."
-        yield PlanBlocker(ChangeRefusedError(message, "Use --overwrite to replace them; a backup is kept."))
+        message = f"{format_count(conflicts, 'znode')} would be overwritten with different data or a different ACL."
+        yield PlanBlocker(ChangeRefusedError(message, "Use --overwrite to allow this. A backup is kept."))
 
 
 def _plan_surplus_deletions(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -73,12 +74,30 @@ class PredictedFailure(NamedTuple):
 PlanItem = Operation | SkippedZnode | PlanBlocker | PredictedFailure
 
 
+class EditKind(enum.Enum):
+    """What the user asked for. An import also stands for applying the differences of a comparison."""
+
+    SET = enum.auto()
+    CREATE = enum.auto()
+    DELETE = enum.auto()
+    ACL = enum.auto()
+    COPY = enum.auto()
+    MOVE = enum.auto()
+    IMPORT = enum.auto()
+    UNDO = enum.auto()
+
+
 class Edit(NamedTuple):
     """One change from the user's point of view. It is undone as a whole."""
 
     description: str
     """A short form of the command, such as `rm -r /a`. It is stored in the backup."""
     compute: Callable[[ZnodeClient, Progress], Iterable[PlanItem]]
+    kind: EditKind
+    path: str = ""
+    """The znode that the user named. An undo has none."""
+    target: str = ""
+    """The destination of a copy or a move."""
     advances_counters: bool = False
     """Whether the edit recreates znodes whose names may come from a sequence counter."""
     undoes: Backup | None = None

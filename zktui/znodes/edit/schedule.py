@@ -156,7 +156,9 @@ class _Scheduler:
 
     def _drop_unless_emptied(self, node: _PlanNode, operation: DeleteZnode) -> None:
         if node.child_deletes < operation.current.stat.num_children:
-            self._drop(node, ZnodeError(node.path, ZnodeErrorReason.NOT_EMPTY), "it has children that stay")
+            self._drop(
+                node, ZnodeError(node.path, ZnodeErrorReason.NOT_EMPTY), "it has children that are not being deleted"
+            )
 
     # Steps
 
@@ -227,16 +229,16 @@ class _Scheduler:
         if steps <= 0:
             return 0
         if steps > MAX_COUNTER_STEPS:
-            obstacle = f"that takes {steps:,} steps, and the limit is {MAX_COUNTER_STEPS:,}"
+            obstacle = f"{steps:,} steps exceed the limit of {MAX_COUNTER_STEPS:,}"
         elif node.new_acl is None and not self._permissions.allows(node.old_acl, CREATE | DELETE):
-            obstacle = "that needs the create and delete permissions"
+            obstacle = "you lack the create and delete permissions"
         else:
             self._plan.counters.put(node.path, EditStep(AdvanceCounterOp(node.path, steps), counted=False))
             self._plan.counter_steps.add(node.path, f"to {node.highest_sequence + 1} ({format_count(steps, 'step')})")
             return CREATE | DELETE
         self._plan.warnings.add(
             node.path,
-            f"its sequence counter is not advanced past {node.highest_sequence:010}: {obstacle}. "
+            f"its sequence counter cannot be advanced past {node.highest_sequence:010}: {obstacle}. "
             "New sequential znodes will sort before the existing ones, or fail with NodeExists",
         )
         return 0
@@ -255,8 +257,8 @@ class _Scheduler:
 
     def _warn_if_too_large(self, request: CreateOp | SetDataOp) -> None:
         if not self._fits(request):
-            limit = f"servers accept {MAX_REQUEST_BYTES:,} bytes in a request unless jute.maxbuffer is raised"
-            self._plan.warnings.add(request.path, f"its value may be refused: {limit}")
+            limit = f"servers accept at most {MAX_REQUEST_BYTES:,} bytes in a request unless jute.maxbuffer is raised"
+            self._plan.warnings.add(request.path, f"its value may be too large: {limit}")
 
     def _expect_permissions(self, node: _PlanNode, needed: int) -> None:
         if node.current is None:
@@ -264,7 +266,9 @@ class _Scheduler:
         if node.current.acl is None:
             self._plan.denials.add(node.path, "you cannot read its ACL")
         elif not self._permissions.allows(node.old_acl, needed):
-            self._plan.denials.add(node.path, f"its ACL lacks {self._describe_missing(node.old_acl, needed)}")
+            self._plan.denials.add(
+                node.path, f"its ACL does not give you {self._describe_missing(node.old_acl, needed)}"
+            )
 
     # Undo predictions. Each method returns why undo will fail, or "".
 
@@ -280,7 +284,7 @@ class _Scheduler:
 
     def _find_undo_create_obstacle(self, node: _PlanNode, operation: CreateZnode) -> str:
         if not self._permissions.allows(operation.acl, READ):
-            return f"its ACL will lack {self._describe_missing(operation.acl, READ)}"
+            return f"its ACL will not give you {self._describe_missing(operation.acl, READ)}"
         if node.has_irreversible_child:
             return "one of its children cannot be removed"
         return self._find_parent_obstacle(node.parent, DELETE)
@@ -292,7 +296,7 @@ class _Scheduler:
             return "its current ACL is masked"
         needed = ADMIN | READ * operation.writes_data
         if not self._permissions.allows(operation.acl, needed):
-            return f"its ACL will lack {self._describe_missing(operation.acl, needed)}"
+            return f"its ACL will not give you {self._describe_missing(operation.acl, needed)}"
         return ""
 
     def _find_parent_obstacle(self, parent: _PlanNode | None, permission: int) -> str:
@@ -307,7 +311,7 @@ class _Scheduler:
             return "its parent's ACL cannot be read"
         if allows(acl, permission) or (parent.new_acl and allows(acl, ADMIN | READ) and not is_masked(parent.old_acl)):
             return ""
-        return f"its parent's ACL lacks {self._describe_missing(acl, permission)}"
+        return f"its parent's ACL does not give you {self._describe_missing(acl, permission)}"
 
     def _mark_irreversible(self, node: _PlanNode, reason: str) -> None:
         if reason:
@@ -320,7 +324,7 @@ class _Scheduler:
     def _describe_missing(self, acl: tuple[AclEntry, ...], needed: int) -> str:
         allows = self._permissions.allows
         names = [name for bit, name in _PERMISSION_NAMES.items() if needed & bit and not allows(acl, bit)]
-        return f"the {' and '.join(names)} permission{'s' * (len(names) > 1)} for you"
+        return f"the {' and '.join(names)} permission{'s' * (len(names) > 1)}"
 
 
 def _with_next_aversion(stat: Stat) -> Stat:

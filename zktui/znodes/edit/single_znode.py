@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN_ACL, format_acl, is_same_acl
-from zktui.znodes.edit.operations import CreateZnode, Edit, PlanItem, PredictedFailure, UpdateZnode
+from zktui.znodes.edit.operations import CreateZnode, Edit, EditKind, PlanItem, PredictedFailure, UpdateZnode
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_acls, fetch_stats, fetch_znode
 from zktui.znodes.progress import Progress
@@ -28,7 +28,7 @@ def build_set_edit(
         if current.data != data:
             yield UpdateZnode(current, writes_data=True, data=data)
 
-    return Edit(f"set {path}", compute)
+    return Edit(f"set {path}", compute, EditKind.SET, path)
 
 
 def build_create_edit(znode: CreateZnode, *, parents: bool = False) -> Edit:
@@ -41,7 +41,7 @@ def build_create_edit(znode: CreateZnode, *, parents: bool = False) -> Edit:
             yield from plan_missing_parents(client, znode.path, znode.acl)
         yield znode
 
-    return Edit(f"create {znode.path}", compute)
+    return Edit(f"create {znode.path}", compute, EditKind.CREATE, znode.path)
 
 
 def build_acl_edit(
@@ -73,7 +73,7 @@ def build_acl_edit(
             if not is_same_acl(znode.acl, acl):
                 yield UpdateZnode(znode, acl=acl)
 
-    return Edit(f"acl {path} {format_acl(acl)}", compute)
+    return Edit(f"acl {path} {format_acl(acl)}", compute, EditKind.ACL, path)
 
 
 def plan_missing_parents(client: ZnodeClient, path: str, acl: tuple[AclEntry, ...] = OPEN_ACL) -> list[CreateZnode]:
@@ -86,7 +86,9 @@ def plan_missing_parents(client: ZnodeClient, path: str, acl: tuple[AclEntry, ..
 
 def require_version(znode: ZnodeState, version: int | None) -> None:
     if version is not None and znode.stat.version != version:
-        raise ChangeRefusedError(f"{znode.path} has version {znode.stat.version}, not {version}.", "Read it again.")
+        raise ChangeRefusedError(
+            f"{znode.path} has version {znode.stat.version}, not {version}.", "Read the znode again, then retry."
+        )
 
 
 def _get_acl_version(stat: Stat) -> tuple[int, int]:

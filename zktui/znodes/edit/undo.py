@@ -18,7 +18,7 @@ from zktui.znodes.edit.backup import (
     list_backups,
     read_entries,
 )
-from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, PlanItem, UpdateZnode
+from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, EditKind, PlanItem, UpdateZnode
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, batched, fetch_znodes
 from zktui.znodes.path_store import PathStore
@@ -30,7 +30,7 @@ from zktui.znodes.transfer.export_format import ZnodeRecord
 ZnodeHistory = list[BackupEntry]
 """The backup entries of one change for one znode, in order."""
 
-_CHANGED_REASON = "it has been changed since"
+_CHANGED_REASON = "it was modified after the change"
 
 
 def build_undo_edit(backup: Backup, acl_for_masked: tuple[AclEntry, ...] | None = None) -> Edit:
@@ -42,12 +42,12 @@ def build_undo_edit(backup: Backup, acl_for_masked: tuple[AclEntry, ...] | None 
     def compute(client: ZnodeClient, progress: Progress) -> Iterator[PlanItem]:
         if backup.ensemble_id != client.ensemble_id:
             raise ChangeRefusedError(
-                f"Change {backup.id} was made on {backup.ensemble_id}, but this is {client.ensemble_id}."
+                f"Change {backup.id} was made on {backup.ensemble_id}, but you are connected to {client.ensemble_id}."
             )
         with ExitStack() as stores:
             yield from _UndoPlanner(backup, acl_for_masked, client, stores).run(progress)
 
-    return Edit(UNDO_PREFIX + backup.description, compute, advances_counters=True, undoes=backup)
+    return Edit(UNDO_PREFIX + backup.description, compute, EditKind.UNDO, advances_counters=True, undoes=backup)
 
 
 class _UndoPlanner:
@@ -68,7 +68,7 @@ class _UndoPlanner:
             if isinstance(entry, SkippedZnode):
                 yield entry
             elif find_path_error(entry.path):
-                yield SkippedZnode(entry.path, "the name that the server gave it is unknown")
+                yield SkippedZnode(entry.path, "its sequential name is unknown")
             elif not histories.add(entry.path, [entry]):
                 histories.put(entry.path, [*(histories.get(entry.path) or ()), entry])
             if isinstance(entry, BackupEntry) and entry.action is ChangeKind.DELETE:
@@ -87,7 +87,7 @@ class _UndoPlanner:
             return None if znode is None else self._remove(history, znode)
         if history[-1].action is ChangeKind.DELETE:
             return self._recreate(history, znode)
-        return "it has been deleted since" if znode is None else self._revert(history, znode)
+        return "it was deleted after the change" if znode is None else self._revert(history, znode)
 
     def _remove(self, history: ZnodeHistory, znode: ZnodeState) -> DeleteZnode | str:
         if znode.read_error:
@@ -100,7 +100,7 @@ class _UndoPlanner:
     def _recreate(self, history: ZnodeHistory, znode: ZnodeState | None) -> CreateZnode | str | None:
         deleted = _get_previous(history[-1])
         if znode is not None:
-            return znode.read_error or (None if znode.data == deleted.data else "it has been recreated since")
+            return znode.read_error or (None if znode.data == deleted.data else "it was recreated after the change")
         if deleted.owner:
             return f"it was ephemeral, and only session {deleted.owner} can create it"
         acl = self._get_original_acl(history[0])
@@ -120,7 +120,7 @@ class _UndoPlanner:
             return acl
         restores_acl = not is_same_acl(acl, znode.acl)
         if restores_acl and not _has_acl_left_by(acl_changes, znode):
-            return "its ACL has been changed since"
+            return "its ACL was modified after the change"
         if not restores_data and not restores_acl:
             return None
         new_data, new_acl = data if restores_data else None, acl if restores_acl else None

@@ -24,7 +24,7 @@ def render_java(data: bytes) -> list[str] | None:
             rows.append(f"{'an array' if type_code == b'u' else 'an object'} of {name}")
             rows += [f"  {field}" for field in _iter_java_fields(rest[1 + 2 + len(name.encode()) :])]
     texts = [text for text in _extract_strings(data[5:]) if text not in rows]
-    return [*rows, "", "Text in it:", *(f"  {text}" for text in texts)] if texts else rows
+    return [*rows, "", "Embedded strings:", *(f"  {text}" for text in texts)] if texts else rows
 
 
 def _read_java_string(data: bytes) -> str | None:

@@ -22,9 +22,9 @@ _CONTROL_BYTES = bytes(range(9)) + bytes(range(14, 32)) + b"\x7f"
 _BASE64_PATTERN = re.compile(rb"[A-Za-z0-9+/\r\n]{16,}+={0,2}\s*|[A-Za-z0-9_\-\r\n]{16,}+={0,2}\s*")
 """The repeats are possessive because a line break also matches the trailing whitespace, which would be quadratic."""
 _MAGIC_PREFIXES = (
-    (b"\x28\xb5\x2f\xfd", "zstd, not unpacked"),
-    (b"\x04\x22\x4d\x18", "lz4, not unpacked"),
-    (b"\xff\x06\x00\x00sNaPpY", "snappy, not unpacked"),
+    (b"\x28\xb5\x2f\xfd", "zstd, not decompressed"),
+    (b"\x04\x22\x4d\x18", "lz4, not decompressed"),
+    (b"\xff\x06\x00\x00sNaPpY", "snappy, not decompressed"),
     (b"PK\x03\x04", "zip"),
     (b"Obj\x01", "avro"),
 )

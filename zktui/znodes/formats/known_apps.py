@@ -70,7 +70,7 @@ def _describe_kafka_broker(match: re.Match[str], fields: Fields, _: str) -> str:
 
 
 def _describe_kafka_controller(_: re.Match[str], fields: Fields, __: str) -> str:
-    return f"The Kafka controller is broker {fields['brokerid']}" if "brokerid" in fields else ""
+    return f"Kafka controller: broker {fields['brokerid']}" if "brokerid" in fields else ""
 
 
 def _describe_kafka_topic(match: re.Match[str], fields: Fields, _: str) -> str:
@@ -101,11 +101,11 @@ def _describe_hbase_server(match: re.Match[str], _: Fields, __: str) -> str:
 
 def _describe_hbase_master(_: re.Match[str], __: Fields, text: str) -> str:
     host = next((word for word in _HOST_PATTERN.findall(text) if "." in word), "")
-    return f"The active HBase master{f', {host}' if host else ''}"
+    return f"Active HBase master{f', {host}' if host else ''}"
 
 
 def _describe_solr_overseer(_: re.Match[str], fields: Fields, __: str) -> str:
-    return f"The Solr overseer is {str(fields['id']).partition('-')[2]}" if "id" in fields else ""
+    return f"Solr overseer: {str(fields['id']).partition('-')[2]}" if "id" in fields else ""
 
 
 def _describe_solr_shard(match: re.Match[str], fields: Fields, _: str) -> str:
@@ -130,22 +130,22 @@ _DESCRIBERS: tuple[tuple[re.Pattern[str], _Describer], ...] = tuple(
         (r"/brokers/topics/([^/]+)$", _describe_kafka_topic),
         (r"/brokers/topics/([^/]+)/partitions/(\d+)/state$", _describe_kafka_partition),
         (r"/controller$", _describe_kafka_controller),
-        (r"/admin/delete_topics/([^/]+)$", _from_template(r"Kafka topic \1 is to be deleted")),
-        (r"/config/(topic|client|user|broker)s/([^/]+)$", _from_template(r"Kafka's settings of \1 \2")),
+        (r"/admin/delete_topics/([^/]+)$", _from_template(r"Kafka topic \1 is marked for deletion")),
+        (r"/config/(topic|client|user|broker)s/([^/]+)$", _from_template(r"Kafka configuration of \1 \2")),
         (r"/consumers/([^/]+)/offsets/([^/]+)/(\d+)$", _from_template(r"Kafka offset of group \1 in \2-\3")),
         (r"/rs/([^/,]+,\d+,\d+)$", _describe_hbase_server),
         (r"/hbase[^/]*/master$", _describe_hbase_master),
-        (r"/backup-masters/([^/,]+),(\d+),\d+$", _from_template(r"HBase master in waiting, \1:\2")),
+        (r"/backup-masters/([^/,]+),(\d+),\d+$", _from_template(r"HBase backup master \1:\2")),
         (r"/live_nodes/([^/]+?)_solr$", _from_template(r"Solr node \1, live")),
         (r"/overseer_elect/leader$", _describe_solr_overseer),
         (r"/collections/([^/]+)/leaders/([^/]+)/leader$", _describe_solr_shard),
         (r"/collections/([^/]+)/state\.json$", _describe_solr_collection),
         (r"/replicas/([^/]+)/is_active$", _from_template(r"ClickHouse replica \1 is active")),
-        (r"/replicas/([^/]+)/queue/(queue-\d+)$", _from_template(r"ClickHouse: what replica \1 has still to do")),
+        (r"/replicas/([^/]+)/queue/(queue-\d+)$", _from_template(r"ClickHouse replication queue of replica \1")),
         # The atomic group tries only the first /tables/. Trying all of them would be quadratic.
         (r"^(?>.*?/tables/)(.+)/replicas/([^/]+)$", _from_template(r"ClickHouse replica \2 of \1")),
-        (r"/task_queue/ddl/(query-\d+)$", _from_template(r"ClickHouse: a statement ON CLUSTER")),
-        (r"^/zookeeper/config$", _from_template("The ensemble's own membership")),
+        (r"/task_queue/ddl/(query-\d+)$", _from_template(r"ClickHouse distributed DDL query (ON CLUSTER)")),
+        (r"^/zookeeper/config$", _from_template("Ensemble membership (dynamic configuration)")),
     )
 )
 

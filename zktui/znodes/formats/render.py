@@ -86,7 +86,7 @@ def render_value(data: bytes, display_format: DisplayFormat = DisplayFormat.AUTO
     decoded = decode_value(data)
     label = " › ".join(decoded.layers)
     if decoded.truncated:
-        label += f", cut at {format_size(len(decoded.data))}"
+        label += f", truncated at {format_size(len(decoded.data))}"
     if decoded.text is None:
         if decoded.rows:
             return RenderedValue(DisplayFormat.TEXT, [line for row in decoded.rows for line in _wrap_lines(row)], label)
@@ -193,7 +193,7 @@ def _format_length_note(znode: Znode) -> str:
     """Return a suffix for the data length if the data is null or truncated."""
     if znode.data is None:
         return ", no data (null)"
-    return ", cut for the screen" if znode.truncated else ""
+    return ", truncated for display" if znode.truncated else ""
 
 
 def format_stat_time(millis: int, now: float) -> str:

@@ -10,13 +10,15 @@ from msgspec.structs import replace
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
 from tests.unit.operations.rollout.test_rolling_update import run_rollout
-from zktui.cli.handlers.rollout_common import format_result, get_exit_code
+from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.rollout_common import get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, FindingLevel
 from zktui.operations.rollout import findings
+from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import ObstacleCode, Waivers
@@ -145,10 +147,10 @@ async def test_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
     sim = make_stuck_rollout(replacements_start=False)
     result, _ = await run_rollout(sim, UNDO_PATCH, rollback=True)
     assert (result.status, sim.recreated, result.outdated) == (RolloutStatus.BLOCKED, ["zk-1"], ("zk-2",))
-    assert "rollout resume" in format_result(result, "zk")
-    assert "undo" not in format_result(result, "zk")
+    text = format_document(build_rollout_result(result, "zk", "").document)
+    assert "rollout resume" in text and "undo" not in text
     assert (await plan_update(sim, UpdateAction.RESUME)).rollback, "resuming an undo is still a rollback"
-    assert "undo" not in " ".join(obstacle.text for obstacle in (await plan_update(sim)).obstacles)
+    assert "undo" not in " ".join(obstacle.hint for obstacle in (await plan_update(sim)).obstacles)
 
 
 def test_update_to_reused_revision_is_rollback() -> None:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 RANK = 25
 HELP = "read, search, compare and change znodes"
-MORE = "Through a port-forward of its own, or to --connect HOST:PORT,…/chroot."
+MORE = "Connects through a port-forward, or directly with --connect HOST:PORT,…/chroot."
 EXAMPLES = ("ls /", "get /config", "find / --name orders", "rm -r /old --plan", "export / --file all.jsonl.gz")
 
 AddOperation = Callable[..., Parser]
@@ -37,7 +37,7 @@ def add_flags(parser: Parser) -> None:
         operation_parser = add_command(subparsers, name, summary, *examples, details=details)
         if path_metavar:
             operation_parser.add_argument(
-                "path", metavar=path_metavar, help="absolute, below the chroot if there is one"
+                "path", metavar=path_metavar, help="absolute znode path (relative to the chroot, if any)"
             )
         return operation_parser
 
@@ -50,59 +50,78 @@ def add_flags(parser: Parser) -> None:
 
 def _add_read_operations(add: AddOperation) -> None:
     ls = add("ls", "list a znode's children", "/", "-l /brokers/ids")
-    ls.add_argument("-l", "--long", action="store_true", help="with children, size, version and time of change")
-    tree = add("tree", "show everything below a znode", "/ --depth 2")
-    tree.add_argument("-L", "--depth", type=parse_positive_int, metavar="LEVELS", help="go no deeper than this")
-    add("get", "print a znode's data", "/zookeeper/config", details="As it is; escaped on a terminal alone.")
+    ls.add_argument("-l", "--long", action="store_true", help="show child count, size, version and modification time")
+    tree = add("tree", "show a subtree", "/ --depth 2")
+    tree.add_argument("-L", "--depth", type=parse_positive_int, metavar="LEVELS", help="maximum depth")
+    add(
+        "get",
+        "print a znode's data",
+        "/zookeeper/config",
+        details="Prints the raw bytes. On a terminal, control characters are escaped.",
+    )
     add("stat", "show a znode's stat and ACL", "/brokers")
-    find = add("find", "list the znodes below a path that fit", "/ --name orders", "/ --ephemeral --newer 10m")
+    find = add(
+        "find", "list the znodes in a subtree that match filters", "/ --name orders", "/ --ephemeral --newer 10m"
+    )
     find.add_argument(
-        "--name", default="", metavar="PATTERN", help="*, ? and [] as in the shell; with a /: whole paths"
+        "--name", default="", metavar="PATTERN", help="shell glob for the name, or for the full path if it contains /"
     )
-    find.add_argument("--value", default="", metavar="TEXT", help="with this in their data")
-    find.add_argument("--ephemeral", action="store_true", help="owned by a session")
+    find.add_argument("--value", default="", metavar="TEXT", help="data contains this text")
+    find.add_argument("--ephemeral", action="store_true", help="ephemeral znodes only")
     find.add_argument("--session", default="", metavar="0xID", help="owned by this session")
-    find.add_argument("--larger", type=parse_non_negative_int, metavar="BYTES", help="with at least as much data")
-    find.add_argument("--newer", type=parse_duration, metavar="DURATION", help="changed within this time")
-    find.add_argument("--older", type=parse_duration, metavar="DURATION", help="not changed for this time")
-    grep = add("grep", "print the lines of values that match", "host /brokers", "-il zk-0 /", path_metavar="")
-    grep.add_argument("pattern", metavar="PATTERN", help="a regular expression of Python's")
-    grep.add_argument("path", metavar="PATH", nargs="?", default="/", help="search below it (default: /)")
-    grep.add_argument("-i", "--ignore-case", action="store_true", help="capitals do not matter")
+    find.add_argument("--larger", type=parse_non_negative_int, metavar="BYTES", help="data has at least this size")
+    find.add_argument("--newer", type=parse_duration, metavar="DURATION", help="modified within this duration")
+    find.add_argument("--older", type=parse_duration, metavar="DURATION", help="not modified within this duration")
+    grep = add("grep", "search znode data and print the matching lines", "host /brokers", "-il zk-0 /", path_metavar="")
+    grep.add_argument("pattern", metavar="PATTERN", help="Python regular expression")
+    grep.add_argument("path", metavar="PATH", nargs="?", default="/", help="subtree to search (default: /)")
+    grep.add_argument("-i", "--ignore-case", action="store_true", help="ignore case")
     grep.add_argument("-l", "--names", action="store_true", help="print only the paths")
-    grep.add_argument("-F", "--fixed", action="store_true", help="the pattern is plain text")
-    du = add("du", "show which subtrees are heaviest", "/", "/brokers --depth 2")
+    grep.add_argument("-F", "--fixed", action="store_true", help="treat the pattern as plain text")
+    du = add("du", "show the largest subtrees", "/", "/brokers --depth 2")
     du.add_argument(
-        "--depth", type=parse_positive_int, default=1, metavar="LEVELS", help="levels to tell apart (default: 1)"
+        "--depth",
+        type=parse_positive_int,
+        default=1,
+        metavar="LEVELS",
+        help="depth of the subtrees to list (default: 1)",
     )
-    du.add_argument("--top", type=parse_positive_int, default=20, metavar="N", help="show the N heaviest (default: 20)")
+    du.add_argument("--top", type=parse_positive_int, default=20, metavar="N", help="show the N largest (default: 20)")
     add(
         "whoami",
-        "show by which ids ACLs judge you",
+        "show the identities of your session, as used by ACLs",
         "",
         "--auth digest:ann",
         path_metavar="",
         details="Needs ZooKeeper 3.7 or later.",
     )
-    add("watch", "print what happens at and below a znode", "/brokers/ids", details="Needs ZooKeeper 3.6 or later.")
+    add(
+        "watch", "print the events of a subtree as they happen", "/brokers/ids", details="Needs ZooKeeper 3.6 or later."
+    )
 
 
 def _add_transfer_operations(add: AddOperation) -> None:
     export = add("export", "write a subtree to a file, with its ACLs", "/ > all.jsonl", "/app --file app.jsonl.gz")
-    export.add_argument("--file", default="", metavar="FILE", help="instead of standard output; .gz is compressed")
-    export.add_argument("--no-acl", action="store_true", help="leave the ACLs out, which is faster")
-    export.add_argument("--without", action="append", default=[], metavar="PATH", help="leave this subtree out")
-    import_ = add("import", "create what an export has", "/app app.jsonl.gz --plan", "/copy all.jsonl --only /copy/a")
-    import_.add_argument("file", metavar="FILE", help="an export; - is standard input")
-    import_.add_argument(
-        "--only", action="append", default=[], metavar="PATH", help="only this path and what is below it"
+    export.add_argument(
+        "--file", default="", metavar="FILE", help="write to this file instead of standard output (.gz is compressed)"
     )
-    import_.add_argument("--overwrite", action="store_true", help="also write over what is there with other data")
-    import_.add_argument("--delete", action="store_true", help="also delete what the export does not have")
-    import_.add_argument("-p", "--parents", action="store_true", help="create what is missing above PATH")
+    export.add_argument("--no-acl", action="store_true", help="omit ACLs (faster)")
+    export.add_argument(
+        "--without", action="append", default=[], metavar="PATH", help="exclude this subtree; may be repeated"
+    )
+    import_ = add(
+        "import", "create znodes from an export", "/app app.jsonl.gz --plan", "/copy all.jsonl --only /copy/a"
+    )
+    import_.add_argument("file", metavar="FILE", help="export file, or - for standard input")
+    import_.add_argument(
+        "--only", action="append", default=[], metavar="PATH", help="import only this subtree; may be repeated"
+    )
+    import_.add_argument("--overwrite", action="store_true", help="overwrite existing znodes that differ")
+    import_.add_argument("--delete", action="store_true", help="delete znodes that are not in the export")
+    import_.add_argument("-p", "--parents", action="store_true", help="create missing parents of PATH")
     write_flags.add_acl_flag(import_)
     write_flags.add_confirmation_flags(import_)
-    details = "Exits with 1 where they differ. Each side is a path, MEMBER:/path, or an export."
+    details = "Exits with 1 if they differ. Each side is a path, MEMBER:/path, or an export."
     diff = add(
         "diff",
         "compare two subtrees, members or files",
@@ -113,29 +132,31 @@ def _add_transfer_operations(add: AddOperation) -> None:
         path_metavar="",
     )
     diff.add_argument("left", metavar="LEFT", help="/path, MEMBER:/path, or a file (file:/name if it is absolute)")
-    diff.add_argument("right", metavar="RIGHT", help="likewise")
+    diff.add_argument("right", metavar="RIGHT", help="same syntax as LEFT")
     diff.add_argument("-u", "--unified", action="store_true", help="show the lines that differ")
-    diff.add_argument("--no-acl", action="store_true", help="compare the data alone, which is faster")
+    diff.add_argument("--no-acl", action="store_true", help="ignore ACLs (faster)")
 
 
 def _add_connection_flags(parser: Parser) -> None:
     add_global_flags(parser)
-    group = parser.add_argument_group("the way to the ensemble")
-    group.add_argument("--connect", default="", metavar="HOSTS", help="HOST:PORT,…/chroot, without Kubernetes")
-    group.add_argument("--member", default="", metavar="NAME", help="talk to this member (a pod, or HOST:PORT)")
+    group = parser.add_argument_group("ZooKeeper connection")
     group.add_argument(
-        "--port", type=parse_positive_int, metavar="PORT", help="the pods' client port, if it is not the usual one"
+        "--connect", default="", metavar="HOSTS", help="connect directly to HOST:PORT,…/chroot, without Kubernetes"
     )
-    group.add_argument("--auth", default="", metavar="SCHEME:USER", help="log in: digest:USER or sasl:USER")
-    help_text = "the password's file (else ZKTUI_PASSWORD, else a prompt)"
+    group.add_argument("--member", default="", metavar="NAME", help="connect to this member (pod name or HOST:PORT)")
+    group.add_argument(
+        "--port", type=parse_positive_int, metavar="PORT", help="client port of the pods (default: detected)"
+    )
+    group.add_argument("--auth", default="", metavar="SCHEME:USER", help="log in as digest:USER or sasl:USER")
+    help_text = "read the password from this file (default: ZKTUI_PASSWORD, or a prompt)"
     group.add_argument("--password-file", default="", metavar="FILE", help=help_text)
-    group.add_argument("--tls", action="store_true", help="clients are served by TLS")
-    group.add_argument("--tls-ca", default="", metavar="FILE", help="who signs the servers' certificates (PEM)")
-    group.add_argument("--tls-cert", default="", metavar="FILE", help="your certificate (PEM)")
-    help_text = "its key (PEM), if elsewhere; its password in ZKTUI_KEY_PASSWORD"
+    group.add_argument("--tls", action="store_true", help="connect with TLS")
+    group.add_argument("--tls-ca", default="", metavar="FILE", help="CA certificate that verifies the servers (PEM)")
+    group.add_argument("--tls-cert", default="", metavar="FILE", help="client certificate (PEM)")
+    help_text = "client key (PEM), if not in --tls-cert; set ZKTUI_KEY_PASSWORD if it is encrypted"
     group.add_argument("--tls-key", default="", metavar="FILE", help=help_text)
     group.add_argument(
-        "--rate", type=parse_positive_int, metavar="N", help="at most so many znodes a second (default: 50000)"
+        "--rate", type=parse_positive_int, metavar="N", help="maximum znodes per second (default: 50000)"
     )
     add_output_flag(parser)
 
@@ -149,7 +170,7 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     handler = build_handler(args, settings)
     rate = float(args.rate) if args.rate else None
     if args.connect and args.port:
-        raise UsageError("--port applies to pods, not to --connect.", "Give the port as --connect HOST:PORT.")
+        raise UsageError("--port applies to pods, not to --connect.", "Specify the port as --connect HOST:PORT.")
     credentials = ClientCredentials()
     is_offline = args.operation == "undo" and args.list
     if not is_offline:
@@ -191,7 +212,7 @@ def build_handler(args: argparse.Namespace, settings: Settings) -> ZnodeHandler:
     for name in ("path", "target"):
         path = getattr(args, name, None)
         if path is not None and (error := find_path_error(path, sequential=getattr(args, "sequential", False))):
-            raise UsageError(f"{path or 'Nothing'} is no path of a znode: {error}.")
+            raise UsageError(f"{path or 'An empty string'} is not a valid path: {error}.")
     for flag in ("only", "without"):
         for path in getattr(args, flag, ()):
             if reason := find_path_error(path):
@@ -238,7 +259,9 @@ def _build_find(args: argparse.Namespace) -> ZnodeHandler:
     try:
         owner = f"0x{int(args.session, 16):x}" if args.session else ""
     except ValueError:
-        raise UsageError(f"{args.session} is no session's id.", "It looks like 0x100000a1b2c0001.") from None
+        raise UsageError(
+            f"{args.session} is not a valid session ID.", "Use a hex ID such as 0x100000a1b2c0001."
+        ) from None
     now = time.time()
     query = ZnodeFilter(
         name=args.name,

@@ -23,54 +23,58 @@ def add_operations(add: Callable[..., Parser]) -> None:
     write = add("set", "write a znode's data", "/flag on", "/app/config --file app.json --if-version 4")
     _add_value_arguments(write)
     write.add_argument(
-        "--if-version", type=parse_non_negative_int, metavar="N", help="only if it still has this version"
+        "--if-version", type=parse_non_negative_int, metavar="N", help="write only if the znode has this version"
     )
     add_confirmation_flags(write, prompts=False)
 
     create = add("create", "create a znode", "/flag on", "/locks/l- --ephemeral --sequential")
     _add_value_arguments(create)
-    create.add_argument("--ephemeral", action="store_true", help="hold it until Ctrl-C")
-    create.add_argument("--sequential", action="store_true", help="ZooKeeper adds the next number to its name")
-    create.add_argument("--container", action="store_true", help="the server deletes it once its last child is gone")
-    create.add_argument("--ttl", type=parse_duration, metavar="DURATION", help="deleted after so long without a change")
+    create.add_argument("--ephemeral", action="store_true", help="create an ephemeral znode and hold it until Ctrl-C")
+    create.add_argument("--sequential", action="store_true", help="append a sequence number to the name")
+    create.add_argument(
+        "--container", action="store_true", help="create a container, which is deleted after its last child"
+    )
+    create.add_argument(
+        "--ttl", type=parse_duration, metavar="DURATION", help="delete the znode after this long without a change"
+    )
     create.add_argument(
         "--acl", action="append", default=[], metavar="ENTRY", help=f"{_ACL_ENTRY_SYNTAX}; may be repeated"
     )
-    create.add_argument("-p", "--parents", action="store_true", help="create what is missing above it")
+    create.add_argument("-p", "--parents", action="store_true", help="create missing parents")
     _add_plan_flag(create)
 
     remove = add("rm", "delete a znode", "/flag", "-r /old --plan")
-    remove.add_argument("-r", "--recursive", action="store_true", help="with everything below it")
+    remove.add_argument("-r", "--recursive", action="store_true", help="delete the whole subtree")
     remove.add_argument(
-        "--if-version", type=parse_non_negative_int, metavar="N", help="only if PATH still has this version"
+        "--if-version", type=parse_non_negative_int, metavar="N", help="delete only if PATH has this version"
     )
     add_confirmation_flags(remove)
 
     example = "-r /app --set digest:app:h4sh=:cdrwa --set world:anyone:r"
-    acl = add("acl", "show a znode's ACL, or set it", "/app", example)
-    entries_help = f"{_ACL_ENTRY_SYNTAX}, with PERMS out of cdrwa; all of them together are the new ACL"
+    acl = add("acl", "show or set a znode's ACL", "/app", example)
+    entries_help = f"{_ACL_ENTRY_SYNTAX} (PERMS: any of cdrwa); may be repeated; replaces the whole ACL"
     acl.add_argument("--set", action="append", default=[], dest="entries", metavar="ENTRY", help=entries_help)
-    acl.add_argument("-r", "--recursive", action="store_true", help="of everything below it too")
+    acl.add_argument("-r", "--recursive", action="store_true", help="include the whole subtree")
     add_confirmation_flags(acl)
 
     for name, summary in (("cp", "copy a subtree"), ("mv", "move a subtree")):
         copy = add(name, summary, "/app /app-old", "/new /app --overwrite --acl source --plan", path_metavar="SOURCE")
-        copy.add_argument("target", metavar="TARGET", help="the new path")
-        copy.add_argument("--overwrite", action="store_true", help="also write over what is there with other data")
+        copy.add_argument("target", metavar="TARGET", help="destination path")
+        copy.add_argument("--overwrite", action="store_true", help="overwrite existing znodes that differ")
         add_acl_flag(copy)
         add_confirmation_flags(copy, prompts=False)
 
-    undo = add("undo", "restore what a change replaced", "", "--list", "20260131-120000", path_metavar="")
-    undo.add_argument("change", nargs="?", default="", metavar="ID", help="default: the last one")
-    undo.add_argument("--list", action="store_true", help="show what can be undone")
-    masked_help = f"{_ACL_ENTRY_SYNTAX} for znodes whose ACL was saved masked; may be repeated"
+    undo = add("undo", "undo a change from its backup", "", "--list", "20260131-120000", path_metavar="")
+    undo.add_argument("change", nargs="?", default="", metavar="ID", help="the change to undo (default: the last one)")
+    undo.add_argument("--list", action="store_true", help="list the changes that have a backup")
+    masked_help = f"{_ACL_ENTRY_SYNTAX} for znodes whose ACL is masked in the backup; may be repeated"
     undo.add_argument("--acl", action="append", default=[], metavar="ENTRY", help=masked_help)
     add_confirmation_flags(undo)
 
 
 def add_acl_flag(parser: Parser) -> None:
     acl_help = (
-        f"source or target: whose ACL an existing znode gets; or {_ACL_ENTRY_SYNTAX} for every znode (may be repeated)"
+        f"ACL to use for existing znodes: source or target; or {_ACL_ENTRY_SYNTAX} for all znodes (may be repeated)"
     )
     parser.add_argument("--acl", action="append", default=[], metavar="ACL", help=acl_help)
 
@@ -80,17 +84,21 @@ def add_confirmation_flags(parser: Parser, *, prompts: bool = True) -> None:
     unprotect_help = "allow changing this protected znode; may be repeated"
     parser.add_argument("--unprotect", action="append", default=[], metavar="PATH", help=unprotect_help)
     if prompts:
-        parser.add_argument("-y", "--yes", action="store_true", help="do not ask; skips no guard")
+        parser.add_argument(
+            "-y", "--yes", action="store_true", help="skip the confirmation (safety checks still apply)"
+        )
 
 
 def _add_plan_flag(parser: Parser) -> None:
-    parser.add_argument("--plan", action="store_true", help="show what would be done, and change nothing")
+    parser.add_argument("--plan", action="store_true", help="dry run: show the changes without applying them")
 
 
 def _add_value_arguments(parser: Parser) -> None:
-    parser.add_argument("value", nargs="?", metavar="VALUE", help="text; else --file, or (for set) standard input")
-    parser.add_argument("--file", default="", metavar="FILE", help="its bytes are the value")
-    parser.add_argument("--null", action="store_true", help="no data at all, which is other than empty")
+    parser.add_argument(
+        "value", nargs="?", metavar="VALUE", help="data as text (default: --file; for set, standard input)"
+    )
+    parser.add_argument("--file", default="", metavar="FILE", help="read the data from this file")
+    parser.add_argument("--null", action="store_true", help="store null, which differs from empty data")
 
 
 def is_change(args: argparse.Namespace) -> bool:
@@ -126,7 +134,7 @@ def build_handler(args: argparse.Namespace) -> ZnodeHandler:
             return lambda ctx: edit.run_set_acl(ctx, args.path, acl, confirmation, recursive=args.recursive)
         case "import":
             if args.delete and args.only:
-                raise UsageError("--delete and --only contradict each other.", "Give one of them.")
+                raise UsageError("--delete and --only cannot be combined.", "Use only one of them.")
             choice = _parse_acl_choice(args.acl)
             options = ImportOptions(args.overwrite, args.delete, args.parents, tuple(args.only), choice)
             return lambda ctx: edit.run_import(ctx, args.path, args.file, options, confirmation)
@@ -153,14 +161,14 @@ def _parse_acl_choice(texts: Sequence[str]) -> AclChoice:
     for side in ("source", "target"):
         if side in texts:
             if set(texts) != {side}:
-                raise UsageError(f"--acl {side} cannot be combined with another --acl.", "Give one of them.")
+                raise UsageError(f"--acl {side} cannot be combined with another --acl.", "Use only one of them.")
             return side
     return _parse_acl(texts) or None
 
 
 def _read_value(args: argparse.Namespace) -> bytes | None:
     if (args.value is not None) + bool(args.file) + args.null > 1:
-        raise UsageError("VALUE, --file and --null contradict each other.", "Give one of them.")
+        raise UsageError("VALUE, --file and --null cannot be combined.", "Use only one of them.")
     if args.null:
         return None
     if args.value is not None:
@@ -173,7 +181,7 @@ def _read_value(args: argparse.Namespace) -> bytes | None:
     if args.operation == "create" and not args.file:
         return None
     if sys.stdin.isatty() and not args.file:
-        raise UsageError("There is no value.", "Give VALUE, --file FILE or --null, or write it to standard input.")
+        raise UsageError("No value was given.", "Use VALUE, --file FILE, --null or standard input.")
     return sys.stdin.buffer.read()
 
 
@@ -182,7 +190,7 @@ def _parse_create_mode(args: argparse.Namespace) -> CreateMode:
 
     has_ttl = args.ttl is not None
     if (args.ephemeral and (args.container or has_ttl)) or (args.container and (args.sequential or has_ttl)):
-        raise UsageError("ZooKeeper does not combine these modes.", "Give one, or --sequential with another.")
+        raise UsageError("These modes cannot be combined.", "Use one mode, or --sequential with --ephemeral or --ttl.")
     if args.container:
         return CreateMode.CONTAINER
     if has_ttl:

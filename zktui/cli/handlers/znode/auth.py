@@ -26,10 +26,10 @@ def build_credentials(
 ) -> ClientCredentials:
     """Build the credentials from the flags. Raises UsageError."""
     if key and not cert:
-        raise UsageError("--tls-key belongs to a certificate.", "Give --tls-cert too.")
+        raise UsageError("--tls-key needs a certificate.", "Add --tls-cert.")
     for name in filter(None, (ca, cert, key)):
         if not os.access(name, os.R_OK):
-            raise UsageError(f"{name} can't be read.")
+            raise UsageError(f"Cannot read {name}.")
     key_password = _read_key_password(key or cert) if cert else ""
     tls_files = TlsFiles(ca, cert, key, key_password) if tls or ca or cert else None
     return ClientCredentials(_build_login(auth, password_file) if auth else None, tls_files, port)
@@ -38,10 +38,10 @@ def build_credentials(
 def _build_login(auth: str, password_file: str) -> Login:
     scheme, colon, user = auth.partition(":")
     if scheme not in AUTH_SCHEMES or not colon or not user:
-        raise UsageError("--auth takes digest:USER or sasl:USER.")
+        raise UsageError("--auth must be digest:USER or sasl:USER.")
     if ":" in user:
-        reason = "--auth takes no password: every user of this machine could read it."
-        raise UsageError(reason, f"Put it in --password-file or {PASSWORD_ENV_VAR}, or be asked for it.")
+        reason = "--auth must not contain a password. Other users of this machine could read it."
+        raise UsageError(reason, f"Use --password-file, {PASSWORD_ENV_VAR} or the prompt.")
     return Login(scheme, user, _read_password(password_file, user))
 
 
@@ -52,8 +52,8 @@ def _read_key_password(file: str) -> str:
     if b"ENCRYPTED" not in Path(file).read_bytes():
         return ""
     if not sys.stdin.isatty():
-        raise UsageError(f"The key in {file} has a password.", f"Set {KEY_PASSWORD_VARIABLE}.")
-    return getpass.getpass(f"Password of {file}: ")
+        raise UsageError(f"The key in {file} is encrypted.", f"Set {KEY_PASSWORD_VARIABLE}.")
+    return getpass.getpass(f"Password for {file}: ")
 
 
 def _read_password(file: str, user: str) -> str:
@@ -62,8 +62,8 @@ def _read_password(file: str, user: str) -> str:
     if (password := os.environ.get(PASSWORD_ENV_VAR)) is not None:
         return password
     if not sys.stdin.isatty():
-        raise UsageError(f"There is no password for {user}.", f"Give --password-file, or set {PASSWORD_ENV_VAR}.")
-    return getpass.getpass(f"Password of {user}: ")
+        raise UsageError(f"No password was given for {user}.", f"Use --password-file, or set {PASSWORD_ENV_VAR}.")
+    return getpass.getpass(f"Password for {user}: ")
 
 
 def _read_password_file(file: str) -> str:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection
 from itertools import islice
 from typing import NamedTuple
 
 from msgspec import Struct
 
+from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import warn
 from zktui.cli.handlers.znode.context import CommandContext, get_exit_code
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError
@@ -16,7 +17,13 @@ from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError
 from zktui.util.text import sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.actions import ChangeKind
-from zktui.znodes.edit.describe import describe_failure, describe_leftovers, describe_plan, describe_warnings
+from zktui.znodes.edit.documents import (
+    build_plan_document,
+    build_result_report,
+    build_warnings_document,
+    count_unrestored,
+    format_title,
+)
 from zktui.znodes.edit.execute import EditResult, WriteAccess, execute_edit
 from zktui.znodes.edit.operations import DeleteZnode, Edit, Operation, get_change_kinds
 from zktui.znodes.edit.plan import MAX_LISTED, EditPlan
@@ -27,7 +34,7 @@ from zktui.znodes.progress import DEFAULT_RATE, Progress
 _MAX_SHOWN = 20
 """The maximum number of entries of each list in text output."""
 
-Document = dict[str, object]
+JsonObject = dict[str, object]
 
 
 class Confirmation(NamedTuple):
@@ -42,15 +49,15 @@ class Confirmation(NamedTuple):
 class Presentation(Struct, frozen=True):
     """How one command shows its plan and its result."""
 
-    summarize: Callable[[EditPlan, EditOutcome], str]
-    """Returns the line that reports success."""
     question: str = ""
     """Empty if the command does not ask."""
     answer: str = ""
-    json_fields: Callable[[EditPlan], Document | None] = lambda _: {}
+    json_fields: Callable[[EditPlan], JsonObject | None] = lambda _: {}
     """Returns the command's own keys of the JSON plan, or None to print no plan."""
     json_plan_always: bool = False
     """Print the JSON plan also without --plan."""
+    get_note: Callable[[], str] = str
+    """Returns a sentence to add to the report of a success."""
 
 
 def run_edit(
@@ -73,8 +80,8 @@ def run_edit(
         result = execute_edit(edit, client, _TerminalFrontend(ctx, confirmation, presentation), access)
     except ProtectedZnodesError as error:
         flags = shlex.join(arg for path in islice(error.reasons, _MAX_SHOWN) for arg in ("--unprotect", path))
-        action = "If it really has to go" if error.deletes else "To change it anyway"
-        raise BlockedError(str(error), f"Nothing was changed. {action}: {flags}") from None
+        action = "To delete it anyway" if error.deletes else "To change it anyway"
+        raise BlockedError(str(error), f"Nothing was changed. {action}, add {flags}") from None
     ctx.clear_progress()
     return _report_outcome(ctx, result, confirmation, presentation)
 
@@ -92,7 +99,7 @@ class _TerminalFrontend:
 
     def start_writing(self, total: int, rate: float) -> Progress:
         self._ctx.out.flush()
-        return self._ctx.start_progress(rate, f"of {total:,} changed")
+        return self._ctx.start_progress(rate, f"of {total:,} applied")
 
     def get_unprotected_paths(self, plan: EditPlan) -> Collection[str]:  # noqa: ARG002  # implements the protocol
         return self._confirmation.unprotected
@@ -101,34 +108,22 @@ class _TerminalFrontend:
         ctx, presentation, plan_only = self._ctx, self._presentation, self._confirmation.plan_only
         ctx.clear_progress()
         if not ctx.out.json and (plan_only or presentation.question):
-            for line in self._format_plan(plan):
-                ctx.out.write_line(line)
+            unprotected = self._confirmation.unprotected
+            document = build_plan_document(plan, _MAX_SHOWN, unprotected=unprotected, list_changes=plan_only)
+            _write_lines(ctx, f"Plan: {sanitize(format_title(plan.edit))}\n{format_document(document)}")
             return
         wants_document = ctx.out.json and (plan_only or presentation.json_plan_always)
         if wants_document and (fields := presentation.json_fields(plan)) is not None:
-            ctx.out.write_json({**fields, **_build_plan_document(plan)})
-        if not plan_only:
-            _warn_lines(describe_warnings(plan, _MAX_SHOWN))
+            ctx.out.write_json({**fields, **_build_plan_fields(plan)})
+        if not plan_only and (warnings := format_document(build_warnings_document(plan, _MAX_SHOWN))):
+            warn(warnings)
 
     def confirm(self, plan: EditPlan) -> bool:  # noqa: ARG002  # implements the protocol
         question, answer = self._presentation.question, self._presentation.answer
         return not question or self._ctx.confirm(sanitize(question), self._confirmation.yes, answer)
 
-    def _format_plan(self, plan: EditPlan) -> Iterable[str]:
-        yield f"Plan for {plan.edit.description}:"
-        for line in describe_plan(plan, _MAX_SHOWN):
-            yield f"  {line.text}"
-        for path, reason in islice(plan.protected.items(), _MAX_SHOWN):
-            yield f"  {'Unprotected' if path in self._confirmation.unprotected else 'Protected'}: {path} ({reason})"
-        if self._confirmation.plan_only and plan.total:
-            yield "Changes:"
-            changes = ((action, op.path) for op in plan.operations for action in get_change_kinds(op))
-            yield from (f"  {action:<6} {path}" for action, path in islice(changes, _MAX_SHOWN))
-            if plan.total > _MAX_SHOWN:
-                yield f"  and {plan.total - _MAX_SHOWN:,} more"
 
-
-def build_deletion_fields(path: str, plan: EditPlan) -> Document:
+def build_deletion_fields(path: str, plan: EditPlan) -> JsonObject:
     """Return the JSON keys that describe what a plan deletes."""
     sessions = {
         session: {"ephemerals": number, "client": plan.clients.get(session)}
@@ -139,7 +134,7 @@ def build_deletion_fields(path: str, plan: EditPlan) -> Document:
     return {"path": path, **totals, "sessions": sessions, "unread": unreadable_path}
 
 
-def build_outcome_document(outcome: EditOutcome) -> Document:
+def build_outcome_fields(outcome: EditOutcome) -> JsonObject:
     last = outcome.last_result
     return {
         "made": outcome.applied,
@@ -151,8 +146,8 @@ def build_outcome_document(outcome: EditOutcome) -> Document:
     }
 
 
-def _build_plan_document(plan: EditPlan) -> Document:
-    changes = (_build_change_document(action, op) for op in plan.operations for action in get_change_kinds(op))
+def _build_plan_fields(plan: EditPlan) -> JsonObject:
+    changes = (_build_change_fields(action, op) for op in plan.operations for action in get_change_kinds(op))
     return {
         "counts": {action.value: plan.counts[action] for action in ChangeKind},
         "changes": list(islice(changes, MAX_LISTED)),
@@ -166,8 +161,8 @@ def _build_plan_document(plan: EditPlan) -> Document:
     }
 
 
-def _build_change_document(action: ChangeKind, operation: Operation) -> Document:
-    document: Document = {"action": action.value, "path": operation.path}
+def _build_change_fields(action: ChangeKind, operation: Operation) -> JsonObject:
+    document: JsonObject = {"action": action.value, "path": operation.path}
     if not isinstance(operation, DeleteZnode):
         if action is not ChangeKind.ACL:
             document["size"] = len(operation.data or b"")
@@ -183,25 +178,24 @@ def _report_outcome(
     if outcome is None and confirmation.plan_only:
         return EXIT_OK
     if ctx.out.json:
-        ctx.out.write_json(build_outcome_document(outcome or EditOutcome()))
+        ctx.out.write_json(build_outcome_fields(outcome or EditOutcome()))
     if outcome is None:
         if not ctx.out.json:
             ctx.out.write_line("Nothing was changed.")
         return EXIT_OK
-    undo_hint = f" To undo it: {ctx.format_command('undo', outcome.backup_id)}" if outcome.backup_id else ""
+    undo_command = ctx.format_command("undo", outcome.backup_id)
+    report = build_result_report(plan, outcome, _MAX_SHOWN, undo_command=undo_command, note=presentation.get_note())
     ctx.out.flush(final=True)
-    _warn_lines(describe_leftovers(outcome, _MAX_SHOWN))
-    if outcome.error is not None:
-        _warn_lines([describe_failure(outcome, plan.total) + undo_hint])
-        return get_exit_code(outcome.error)
-    if not ctx.out.json:
-        ctx.out.write_line(f"{presentation.summarize(plan, outcome)}.{undo_hint}")
-    if plan.edit.undoes is not None and (missed := plan.skipped.count + outcome.skipped.count):
-        _warn_lines([f"Not restored: {missed:,}. To try again: {ctx.format_command('undo', plan.edit.undoes.id)}"])
+    if not report.is_complete:
+        warn(format_document(report.document))
+    elif not ctx.out.json:
+        _write_lines(ctx, format_document(report.document))
+    if outcome.error is None and plan.edit.undoes is not None and count_unrestored(plan, outcome):
+        warn(sanitize(f"→ To retry: {ctx.format_command('undo', plan.edit.undoes.id)}"))
         return EXIT_BLOCKED
-    return EXIT_OK
+    return get_exit_code(outcome.error)
 
 
-def _warn_lines(lines: Iterable[str]) -> None:
-    for line in lines:
-        warn(sanitize(line))
+def _write_lines(ctx: CommandContext, text: str) -> None:
+    for line in text.split("\n"):
+        ctx.out.write_line(line)

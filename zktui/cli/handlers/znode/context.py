@@ -93,7 +93,7 @@ class CommandContext:
         client = self._open_client(member or self.request.member, self.request.credentials)
         self._clients.append(client)
         if client.is_read_only:
-            warn(f"{sanitize(client.member_name)} has no quorum: it answers reads alone, and what it tells may be old.")
+            warn(f"{sanitize(client.member_name)} has no quorum and is read-only. Its data may be stale.")
         return client
 
     def connect_writable(self) -> ZnodeClient:
@@ -123,7 +123,7 @@ class CommandContext:
             return True
         if self._loop is None or not is_interactive():
             raise UsageError(
-                "There is no terminal to confirm on. Nothing was changed.", "Use --yes to skip the question."
+                "Cannot ask for confirmation without a terminal. Nothing was changed.", "Add --yes to confirm."
             )
         self.out.flush()
         terminal.write_stdout(f"{question} ")
@@ -175,7 +175,7 @@ async def run_in_thread(open_client: OpenClient, request: ZnodeRequest, handler:
         if ctx.prompting:
             terminal.write_stdout("\n")
         else:
-            warn("Interrupted while the ensemble had not answered yet: what was sent last may have been done.")
+            warn("Interrupted before ZooKeeper replied. The last request may have been applied.")
         return EXIT_INTERRUPTED
     return future.result()
 
@@ -204,7 +204,7 @@ def to_user_error(error: Exception) -> ZktuiError:
         return ZktuiError(message) if error.not_found else BlockedError(message)
     if isinstance(error, ConnectionLostError):
         if error.sent:
-            return BlockedError(message, "What was sent last may have been done: look before you try again.")
+            return BlockedError(message, "The last request may have been applied. Check before you retry.")
         return ConnectionFailedError(message)
     if isinstance(error, ChangeRefusedError):
         return BlockedError(message, f"Nothing was changed. {sanitize(error.hint)}")
@@ -224,16 +224,16 @@ def get_exit_code(error: Exception | None) -> int:
 
 async def run_on_cluster(session: Session, request: ZnodeRequest, handler: ZnodeHandler) -> int:
     """Run the handler against the selected ensemble, of which there must be exactly one. Raises ZktuiError."""
-    await wait_for_sync(session, "what is there is used", lambda view: view.is_loaded)
+    await wait_for_sync(session, "using the data received so far", lambda view: view.is_loaded)
     ensembles = list(session.store.get_view().ensembles)
     if not ensembles:
         raise build_no_ensemble_error(session)
     if len(ensembles) > 1:
         names = join_names(sorted(f"{view.ensemble.namespace}/{view.ensemble.name}" for view in ensembles))
-        raise UsageError(f"There are several ensembles: {sanitize(names)}.", "Choose one with --ensemble.")
+        raise UsageError(f"Found several ensembles: {sanitize(names)}.", "Choose one with --ensemble.")
     connector = session.znode_connector
     if connector is None:
-        raise ZktuiError("There is no way to the servers here.")
+        raise ZktuiError("Cannot connect to ZooKeeper from this session.")
 
     def open_client(member: str, credentials: ClientCredentials) -> ZnodeClient:
         """Open a session, using the ensemble's pods as they are at the time of the call."""
@@ -251,7 +251,7 @@ def run_offline(request: ZnodeRequest, handler: ZnodeHandler) -> int:
     """Run a handler that needs no ensemble."""
 
     def fail_to_connect(_member: str, _credentials: ClientCredentials) -> ZnodeClient:
-        raise ConnectionLostError("there is no ensemble here")
+        raise ConnectionLostError("this command does not connect to an ensemble")
 
     return _run_handler(CommandContext(fail_to_connect, request, None), handler)
 
@@ -261,5 +261,5 @@ def _select_pods(view: EnsembleView, member: str) -> list[Pod]:
     selected = [pod for pod in pods if member in ("", pod.name)]
     if member and not selected:
         names = join_names([pod.name for pod in pods])
-        raise UsageError(f"{sanitize(member)} is no running member of {view.ensemble.name}; these are: {names}.")
+        raise UsageError(f"{sanitize(member)} is not a running member of {view.ensemble.name}. Running: {names}.")
     return selected

@@ -8,19 +8,17 @@ from functools import partial
 from zktui.cli.handlers.output import TextColumn, format_table, warn
 from zktui.cli.handlers.znode.confirm import (
     Confirmation,
-    Document,
+    JsonObject,
     Presentation,
     build_deletion_fields,
-    build_outcome_document,
+    build_outcome_fields,
     run_edit,
 )
 from zktui.cli.handlers.znode.context import CommandContext
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.util.errors import EXIT_OK, BlockedError, UsageError
-from zktui.util.text import format_count, format_time
 from zktui.znodes.acl import format_acl
 from zktui.znodes.edit import copy_move, single_znode
-from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.backup import find_last_change, list_backups
 from zktui.znodes.edit.delete import build_delete_edit
 from zktui.znodes.edit.import_tree import ImportOptions, build_import_edit
@@ -29,7 +27,6 @@ from zktui.znodes.edit.operations import CreateZnode
 from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.edit.undo import build_undo_edit
 from zktui.znodes.edit.writer import EditOutcome
-from zktui.znodes.formats.render import format_size
 from zktui.znodes.progress import Progress
 from zktui.znodes.transfer.export_file import load_export
 
@@ -37,41 +34,32 @@ _MAX_CONFLICTS_SHOWN = 20
 
 
 def run_set(ctx: CommandContext, path: str, data: bytes | None, version: int | None, confirmation: Confirmation) -> int:
-    def summarize(_: EditPlan, outcome: EditOutcome) -> str:
-        if outcome.last_result is None or outcome.last_result.stat is None:
-            return f"{path} already has this value"
-        return f"Wrote {path}: version {outcome.last_result.stat.version}, {format_size(len(data or b''))}"
-
-    presentation = Presentation(summarize, json_fields=lambda _: {"path": path})
+    presentation = Presentation(json_fields=lambda _: {"path": path})
     return run_edit(ctx, single_znode.build_set_edit(path, data, version=version), confirmation, presentation)
 
 
 def run_create(ctx: CommandContext, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
     """Create a znode. An ephemeral one is held until Ctrl-C, because it ends with the session."""
     held: list[ZnodeClient] = []
-    presentation = Presentation(
-        lambda _, outcome: f"Created {outcome.last_result.path if outcome.last_result is not None else znode.path}",
-        json_fields=lambda _: {"path": znode.path},
-    )
+    presentation = Presentation(json_fields=lambda _: {"path": znode.path})
     hold = held.append if znode.mode.is_ephemeral else None
     code = run_edit(ctx, single_znode.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
     if not held:
         return code
     ctx.out.flush()
-    warn("The znode exists until this command ends. Press Ctrl-C to end it.")
+    warn("Holding the ephemeral znode. Press Ctrl-C to close the session and delete it.")
     progress = Progress(stop=ctx.stop)
     while held[0].is_alive:
         ctx.stop.wait(0.2)
         progress.raise_if_stopped()
-    raise BlockedError(f"The session through {held[0].member_name} was lost, so the server will delete the znode.")
+    raise BlockedError(f"Lost the session on {held[0].member_name}. ZooKeeper will delete the ephemeral znode.")
 
 
 def run_remove(
     ctx: CommandContext, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool
 ) -> int:
     presentation = Presentation(
-        lambda _, outcome: f"Deleted {format_count(outcome.applied, 'znode') if recursive else path}",
-        question=f"Type {path} to delete this:" if recursive else "",
+        question=f"Type {path} to confirm the deletion:" if recursive else "",
         answer=path,
         json_fields=partial(build_deletion_fields, path),
         json_plan_always=recursive,
@@ -83,8 +71,7 @@ def run_set_acl(
     ctx: CommandContext, path: str, acl: tuple[AclEntry, ...], confirmation: Confirmation, *, recursive: bool
 ) -> int:
     presentation = Presentation(
-        lambda _, outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}",
-        question=f"Type {path} to set {format_acl(acl)}:" if recursive else "",
+        question=f"Type {path} to set the ACL to {format_acl(acl)}:" if recursive else "",
         answer=path,
         json_fields=lambda _: {"path": path},
     )
@@ -101,13 +88,7 @@ def run_copy(
     move: bool,
     overwrite: bool,
 ) -> int:
-    def summarize(plan: EditPlan, _: EditOutcome) -> str:
-        if move:
-            return f"Moved {format_count(plan.counts[ChangeKind.DELETE], 'znode')} to {target}"
-        copied = plan.counts[ChangeKind.CREATE] + plan.counts[ChangeKind.WRITE]
-        return f"Copied {format_count(copied, 'znode')} to {target}"
-
-    presentation = Presentation(summarize, json_fields=lambda _: {"path": source, "target": target})
+    presentation = Presentation(json_fields=lambda _: {"path": source, "target": target})
     edit = copy_move.build_copy_edit(source, target, move=move, overwrite=overwrite, acl=acl)
     return run_edit(ctx, edit, confirmation, presentation)
 
@@ -123,19 +104,17 @@ def run_import(ctx: CommandContext, path: str, file: str, options: ImportOptions
             ctx.clear_progress()
             ctx.out.write_line(f"conflict: {znode}")
 
-    def build_json_fields(plan: EditPlan) -> Document | None:
+    def build_json_fields(plan: EditPlan) -> JsonObject | None:
         # Scripts expect a verdict on every line, so the plan follows only if it adds something that they must see.
         has_notes = plan.has_warnings or plan.counter_steps or plan.denials or plan.temporary_acls
         return build_deletion_fields(path, plan) if options.delete or (has_notes and confirmation.plan_only) else None
 
     presentation = Presentation(
-        lambda _, outcome: (
-            f"Made {format_count(outcome.applied, 'change')} below {path}; {verdicts[MergeVerdict.SAME]:,} unchanged"
-        ),
-        question=f"Type {path} to import this:",
+        question=f"Type {path} to confirm the import:",
         answer=path,
         json_fields=build_json_fields,
         json_plan_always=True,
+        get_note=lambda: f"Unchanged znodes: {verdicts[MergeVerdict.SAME]:,}.",
     )
     with load_export(file) as records:
         return run_edit(ctx, build_import_edit(path, records, options, print_verdict), confirmation, presentation)
@@ -149,15 +128,12 @@ def run_undo(ctx: CommandContext, backup_id: str, acl: tuple[AclEntry, ...] | No
     else:
         backup = find_last_change(state_dir, reader.ensemble_id)
     if backup is None:
-        missing = (
-            f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.ensemble_id}"
-        )
-        raise UsageError(f"{missing}.", f"See {ctx.format_command('undo', '--list')}")
+        missing = f"Change {backup_id} not found" if backup_id else f"Nothing to undo on {reader.ensemble_id}"
+        raise UsageError(f"{missing}.", f"To list the changes: {ctx.format_command('undo', '--list')}")
     presentation = Presentation(
-        lambda _, outcome: f"Undid {format_count(outcome.applied, 'change')}",
-        question=f"Undo {backup.description} of {format_time(backup.created_at)}? Type yes:",
+        question=f"Type yes to undo '{backup.description}':",
         answer="yes",
-        json_fields=lambda _: {**build_outcome_document(EditOutcome()), "id": backup.id},
+        json_fields=lambda _: {**build_outcome_fields(EditOutcome()), "id": backup.id},
     )
     return run_edit(ctx, build_undo_edit(backup, acl), confirmation, presentation, reader=reader)
 

@@ -183,7 +183,7 @@ def run_du(ctx: CommandContext, path: str, *, depth: int = 1, top: int = 20) -> 
     for line in listing.split("\n"):
         ctx.out.write_line(line)
     if omitted := next(counter) - len(rows):
-        warn(f"{format_count(omitted, 'smaller subtree')} left out; --top shows more.")
+        warn(f"{format_count(omitted, 'smaller subtree')} not shown. Use --top to see more.")
     return _report_denied(progress)
 
 
@@ -192,7 +192,7 @@ def _report_denied(progress: Progress) -> int:
     if not progress.denied_count:
         return EXIT_OK
     denied_text = format_count(progress.denied_count, "znode")
-    warn(f"The ACLs of {denied_text} let you read neither data nor children. Log in with --auth SCHEME:USER.")
+    warn(f"The ACLs of {denied_text} deny reading data and children. Log in with --auth SCHEME:USER.")
     return EXIT_FORBIDDEN
 
 
@@ -207,17 +207,17 @@ def run_watch(ctx: CommandContext, path: str) -> int:
     client = ctx.connect()
     warn(f"Note: {UNREADABLE_NOT_WATCHED_MESSAGE}")
     if not is_readable(client, path):
-        warn(f"The ACL of {sanitize(path)} forbids reading it, so expect no events for it. Log in with --auth.")
+        warn(f"The ACL of {sanitize(path)} denies reading, so it may produce no events. Log in with --auth.")
     while True:
         events: queue.SimpleQueue[_WatchEvent] = queue.SimpleQueue()
         client.watch(
             path, lambda event_type, event_path, sink=events: sink.put(_WatchEvent(event_type, event_path, time.time()))
         )
         if not ctx.out.json:
-            warn(f"Watching {sanitize(path)} through {sanitize(client.member_name)}; Ctrl-C ends it.")
+            warn(f"Watching {sanitize(path)} via {sanitize(client.member_name)}. Press Ctrl-C to stop.")
         _print_events(ctx, client, events)
         member = sanitize(client.member_name)
-        warn(f"The session through {member} was lost: what happens until the next one is not told.")
+        warn(f"The session on {member} was lost. Events are missed until it reconnects.")
         client = _reconnect(ctx)
 
 
@@ -259,7 +259,7 @@ def _reconnect(ctx: CommandContext) -> ZnodeClient:
         try:
             return ctx.connect()
         except BrowserError as error:
-            warn(f"{sanitize(str(error))}; trying again.")
+            warn(f"{sanitize(str(error))}. Retrying.")
             for _ in range(10):
                 progress.raise_if_stopped()
                 time.sleep(_POLL_INTERVAL)

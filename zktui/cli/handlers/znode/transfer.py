@@ -27,7 +27,7 @@ def run_export(ctx: CommandContext, path: str, file: str, *, acls: bool = True, 
     if file:
         saved = save_export(Path(file), export)
         ctx.clear_progress()
-        replaced = ", which replaced the previous file" if saved.replaced else ""
+        replaced = " (replaced the existing file)" if saved.replaced else ""
         totals = f"{format_count(export.count, 'znode')} ({format_size(progress.byte_count)})"
         warn(sanitize(f"Exported {totals} to {saved.file}{replaced}."))
         if saved.file != Path(file):
@@ -36,7 +36,7 @@ def run_export(ctx: CommandContext, path: str, file: str, *, acls: bool = True, 
         for line in export:
             ctx.out.write_line(line.decode().removesuffix("\n"))
     if export.unreadable:
-        warn(f"ACLs forbid reading {format_count(export.unreadable, 'znode')}. The export marks them as unread.")
+        warn(f"ACLs deny reading {format_count(export.unreadable, 'znode')}. The export marks them as unread.")
     if export.masked:
         masked = format_count(export.masked, "znode")
         warn(f"The ACL of {masked} is masked without the admin permission and cannot be imported.")
@@ -54,7 +54,7 @@ def run_diff(ctx: CommandContext, left: str, right: str, *, acls: bool = True, u
             differ = True
             _print_difference(ctx, difference, unified=unified)
         if has_unreadable:
-            warn("What could not be read for its ACL may differ or not. Log in with --auth SCHEME:USER.")
+            warn("The comparison is incomplete: ACLs deny reading some znodes. Log in with --auth SCHEME:USER.")
             return EXIT_FORBIDDEN
         return EXIT_FAILED if differ else EXIT_OK
 

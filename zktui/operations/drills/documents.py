@@ -1,0 +1,147 @@
+"""The previews and results of drills."""
+
+from __future__ import annotations
+
+from zktui.maintenance.model.run import Gate, GateStatus, JournalEvent
+from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
+from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
+from zktui.operations.summary import WAITING, OperationPreview, OperationResult, Problem, to_sentence
+from zktui.util.document import (
+    BULLET,
+    FAILED,
+    PASSED,
+    Command,
+    Fields,
+    Paragraph,
+    Styled,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_count, format_duration, join_names
+
+GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: WAITING, GateStatus.BLOCKED: FAILED}
+
+
+def format_event(event: JournalEvent) -> str:
+    """Return an event's text, with the time since the failure if it has one."""
+    seconds = event.data.get("seconds")
+    return f"{event.text} (+{format_duration(seconds)})" if isinstance(seconds, int | float) else event.text
+
+
+def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> OperationPreview:
+    problems = (
+        *(Problem("blocker", reason) for reason in review.blockers),
+        *(Problem(gate.name, f"{gate.name.label}: {gate.evidence}", gate.remedy) for gate in review.blocked_gates),
+        *_list_read_only_problems(read_only_reason),
+    )
+    steps: list[str] = []
+    if review.process is not None:
+        steps.append(f"Send SIGTERM to process {review.process.pid} ({review.process.program}).")
+        steps.append("Wait for the container to restart and the member to rejoin.")
+    role = " It is the leader, so an election follows." if review.is_leader else ""
+    return OperationPreview(
+        f"Kills the ZooKeeper process in pod {review.ensemble.namespace}/{review.member}.{role}",
+        (
+            build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
+            build_section("Checks", map(_build_gate_paragraph, review.gates)),
+        ),
+        problems,
+        review.findings,
+        review.confirmation,
+        can_start=not problems,
+        waiting_checks=len(review.waiting_gates),
+    )
+
+
+def build_process_result(outcome: ProcessOutcome) -> OperationResult:
+    outage = f"No quorum for {format_duration(outcome.outage_seconds)}." if outcome.outage_seconds else ""
+    if outcome.succeeded and outcome.rejoined is not None:
+        rejoined = f"{outcome.member} rejoined after {format_duration(outcome.rejoined)}"
+        text = f"Drill passed: {rejoined}. {outage or 'No quorum loss was observed.'}"
+    else:
+        text = f"Drill failed: {to_sentence(outcome.error or f'{outcome.member} did not rejoin')} {outage}".rstrip()
+    times = _list_times(
+        ("Member down", outcome.stopped),
+        ("Leader elected", outcome.elected),
+        ("Container restarted", outcome.restarted),
+        ("Pod Ready", outcome.ready),
+        ("Rejoined, in sync", outcome.rejoined),
+    )
+    fields = Fields((*times, ("Leader", outcome.leader or "none"), ("Journal", str(outcome.journal))), indent=1)
+    return OperationResult(outcome.succeeded, text, (build_section("", fields),))
+
+
+def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> OperationPreview:
+    problems = (*(Problem("blocker", text) for text in review.blockers), *_list_read_only_problems(read_only_reason))
+    effect = "Its pods keep running." if review.orphan else "All members stop at once, which causes an outage."
+    steps = (
+        "Save the manifest to a file and create a test znode.",
+        f"Delete the StatefulSet (--cascade={'orphan' if review.orphan else 'background'}) and recreate it unchanged.",
+        "Read the test znode from every member, then delete it.",
+    )
+    return OperationPreview(
+        f"Deletes and recreates StatefulSet {review.ensemble.namespace}/{review.ensemble.name}. {effect}",
+        (
+            build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
+            build_section("Notes", (Paragraph(to_sentence(remark), BULLET) for remark in review.remarks)),
+        ),
+        problems,
+        review.findings,
+        review.confirmation,
+        can_start=not problems,
+        waiting_checks=len({gate.name for gate in review.gates if gate.status is GateStatus.WAITING}),
+    )
+
+
+def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> OperationPreview:
+    problems = _list_read_only_problems(read_only_reason)
+    if drill.is_running:
+        problems = (Problem("running", "The drill is still running on this machine", "Wait for it to end."), *problems)
+    steps = (
+        "Recreate the StatefulSet from the saved manifest if it is missing.",
+        f"Read the test znode {drill.path} from every member, then delete it.",
+    )
+    return OperationPreview(
+        f"Finishes the interrupted storage drill on StatefulSet {drill.namespace}/{drill.name}.",
+        (
+            build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
+            build_section("Equivalent commands", map(Command, drill.format_manual_commands())),
+        ),
+        problems,
+        can_start=not problems,
+    )
+
+
+def build_storage_result(outcome: StorageOutcome) -> OperationResult:
+    if not outcome.succeeded:
+        unverified = f"the test znode was not verified on {format_count(len(outcome.missing), 'member')}"
+        text = f"Drill failed: {to_sentence(outcome.error or unverified)}"
+    elif outcome.data_checked:
+        text = f"Drill passed: the test znode survived on all members of {outcome.name}."
+    else:
+        text = f"Drill finished: all members of {outcome.name} are up. There was no test znode left to verify."
+    rows = _list_times(
+        ("StatefulSet deleted", outcome.deleted),
+        ("StatefulSet recreated", outcome.recreated),
+        ("All members up", outcome.recovered),
+    )
+    if outcome.verified and outcome.data_checked:
+        rows += (("Verified on", join_names(outcome.verified)),)
+    rows += (("Drill files", str(outcome.folder)),)
+    if not outcome.succeeded:
+        rows += (("Recovery steps", str(outcome.folder / INSTRUCTIONS_FILE)),)
+    missing = (Paragraph(reason, FAILED, indent=1) for reason in outcome.missing)
+    details = (build_section("", missing), build_section("", Fields(rows, indent=1)))
+    return OperationResult(outcome.succeeded, text, details)
+
+
+def _list_read_only_problems(reason: str) -> tuple[Problem, ...]:
+    return (Problem("read-only", reason),) if reason else ()
+
+
+def _list_times(*milestones: tuple[str, float | None]) -> tuple[tuple[str, str], ...]:
+    return tuple((label, f"+{format_duration(seconds)}") for label, seconds in milestones if seconds is not None)
+
+
+def _build_gate_paragraph(gate: Gate) -> Paragraph:
+    return Paragraph((Styled(f"{gate.name.label}: ", TextStyle.STRONG), gate.evidence), GATE_MARKS[gate.status])

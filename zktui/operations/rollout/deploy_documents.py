@@ -1,0 +1,107 @@
+"""The preview and the result of a deploy."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from zktui.core import command_hints
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus
+from zktui.operations.rollout.deploy import DeployPlan, DeployResult
+from zktui.operations.rollout.documents import (
+    build_next_steps,
+    build_rollout_result,
+    format_rollout_command,
+    to_problems,
+)
+from zktui.operations.rollout.manifest import to_yaml
+from zktui.operations.rollout.member_order import describe_quorum
+from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
+from zktui.util.document import FAILED, Paragraph, Styled, TextStyle, build_section
+from zktui.util.text import format_count
+
+STATUS_MARKS = {
+    ApplyStatus.CREATED: Styled("+", TextStyle.GOOD),
+    ApplyStatus.CONFIGURED: Styled("~", TextStyle.WARNING),
+    ApplyStatus.UNCHANGED: Styled("=", TextStyle.MUTED),
+}
+NOT_ACCEPTED_MARK = Styled("!", TextStyle.BAD)
+
+
+def build_deploy_preview(plan: DeployPlan, *, diff_only: bool = False) -> OperationPreview:
+    """List the objects to create (+), change (~) or keep (=), and those whose dry run failed (!).
+
+    With `diff_only`, nothing will be applied, and new objects are shown as YAML.
+    """
+    summary = f"Deploys {plan.spec.namespace}/{plan.spec.name}"
+    counts = Counter(result.status for result in plan.results)
+    if plan.results and all(status.is_accepted for status in counts):
+        summary += (
+            f": {counts[ApplyStatus.CREATED]} to create, {counts[ApplyStatus.CONFIGURED]} to change, "
+            f"{counts[ApplyStatus.UNCHANGED]} unchanged"
+        )
+    restart = " Members restart one at a time." if plan.replaces_members else ""
+    objects = (line for result in plan.results for line in _describe_object(result, with_yaml=diff_only))
+    return OperationPreview(
+        f"{'Dry run. ' if diff_only else ''}{summary}.{restart}",
+        (build_section("", objects),),
+        to_problems(plan.obstacles),
+        plan.findings,
+        plan.confirmation,
+        can_start=plan.fatal_obstacle is None and not diff_only,
+    )
+
+
+def _describe_object(result: ApplyResult, *, with_yaml: bool) -> Iterator[Paragraph]:
+    note = " (restarts the members)" if result.replaces_members else ""
+    yield Paragraph(result.title + note, STATUS_MARKS.get(result.status, NOT_ACCEPTED_MARK))
+    lines: list[str] = []
+    if result.status is ApplyStatus.CONFIGURED:
+        lines = [line for difference in result.differences for line in difference.format_lines()]
+    elif result.status is ApplyStatus.CREATED and with_yaml:
+        lines = to_yaml(result.document).splitlines()
+    yield from (Paragraph(line, indent=2) for line in lines)
+
+
+def build_deploy_result(plan: DeployPlan, result: DeployResult) -> OperationResult:
+    name, namespace = plan.spec.name, plan.spec.namespace
+    if result.rejected is not None or len(result.results) < len(plan.results):
+        return _build_partial_result(plan, result)
+    if result.rollout is not None:
+        return build_rollout_result(result.rollout, name, namespace)
+    steps: list[tuple[str, str]] = []
+    if result.snapshot is not None and result.is_healthy:
+        text = f"Deployed {namespace}/{name}: {describe_quorum(result.snapshot)}."
+    else:
+        steps.append(("Check the ensemble", command_hints.format_zktui("status", namespace=namespace)))
+        if result.snapshot is None:
+            text = f"All objects were applied, but the members' state is unknown. {to_sentence(result.error)}"
+        else:
+            cause = "Stopped" if result.stopped else "Timed out"
+            text = f"{cause} while waiting for the members of {namespace}/{name}. All objects were applied."
+    if result.needs_restart:
+        restart = format_rollout_command("restart", name, namespace)
+        steps.append(("Restart the members to load the changed ConfigMap", restart))
+    reasons = (Paragraph(reason, FAILED, indent=1) for reason in result.unready_reasons)
+    return OperationResult(result.is_healthy, text, (build_section("", reasons), build_next_steps(steps)))
+
+
+def _build_partial_result(plan: DeployPlan, result: DeployResult) -> OperationResult:
+    failed = result.rejected
+    if failed is None:
+        text = "Deploy stopped on request."
+    elif result.is_unknown:
+        text = f"Deploy outcome unknown: {failed.title} may or may not have been applied. {to_sentence(failed.error)}"
+    else:
+        text = f"Deploy failed: {failed.title} was rejected. {to_sentence(failed.error)}"
+    applied = sum(outcome.status.is_accepted for outcome in result.results)
+    notes = [
+        f"Applied {applied} of {format_count(len(plan.results), 'object')}. Nothing was rolled back.",
+        "It is safe to run the same deploy again.",
+    ]
+    steps: list[tuple[str, str]] = []
+    if plan.replaces_members:
+        notes.append("The rollout is paused. No member is restarted.")
+        steps.append(("Resume the rollout", format_rollout_command("resume", plan.spec.name, plan.spec.namespace)))
+    details = (build_section("", (Paragraph(note, indent=1) for note in notes)), build_next_steps(steps))
+    return OperationResult(False, text, details, result.is_unknown)

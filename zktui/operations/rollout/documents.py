@@ -1,0 +1,213 @@
+"""The status, history, previews and results of rollouts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from zktui.core import command_hints
+from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.operations.rollout.member_order import describe_quorum, describe_role, list_outdated, plan_order
+from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode
+from zktui.operations.rollout.revisions import Revision
+from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
+from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, is_update_open
+from zktui.operations.rollout.wait import is_ensemble_healthy
+from zktui.operations.summary import OperationPreview, OperationResult, Problem, to_sentence
+from zktui.util.document import (
+    Block,
+    Command,
+    Document,
+    Fields,
+    Paragraph,
+    Section,
+    Styled,
+    Table,
+    TableColumn,
+    Text,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_count, format_duration, join_names
+
+MEMBER_COLUMNS = (
+    TableColumn("MEMBER"),
+    TableColumn("STATUS", drop_priority=1),
+    TableColumn("READY"),
+    TableColumn("ROLE"),
+    TableColumn("UP-TO-DATE"),
+)
+REVISION_COLUMNS = (
+    TableColumn("REVISION", align_right=True),
+    TableColumn("NAME", drop_priority=3),
+    TableColumn("CREATED", drop_priority=2),
+    TableColumn("MEMBERS", align_right=True),
+    TableColumn("CHANGE-CAUSE", drop_priority=1),
+)
+UNPAUSED_CAUSES = (
+    AbortCause.PARTITION_CHANGED,
+    AbortCause.RECREATED,
+    AbortCause.PATCH_REJECTED,
+    AbortCause.OUTCOME_UNKNOWN,
+    AbortCause.LEASE,
+)
+"""The causes after which the partition may no longer protect the remaining members."""
+
+
+# -- status and history --------------------------------------------------------------------------------
+
+
+def build_status_preview(snapshot: RolloutSnapshot) -> OperationPreview:
+    """Describe how far the rollout is, for the ensemble and for each member."""
+    sts, name = snapshot.statefulset, f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}"
+    if snapshot.failed:
+        return OperationPreview(f"Rollout status of {name} is unknown: {to_sentence(snapshot.error)}", can_start=False)
+    outdated = list_outdated(snapshot, 0)
+    if not is_update_open(snapshot):
+        state = "is complete" if is_ensemble_healthy(snapshot) else "is waiting for members"
+    elif sts.update_strategy == "OnDelete":
+        state = "is waiting for pods to be deleted"
+    else:
+        is_paused = outdated and not list_outdated(snapshot, sts.first_ordinal + sts.partition)
+        state = "is paused" if is_paused else "is in progress"
+    partition = f", partition {sts.partition}" if sts.partition else ""
+    rows = [
+        ("Quorum", describe_quorum(snapshot)),
+        ("Revision", sts.update_revision or "unknown"),
+        ("Strategy", f"{sts.update_strategy}{partition}"),
+    ]
+    if outdated:
+        rows.append(("Remaining", plan_order(snapshot, outdated, on_delete=sts.update_strategy == "OnDelete")[1]))
+    updated = len(snapshot.members) - len(outdated)
+    return OperationPreview(
+        f"Rollout of {name} {state}: {updated}/{sts.replicas} members up to date.",
+        (build_section("", Fields(tuple(rows))), build_section("", _build_member_table(snapshot))),
+        can_start=False,
+    )
+
+
+def build_history_document(revisions: Sequence[Revision], snapshot: RolloutSnapshot) -> Document:
+    """List the revisions, newest last. Below the list come the members and the changes of each, newest first."""
+    if not revisions:
+        return (build_section("", Paragraph("No revisions found.")),)
+    members = {r.name: [m.pod.name for m in snapshot.members if m.pod.revision == r.name] for r in revisions}
+    rows = tuple(
+        (str(r.number), r.name, r.created, "?" if snapshot.failed else str(len(members[r.name])), r.cause or "<none>")
+        for r in revisions
+    )
+    sections = (
+        build_section(
+            f"Revision {revision.number}",
+            Paragraph(f"Running on {join_names(members[revision.name])}") if members[revision.name] else None,
+            (Paragraph(line) for difference in revision.changes for line in difference.format_lines()),
+        )
+        for revision in reversed(revisions)
+    )
+    return (build_section("", Table(REVISION_COLUMNS, rows)), *sections)
+
+
+def _build_member_table(snapshot: RolloutSnapshot) -> Table:
+    def build_cells(member: Member) -> tuple[Text, ...]:
+        role_style = TextStyle.PLAIN if snapshot.is_serving(member) else TextStyle.WARNING
+        return (
+            member.pod.name,
+            member.pod.status,
+            "yes" if member.pod.ready else Styled("no", TextStyle.WARNING),
+            Styled(describe_role(member), TextStyle.LEADER if member.role is ServerMode.LEADER else role_style),
+            Styled("no", TextStyle.WARNING) if snapshot.is_outdated(member) else "yes",
+        )
+
+    return Table(MEMBER_COLUMNS, tuple(map(build_cells, snapshot.members)))
+
+
+# -- updates -------------------------------------------------------------------------------------------
+
+
+def to_problems(obstacles: Iterable[Obstacle]) -> tuple[Problem, ...]:
+    return tuple(Problem(obstacle.code, obstacle.text, obstacle.hint) for obstacle in obstacles)
+
+
+def build_update_preview(plan: UpdatePlan) -> OperationPreview:
+    fatal, snapshot = plan.fatal_obstacle, plan.snapshot
+    if fatal is not None and fatal.code is ObstacleCode.NO_CHANGE:
+        return OperationPreview(f"Nothing to do. {to_sentence(fatal.text)}", can_start=False)
+    details = [build_section("Changes", map(Paragraph, plan.changes))]
+    if snapshot is not None and not snapshot.failed:
+        details.append(build_section("Order", Paragraph(plan.order) if fatal is None else None))
+        details.append(build_section("Members", Paragraph(describe_quorum(snapshot)), _build_member_table(snapshot)))
+    return OperationPreview(
+        _summarize_update(plan),
+        tuple(details),
+        to_problems(plan.obstacles),
+        plan.findings,
+        plan.confirmation,
+        can_start=fatal is None,
+    )
+
+
+def _summarize_update(plan: UpdatePlan) -> str:
+    name = f"{plan.ensemble.namespace}/{plan.ensemble.name}"
+    match plan.request.action:
+        case UpdateAction.RESTART:
+            return f"Restarts the members of {name}, one at a time."
+        case UpdateAction.RESUME:
+            return f"Resumes the rollout of {name}. Outdated members restart one at a time."
+        case UpdateAction.PAUSE:
+            return f"Pauses rollouts of {name}. No member is updated until you resume."
+        case UpdateAction.SET_RESOURCES:
+            return f"Changes the resources of {name}. Members restart one at a time."
+        case UpdateAction.UNDO:
+            number = plan.revision_number or plan.request.revision
+            target = "the previous revision" if number is None else f"revision {number}"
+            return f"Rolls {name} back to {target}. Members restart one at a time."
+
+
+def build_update_result(plan: UpdatePlan, result: RolloutResult) -> OperationResult:
+    name, namespace = plan.ensemble.name, plan.ensemble.namespace
+    if plan.request.action is not UpdateAction.PAUSE:
+        return build_rollout_result(result, name, namespace)
+    is_paused = result.status is RolloutStatus.DONE
+    step = ("Resume the rollout", "resume") if is_paused else ("Check the rollout", "status")
+    details = (build_next_steps([(step[0], format_rollout_command(step[1], name, namespace))]),)
+    return OperationResult(is_paused, to_sentence(result.message), details, result.cause is AbortCause.OUTCOME_UNKNOWN)
+
+
+def build_rollout_result(result: RolloutResult, name: str, namespace: str) -> OperationResult:
+    """Describe how a rolling update ended, what it cost, and how to continue it."""
+    is_done, is_unknown = result.status is RolloutStatus.DONE, result.cause is AbortCause.OUTCOME_UNKNOWN
+    state = "complete" if is_done else "state unknown" if is_unknown else result.status.value
+    steps = [("Check the rollout", "status")] if is_unknown else []
+    note = None
+    if not is_done and result.outdated:
+        steps += [("Resume the rollout", "resume"), *([] if result.rollback else [("Or roll back", "undo")])]
+        if result.cause not in UNPAUSED_CAUSES:
+            note = Paragraph("The rollout is paused. No other member is restarted.", indent=1)
+    details = (
+        build_section("", note, Fields(tuple(_iter_statistics(result)), indent=1)),
+        build_next_steps((action, format_rollout_command(verb, name, namespace)) for action, verb in steps),
+    )
+    return OperationResult(is_done, f"Rollout {state}. {to_sentence(result.message)}", details, is_unknown)
+
+
+def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
+    if result.status is not RolloutStatus.DONE and result.replaced:
+        yield "Updated", join_names(result.replaced)
+    if result.outdated:
+        yield "Not updated", join_names(result.outdated)
+    yield "Duration", format_duration(result.seconds)
+    if result.min_serving is not None:
+        yield "Elections", str(result.elections)
+        voters = format_count(result.min_serving, "voter")
+        yield "Fewest up", f"{voters} confirmed (some were unreachable)" if result.min_serving_uncertain else voters
+
+
+def build_next_steps(steps: Iterable[tuple[str, str]]) -> Section:
+    """Build the section that lists actions, each with its command."""
+    blocks: list[Block] = []
+    for action, command in steps:
+        blocks += (Paragraph(f"{action}:"), Command(command, indent=1))
+    return build_section("Next steps", blocks)
+
+
+def format_rollout_command(verb: str, name: str, namespace: str) -> str:
+    return command_hints.format_zktui("rollout", verb, name, namespace=namespace)

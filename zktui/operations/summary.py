@@ -1,0 +1,111 @@
+"""The preview and the result of a drill, rollout or deploy, which the command line and the screen both render."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+
+from zktui.maintenance.model.run import Finding
+from zktui.util.document import (
+    FAILED,
+    PASSED,
+    UNKNOWN,
+    WARNING,
+    Document,
+    Paragraph,
+    Section,
+    Styled,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_count
+
+WAITING = Styled("…", TextStyle.WARNING)
+
+
+def to_sentence(text: str) -> str:
+    """End the text with one period. Its first letter stays as it is, because it may belong to a name."""
+    return f"{text.rstrip('.')}."
+
+
+class Problem(Struct, frozen=True):
+    """A reason why an operation cannot start, or starts only with a typed confirmation."""
+
+    code: str
+    text: str
+    hint: str = ""
+
+
+class OperationPreview(Struct, frozen=True):
+    """What the user reads before confirming an operation."""
+
+    summary: str
+    """One sentence that says what the operation does, with full names."""
+    details: Document = ()
+    problems: tuple[Problem, ...] = ()
+    findings: tuple[Finding, ...] = ()
+    """The warnings and stops. Each stop has to be acknowledged separately."""
+    confirmation: str = ""
+    """The text that the user must type, or "" if a key press is enough."""
+    can_start: bool = True
+    """False if there is nothing to do, or if no confirmation can override the problems."""
+    waiting_checks: int = 0
+    """The number of checks that the operation will wait for."""
+
+    @property
+    def stops(self) -> tuple[Finding, ...]:
+        return tuple(finding for finding in self.findings if finding.needs_acknowledgment)
+
+    @property
+    def stop_codes(self) -> frozenset[str]:
+        return frozenset(finding.code for finding in self.stops)
+
+    @property
+    def is_view_only(self) -> bool:
+        """Whether there is nothing to start, although nothing is wrong."""
+        return not self.can_start and not self.problems
+
+    @property
+    def verdict(self) -> Paragraph:
+        """The answer to the question whether the operation can start."""
+        if self.is_view_only:
+            return Paragraph(Styled(self.summary, TextStyle.STRONG))
+        count = len(self.problems) + len(self.stops)
+        if not self.can_start:
+            return Paragraph(Styled(f"Blocked: {format_count(count, 'problem')}.", TextStyle.BAD), FAILED)
+        if count:
+            return Paragraph(Styled(f"Needs an override: {format_count(count, 'problem')}.", WARNING.style), WARNING)
+        if self.waiting_checks:
+            text = f"Can start, but will wait for {format_count(self.waiting_checks, 'check')} to pass."
+            return Paragraph(Styled(text, TextStyle.WARNING), WAITING)
+        warnings = f", with {format_count(len(self.findings), 'warning')}" if self.findings else ""
+        return Paragraph(Styled(f"Ready to start{warnings}.", TextStyle.GOOD), PASSED)
+
+    @property
+    def document(self) -> Document:
+        """The verdict and its reasons, then the summary, then the details."""
+        summary = None if self.is_view_only else Paragraph(Styled(self.summary, TextStyle.STRONG))
+        return (build_section("", self.verdict, self._iter_reasons()), build_section("", summary), *self.details)
+
+    def _iter_reasons(self) -> Iterator[Paragraph]:
+        for problem in self.problems:
+            yield Paragraph(f"{to_sentence(problem.text)} {problem.hint}".rstrip(), FAILED, indent=1)
+        for finding in sorted(self.findings, key=lambda finding: not finding.needs_acknowledgment):
+            yield Paragraph(to_sentence(finding.text), FAILED if finding.needs_acknowledgment else WARNING, indent=1)
+
+
+class OperationResult(Struct, frozen=True):
+    """How an operation ended."""
+
+    succeeded: bool
+    text: str
+    """The answer, which is complete enough for a notification."""
+    details: Document = ()
+    is_unknown: bool = False
+    """Whether a change was sent, and may or may not have been applied."""
+
+    @property
+    def document(self) -> Document:
+        mark = PASSED if self.succeeded else UNKNOWN if self.is_unknown else FAILED
+        return (Section("", (Paragraph(Styled(self.text, mark.style), mark),)), *self.details)
