@@ -150,6 +150,7 @@ async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: st
     if fatal is not None:
         raise build_obstacle_error(fatal)
     reasons = sanitize(" ".join(to_sentence(obstacle.text) for obstacle in obstacles))
+    hints = sanitize("".join(f"{to_sentence(obstacle.hint)} " for obstacle in obstacles if obstacle.hint))
     if override == name:
         warn(f"Overridden: {reasons}")
         return name
@@ -158,7 +159,7 @@ async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: st
         if (await read_line() or "").strip() == name:
             return name
     raise BlockedError(
-        f"Blocked: {reasons} Nothing was changed.", f"To accept the risk, add --override {sanitize(name)}"
+        f"Blocked: {reasons} Nothing was changed.", f"{hints}To accept the risk, add --override {sanitize(name)}"
     )
 
 

@@ -47,9 +47,8 @@ async def review_process_drill(clients: DrillClients, ensemble: Ensemble, member
     )
     monitor = create_monitor(clients, ensemble)
     review = await _evaluate(clients, monitor, member, None)
-    lease_gate = Gate(
-        GateName.ALONE, GateStatus.BLOCKED, conflict, clients.clock.now(), remedy=command_hints.format_zktui("where")
-    )
+    remedy = f"For details: {command_hints.format_zktui('where')}"
+    lease_gate = Gate(GateName.ALONE, GateStatus.BLOCKED, conflict, clients.clock.now(), remedy=remedy)
     gates = tuple(lease_gate if conflict and gate.name is GateName.ALONE else gate for gate in review.gates)
     certificates = await review_certificates(clients, monitor)
     return replace(review, gates=gates, findings=(*review.findings, *certificates))

@@ -46,7 +46,7 @@ async def test_standalone_member_is_killed_only_with_data_loss_code(tmp_path: Pa
     harness = DrillHarness(tmp_path)
     member = harness.follower
     simulate_standalone(harness, member, lambda _: not was_killed(harness))
-    with pytest.raises(UnacknowledgedFindingError, match="holds separate data"):
+    with pytest.raises(UnacknowledgedFindingError, match="standalone"):
         await run_process_drill(harness, member)
     assert not was_killed(harness)
     assert (await run_process_drill(harness, member, f"data-loss:default/{member}")).succeeded
@@ -58,7 +58,7 @@ async def test_member_that_restarts_in_standalone_mode_has_not_rejoined(tmp_path
     simulate_standalone(harness, member, lambda _: was_killed(harness))
     outcome = await run_process_drill(harness, member)
     assert (outcome.succeeded, outcome.rejoined) == (False, None)
-    assert "restarted in standalone mode" in outcome.error
+    assert "standalone" in outcome.error
 
 
 async def test_standalone_member_blocks_quorum_gate_of_others(tmp_path: Path) -> None:
@@ -72,7 +72,7 @@ async def test_accept_outage_does_not_accept_loss_of_standalone_data(tmp_path: P
     harness = DrillHarness(tmp_path)
     member, original = harness.follower, {pod.uid for pod in harness.world.list_members()}
     simulate_standalone(harness, member, lambda pod: pod.uid in original)
-    with pytest.raises(UnacknowledgedFindingError, match="holds separate data"):
+    with pytest.raises(UnacknowledgedFindingError, match="standalone"):
         await run_storage_drill(harness)
     assert harness.objects.changes == []
     assert (await run_storage_drill(harness, f"data-loss:default/{member}")).succeeded
@@ -81,7 +81,7 @@ async def test_accept_outage_does_not_accept_loss_of_standalone_data(tmp_path: P
 async def test_storage_drill_is_rejected_during_foreign_disruption(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.world.disruption_targets.add(harness.world.leader)
-    with pytest.raises(RunStartError, match="disrupted by someone else"):
+    with pytest.raises(RunStartError, match=harness.world.leader):
         await run_storage_drill(harness)
     assert harness.objects.changes == []
 

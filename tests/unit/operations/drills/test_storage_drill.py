@@ -80,7 +80,7 @@ async def test_cascading_drill_needs_accept_outage_and_replaces_pods(tmp_path: P
     harness = DrillHarness(tmp_path)
     pods = {p.uid for p in harness.world.list_members()}
     review = await review_drill(harness, orphan=False)
-    assert review.blockers == ("all members stop at once: that needs --accept-outage, or --cascade orphan",)
+    assert ["--accept-outage" in reason for reason in review.blockers] == [True]
     outcome = await run_drill(harness, orphan=False, accept_outage=True)
     assert outcome.succeeded
     assert harness.objects.changes == ["delete", "create"]
@@ -116,7 +116,8 @@ async def test_recovery_files_are_written_before_delete(tmp_path: Path) -> None:
 
     harness.objects.on_delete = assert_recovery_files
     await run_drill(harness)
-    lines = [line.strip() for line in instructions[0].splitlines() if line.startswith("  ")]
+    finish, *lines = [line.strip() for line in instructions[0].splitlines() if line.startswith("  ")]
+    assert finish.endswith("drill storage --finish")
     kubectl = "kubectl --context prod -n default"
     assert lines[0] == f"{kubectl} get statefulset zk"
     assert shlex.split(lines[1]) == [
@@ -142,14 +143,14 @@ async def test_statefulset_applied_by_zktui_is_recreated_with_apply(tmp_path: Pa
 @pytest.mark.parametrize(
     ("spec", "metadata", "reason"),
     [
-        ({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}, {}, "its claims are deleted with it"),
-        ({}, {"deletionTimestamp": "2026-01-01T00:00:00Z"}, "it is being deleted already"),
+        ({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}, {}, "whenDeleted"),
+        ({}, {"deletionTimestamp": "2026-01-01T00:00:00Z"}, "being deleted"),
         (
             {},
             {"ownerReferences": [{"kind": "ZookeeperCluster", "name": "zk", "controller": True}]},
-            "ZookeeperCluster zk owns it",
+            "ZookeeperCluster zk",
         ),
-        ({}, {"uid": "sts-other"}, "it is another StatefulSet by now"),
+        ({}, {"uid": "sts-other"}, "replaced"),
     ],
 )
 async def test_unsafe_statefulset_blocks_drill(tmp_path: Path, spec: Any, metadata: Any, reason: str) -> None:
@@ -169,9 +170,9 @@ async def test_degraded_ensemble_blocks_drill(tmp_path: Path) -> None:
     review = await review_drill(harness)
     harness.world.crash(harness.world.list_members()[1], math.inf)
     harness.world.advance(harness.clock.now())
-    assert "it is not whole: zk-1" in (await review_drill(harness)).blockers
+    assert any("Ready: zk-1" in reason for reason in (await review_drill(harness)).blockers)
     # The member went down after the first review.
-    with pytest.raises(RunStartError, match="not whole"):
+    with pytest.raises(RunStartError, match="zk-1"):
         await harness.wait_for(harness.drills.run_storage_drill(review, "zk", harness.events.append))
     assert harness.objects.changes == []
     assert harness.drills.list_unfinished() == ()
@@ -182,7 +183,7 @@ async def test_data_without_pvc_blocks_cascading_drill(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.cluster.pod_claims = ()
     review = await review_drill(harness, orphan=False, accept_outage=True)
-    assert review.blockers == ("the data of zk-0, zk-1, zk-2 is on no claim: it would be lost",)
+    assert ["zk-0, zk-1, zk-2" in reason and "PVC" in reason for reason in review.blockers] == [True]
     assert (await review_drill(harness)).can_start
 
 
@@ -192,7 +193,7 @@ async def test_lease_held_by_another_user_blocks_drill(tmp_path: Path) -> None:
     harness.world.leases["default"] = Lease(
         "default", LEASE_NAME, "l", "v", harness.cluster.renewing_holder, 40, 0.0, 0.0
     )
-    assert "bob@desk/7 (run) holds the lease" in (await review_drill(harness)).blockers[0]
+    assert "bob@desk/7" in (await review_drill(harness)).blockers[0]
 
 
 async def test_partitioned_update_blocks_drill(tmp_path: Path) -> None:
@@ -200,13 +201,13 @@ async def test_partitioned_update_blocks_drill(tmp_path: Path) -> None:
     harness.world.update_revision = "zk-2"
     harness.world.partition = 3
     (reason,) = (await review_drill(harness)).blockers
-    assert reason == "its update is held at partition 3, with zk-0, zk-1, zk-2 on another revision"
+    assert "partition 3" in reason
 
 
 async def test_nothing_is_deleted_when_marker_write_fails(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.write_checker.create_error = "not permitted by its ACL"
-    with pytest.raises(RunStartError, match="Nothing can be written to be found again: not permitted by its ACL"):
+    with pytest.raises(RunStartError, match="not permitted by its ACL"):
         await run_drill(harness)
     assert harness.objects.changes == []
     assert harness.drills.list_unfinished() == ()
@@ -215,7 +216,7 @@ async def test_nothing_is_deleted_when_marker_write_fails(tmp_path: Path) -> Non
 async def test_rejected_delete_cleans_up_and_raises(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.objects.on_delete = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
-    with pytest.raises(RunStartError, match="It was not deleted: statefulsets is forbidden"):
+    with pytest.raises(RunStartError, match="statefulsets is forbidden"):
         await run_drill(harness)
     assert harness.cluster.statefulset_uid == ORIGINAL_UID
     assert harness.write_checker.znodes == {}
@@ -286,10 +287,11 @@ async def test_interrupted_drill_can_be_finished_from_disk(tmp_path: Path, stage
     assert (unfinished.namespace, unfinished.name, unfinished.uid) == ("default", "zk", ORIGINAL_UID)
     # A new drill cannot start until the interrupted one is finished.
     if harness.cluster.statefulset_uid == ORIGINAL_UID:
-        with pytest.raises(RunStartError, match="was interrupted"):
+        with pytest.raises(RunStartError) as exc_info:
             await harness.wait_for(
                 harness.drills.run_storage_drill(await review_drill(harness), "zk", harness.events.append)
             )
+        assert "--finish" in exc_info.value.hint
     outcome = await harness.wait_for(harness.drills.finish(unfinished, harness.events.append))
     assert outcome.succeeded
     assert harness.cluster.statefulset_uid

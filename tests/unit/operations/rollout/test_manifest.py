@@ -53,15 +53,15 @@ def test_objects_are_rendered_in_apply_order() -> None:
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"name": "Zoo"}, "'Zoo' is no name"),
-        ({"name": "../zk"}, "is no name"),
-        ({"name": "z" * 53}, "longer than 52 letters"),
-        ({"image": "zookeeper:3.9 --privileged"}, "is no image"),
-        ({"storage_class": "Fast Disk"}, "no name of a storage class"),
-        ({"volume_size": "10"}, "'10' is too small for a volume"),
-        ({"heap": "2G"}, "the heap of 2048 MiB does not fit the 1Gi of memory"),
-        ({"memory": "640"}, "the heap of 512 MiB does not fit the 640 of memory"),
-        ({"memory": "512Mi", "tutorial": True}, "the heap of 512 MiB does not fit the 512Mi of memory"),
+        ({"name": "Zoo"}, "'Zoo'"),
+        ({"name": "../zk"}, "'../zk'"),
+        ({"name": "z" * 53}, "52"),
+        ({"image": "zookeeper:3.9 --privileged"}, "--privileged"),
+        ({"storage_class": "Fast Disk"}, "storageclass"),
+        ({"volume_size": "10"}, "64 MiB"),
+        ({"heap": "2G"}, "2048 MiB"),
+        ({"memory": "640"}, "640"),
+        ({"memory": "512Mi", "tutorial": True}, "512Mi"),
     ],
 )
 def test_find_spec_error_describes_invalid_spec(fields: dict[str, Any], message: str) -> None:

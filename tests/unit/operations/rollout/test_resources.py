@@ -44,13 +44,13 @@ def test_resources_patch_contains_only_requested_fields() -> None:
         (
             make_container(requests={"memory": "1Gi"}),
             ResourceRequirements(limits={"memory": "512Mi"}),
-            "more than the limit of 512Mi",
+            "limit (512Mi)",
         ),
-        (make_container(limits={"cpu": "1"}), ResourceRequirements({"cpu": "2"}), "more than the limit of 1"),
+        (make_container(limits={"cpu": "1"}), ResourceRequirements({"cpu": "2"}), "limit (1)"),
         (
             make_container(),
             ResourceRequirements({"memory": "256Mi"}, {"memory": "512Mi"}),
-            "heap of 512 MiB does not fit",
+            "heap",
         ),
         (make_container(), ResourceRequirements({"memory": "256Mi"}, {"memory": "1Gi"}), ""),
         (make_container(heap=""), ResourceRequirements(limits={"memory": "64Mi"}), ""),

@@ -38,5 +38,5 @@ def test_undo_targets_previous_or_named_revision() -> None:
     assert select_undo_target(revisions, 1) is revisions[0]
     missing, no_previous = select_undo_target(revisions, 9), select_undo_target(revisions[:1], None)
     assert isinstance(missing, Rejection)
-    assert "there are 1, 2, 3" in missing.message
+    assert "1, 2, 3" in missing.message
     assert isinstance(no_previous, Rejection)

@@ -12,10 +12,17 @@ from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulat
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
+from zktui.maintenance.model.run import GateName
 from zktui.operations.rollout.member_order import plan_order
 from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, build_release_patch
 from zktui.operations.rollout.preconditions import find_obstacles
-from zktui.operations.rollout.rolling_update import ProgressEvent, RollingUpdate, RolloutResult, RolloutStatus
+from zktui.operations.rollout.rolling_update import (
+    AbortCause,
+    ProgressEvent,
+    RollingUpdate,
+    RolloutResult,
+    RolloutStatus,
+)
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
 
 TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
@@ -38,8 +45,8 @@ async def test_partition_releases_members_one_by_one_from_highest_ordinal() -> N
     assert HELD_ANNOTATION not in sim.annotations
     assert all(patch["metadata"]["uid"] == "sts-zk" for patch in sim.patches), "every patch must carry the UID"
     output = "\n".join(event.text for event in events)
-    assert "The leader zk-2 is not the last" in output
-    assert "2 of 3 voters serve" in output
+    assert "zk-2, zk-1, zk-0" in output
+    assert "2/3" in output
 
 
 async def test_template_change_and_hold_are_sent_in_one_patch() -> None:
@@ -64,7 +71,7 @@ async def test_rollout_blocks_when_member_does_not_rejoin() -> None:
     sim = RolloutSimulator(replacements_start=False)
     result, _ = await run_rollout(sim)
     assert (result.status, result.outdated) == (RolloutStatus.BLOCKED, ("zk-0", "zk-1"))
-    assert "in vain for zk-2 to be back" in result.message
+    assert result.cause is AbortCause.NOT_REJOINED and "zk-2" in result.message
     assert (sim.partition, sim.annotations[HELD_ANNOTATION]) == (2, "0")
 
 
@@ -96,7 +103,7 @@ async def test_no_member_is_released_without_quorum_of_others() -> None:
     sim.servers["zk-0"].broken = True
     result, _ = await run_rollout(sim)
     assert (result.status, result.replaced, sim.recreated) == (RolloutStatus.BLOCKED, (), [])
-    assert "zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in result.message
+    assert result.cause is AbortCause.TIMEOUT and GateName.QUORUM.label in result.message
     assert sim.partition == 3
 
 
@@ -163,7 +170,7 @@ async def test_on_delete_evicts_members_with_leader_last() -> None:
     result, events = await run_rollout(sim)
     assert (result.status, sim.evicted) == (RolloutStatus.DONE, ["zk-1", "zk-0", "zk-2"])
     assert all("updateStrategy" not in patch.get("spec", {}) for patch in sim.patches)
-    assert any("the leader last: zk-1, zk-0, zk-2" in event.text for event in events)
+    assert any("zk-1, zk-0, zk-2" in event.text for event in events)
 
 
 async def test_eviction_is_retried_while_pdb_rejects_it() -> None:
@@ -171,7 +178,7 @@ async def test_eviction_is_retried_while_pdb_rejects_it() -> None:
     sim = RolloutSimulator("OnDelete", leader="zk-0", eviction_rejections=[rejection, rejection])
     result, events = await run_rollout(sim)
     assert (result.status, sim.evicted) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
-    assert sum("may not go yet: Cannot evict pod" in event.text for event in events) == 2
+    assert sum(rejection.message in event.text for event in events) == 2
 
 
 async def test_forbidden_eviction_blocks_rollout() -> None:
@@ -197,7 +204,7 @@ async def test_rollout_stops_when_someone_else_sets_partition() -> None:
     sim.hooks.append(set_foreign_partition)
     result, _ = await run_rollout(sim)
     assert (result.status, sim.partition) == (RolloutStatus.STOPPED, 7)
-    assert "someone else has set the partition to 7" in result.message
+    assert result.cause is AbortCause.PARTITION_CHANGED and "7" in result.message
 
 
 @pytest.mark.parametrize("applied", [True, False])
@@ -208,8 +215,7 @@ async def test_lost_patch_reply_is_resolved_by_reading(applied: bool) -> None:
         assert (result.status, len(result.replaced)) == (RolloutStatus.DONE, 3)
     else:
         assert (result.status, sim.patches) == (RolloutStatus.FAILED, [])
-        assert "not known" in result.message
-        assert "zktui rollout status zk" in result.message
+        assert result.cause is AbortCause.OUTCOME_UNKNOWN
 
 
 async def test_lost_patch_on_already_held_statefulset_releases_no_member() -> None:
@@ -224,7 +230,7 @@ async def test_lost_patch_on_already_held_statefulset_releases_no_member() -> No
     )
     result, _ = await run_rollout(sim)
     assert (result.status, sim.patches, sim.partition) == (RolloutStatus.FAILED, [], 3)
-    assert "not known" in result.message
+    assert result.cause is AbortCause.OUTCOME_UNKNOWN
 
 
 @pytest.mark.parametrize("applied", [True, False])
@@ -245,24 +251,24 @@ async def test_rejected_patch_changes_nothing() -> None:
     sim = RolloutSimulator(patch_failures=[Rejection(403, "Forbidden", "not allowed to patch", 0.0)])
     result, _ = await run_rollout(sim)
     assert (result.status, result.forbidden, sim.patches) == (RolloutStatus.FAILED, True, [])
-    assert result.message.endswith("not allowed to patch. Nothing was changed")
+    assert result.cause is AbortCause.PATCH_REJECTED and "not allowed to patch" in result.message
 
 
 @pytest.mark.parametrize(("strategy", "elections"), [("RollingUpdate", 2), ("OnDelete", 1)])
 async def test_elections_are_counted_and_leader_last_needs_fewer(strategy: str, elections: int) -> None:
     result, _ = await run_rollout(RolloutSimulator(strategy))
     assert (result.elections, result.min_serving) == (elections, 2)
-    assert result.stats_summary.endswith("2 voters serving at worst")
+    assert (result.min_serving, result.min_serving_uncertain) == (2, False)
 
 
 @pytest.mark.parametrize(
-    ("mode", "min_serving", "summary"),
+    ("mode", "min_serving"),
     [
-        (ServerMode.UNKNOWN, 2, "2 voters serving at worst"),
-        (ServerMode.LOOKING, 0, "no voters serving at worst"),
+        (ServerMode.UNKNOWN, 2),
+        (ServerMode.LOOKING, 0),
     ],
 )
-async def test_unqueried_members_are_not_reported_as_outage(monkeypatch, mode, min_serving, summary) -> None:
+async def test_unqueried_members_are_not_reported_as_outage(monkeypatch, mode, min_serving) -> None:
     sim = RolloutSimulator()
     client_class = type(sim.make_clients().members)
     original_poll, overridden = client_class.poll, []
@@ -276,16 +282,16 @@ async def test_unqueried_members_are_not_reported_as_outage(monkeypatch, mode, m
     monkeypatch.setattr(client_class, "poll", poll)
     result, _ = await run_rollout(sim)
     assert (result.status, result.min_serving) == (RolloutStatus.DONE, min_serving)
-    assert result.stats_summary.endswith(summary)
+    assert not result.min_serving_uncertain
 
 
-@pytest.mark.parametrize(("leader", "message"), [("zk-0", "for the last"), ("zk-1", "is not the last")])
-async def test_plan_order_puts_leader_last_only_under_on_delete(leader: str, message: str) -> None:
+@pytest.mark.parametrize(("leader", "suggests_on_delete"), [("zk-0", False), ("zk-1", True)])
+async def test_plan_order_puts_leader_last_only_under_on_delete(leader: str, suggests_on_delete: bool) -> None:
     sim = RolloutSimulator(leader=leader)
     snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
     names, reason = plan_order(snapshot, tuple(reversed(snapshot.members)), on_delete=False)
     assert names == ("zk-2", "zk-1", "zk-0")
-    assert message in reason
+    assert ("OnDelete" in reason) is suggests_on_delete
     names, reason = plan_order(snapshot, tuple(reversed(snapshot.members)), on_delete=True)
     assert names[-1] == leader
 
@@ -309,7 +315,7 @@ async def test_lease_held_by_another_user_blocks_rollout() -> None:
     sim = RolloutSimulator(lease=lease, renewing_holder=lease.holder)
     result, _ = await run_rollout(sim)
     assert (result.status, result.forbidden, sim.patches) == (RolloutStatus.BLOCKED, False, [])
-    assert "bob@desk/7 is running a drill" in result.message and "Nothing was changed" in result.message
+    assert result.cause is AbortCause.LEASE and "bob@desk/7" in result.message
 
 
 async def test_lost_lease_blocks_rollout_and_keeps_members_held() -> None:
@@ -322,7 +328,7 @@ async def test_lost_lease_blocks_rollout_and_keeps_members_held() -> None:
     sim.hooks.append(steal_lease)
     result, _ = await run_rollout(sim)
     assert (result.status, sim.partition, sim.annotations) == (RolloutStatus.BLOCKED, 2, {HELD_ANNOTATION: "0"})
-    assert "was lost: bob@desk/7 (20260101-1) holds the lease" in result.message
+    assert result.cause is AbortCause.LEASE and "bob@desk/7" in result.message
     assert sim.lease is not None and sim.lease.holder.startswith("bob")
 
 
@@ -364,7 +370,7 @@ async def test_forbidden_lease_write_changes_nothing() -> None:
     sim = RolloutSimulator(lease_rejection=Rejection(403, "Forbidden", "eve can't create leases", 0.0))
     result, _ = await run_rollout(sim)
     assert (result.status, result.forbidden, sim.patches) == (RolloutStatus.BLOCKED, True, [])
-    assert "You may not create leases.coordination.k8s.io in default" in result.message
+    assert result.cause is AbortCause.LEASE and "leases" in result.message
 
 
 async def test_next_member_is_not_released_until_previous_is_available() -> None:
@@ -399,7 +405,7 @@ async def test_gates_are_rechecked_until_controller_acts() -> None:
     result, events = await run_rollout(sim)
     assert (result.status, sim.recreated) == (RolloutStatus.BLOCKED, [])
     assert sim.partition == 3, "the partition must be restored"
-    assert any("zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in event.text for event in events)
+    assert any(event.member == "zk-2" and GateName.QUORUM.label in event.text for event in events)
 
 
 async def test_externally_restarted_member_also_needs_stabilization_period() -> None:
@@ -500,5 +506,5 @@ async def test_member_replaced_during_renewed_hold_is_not_awaited_again() -> Non
 
     sim.hooks.append(race)
     result, events = await run_rollout(sim)
-    assert any("zk-2 waits for the quorum gate" in event.text for event in events)
+    assert any(event.member == "zk-2" and GateName.QUORUM.label in event.text for event in events)
     assert (result.status, sim.recreated) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])

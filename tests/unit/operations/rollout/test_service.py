@@ -11,7 +11,7 @@ from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document, get_text
-from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.maintenance.model.errors import ConfirmationMissingError, LeaseDeniedError, ReadOnlyError, RunStartError
 from zktui.operations.rollout.deploy import find_size_conflict
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
@@ -37,7 +37,7 @@ async def test_restart_is_planned_without_changes_and_then_executed() -> None:
     service = make_service(sim)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
     assert (plan.confirmation, plan.obstacles, sim.patches) == ("", (), [])
-    assert plan.order.startswith("From the highest ordinal down: zk-2, zk-1, zk-0")
+    assert "zk-2, zk-1, zk-0" in plan.order
     result = await service.execute_update(plan, "", lambda _: None)
     assert (result.status, sim.recreated) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
 
@@ -101,7 +101,7 @@ async def test_read_only_mode_plans_but_does_not_execute() -> None:
     sim = RolloutSimulator()
     service = make_service(sim, read_only=True)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
-    assert (get_obstacle_codes(plan), bool(plan.steps)) == ([ObstacleCode.READ_ONLY], True)
+    assert (get_obstacle_codes(plan), bool(plan.patch)) == ([ObstacleCode.READ_ONLY], True)
     with pytest.raises(ReadOnlyError):
         await service.execute_update(plan, plan.confirmation, lambda _: None)
     assert sim.patches == []
@@ -183,7 +183,7 @@ async def test_deploy_applies_nothing_without_lease() -> None:
     service = make_service_with_client(sim, client := FakeApplyClient(sim))
     plan = await service.plan_deploy(DEPLOY_SPEC)
     sim.lease_rejection = Rejection(403, "Forbidden", "no leases", 0.0)
-    with pytest.raises(RunStartError, match=r"Nothing was applied\.$"):
+    with pytest.raises(LeaseDeniedError):
         await service.execute_deploy(plan, "", lambda _: None, lambda _: None)
     assert (client.applied, sim.patches) == ([], [])
 

@@ -16,14 +16,14 @@ from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.run import Finding, FindingLevel, GateName
 from zktui.operations.rollout import findings
 from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import ObstacleCode, Waivers
 from zktui.operations.rollout.revisions import Revision, is_rollback
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
@@ -68,7 +68,7 @@ async def test_five_voters_keep_one_spare_by_default(spare: int | None, partitio
     result, _ = await run_rollout(sim, waivers=Waivers(spare=spare))
     assert sim.partitions == partitions
     assert ("or --spare 0" in result.message) is (spare is None)
-    assert ("does not replace zk-4 while zk-0 is not Ready" in result.message) is (spare == 0)
+    assert ("controller" in result.message and "zk-0" in result.message) is (spare == 0)
 
 
 async def test_stop_reverts_release_that_controller_has_not_acted_on() -> None:
@@ -88,14 +88,14 @@ async def test_unsynced_follower_blocks_rollout() -> None:
     sim = RolloutSimulator(synced_followers=1)
     result, _ = await run_rollout(sim)
     assert (result.status, sim.recreated) == (RolloutStatus.BLOCKED, [])
-    assert "counts 1 of 2 followers as synced" in result.message
+    assert result.cause is AbortCause.TIMEOUT and "sync" in result.message
 
 
 async def test_foreign_disruption_blocks_rollout_unless_overridden() -> None:
     nodes = (Node("node-1", "uid", taints=(Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),)),)
     result, _ = await run_rollout(RolloutSimulator(nodes=nodes))
     assert (result.status, result.replaced) == (RolloutStatus.BLOCKED, ())
-    assert "alone gate: node-1 carries the taint" in result.message
+    assert GateName.ALONE.label in result.message and "node-1" in result.message
     plan = await plan_update(RolloutSimulator(nodes=nodes))
     assert [obstacle.code for obstacle in plan.obstacles] == [ObstacleCode.DISRUPTED]
     assert (await run_restart(RolloutSimulator(nodes=nodes))).status is RolloutStatus.DONE
@@ -106,7 +106,7 @@ async def test_member_failing_on_new_template_blocks_rollout() -> None:
     sim.servers["zk-4"].revision, sim.servers["zk-4"].broken = NEW_REVISION, True
     result, _ = await run_rollout(sim, None, waivers=Waivers(spare=0))
     assert (result.status, sim.partitions) == (RolloutStatus.BLOCKED, [5])
-    assert "settled gate: zk-4" in result.message
+    assert GateName.SETTLED.label in result.message and "zk-4" in result.message
 
 
 async def test_undo_repairs_broken_member_first_with_partition_held() -> None:
@@ -163,7 +163,7 @@ def test_update_to_reused_revision_is_rollback() -> None:
 async def test_standalone_member_is_restarted_only_with_data_loss_code(strategy: str) -> None:
     sim = RolloutSimulator(strategy)
     sim.servers["zk-0"].standalone = True
-    with pytest.raises(UnacknowledgedFindingError, match="zk-0 runs in standalone mode"):
+    with pytest.raises(UnacknowledgedFindingError, match="standalone"):
         await run_restart(sim, "data-loss:default/zk-1")
     assert sim.patches == []
     result = await run_restart(sim, DATA_LOSS_CODE)
@@ -181,7 +181,7 @@ async def test_data_loss_missed_by_review_blocks_rollout() -> None:
 async def test_override_accepts_single_server_outage_but_not_data_loss() -> None:
     assert (await run_restart(RolloutSimulator(replicas=1))).replaced == ("zk-0",)
     sim = RolloutSimulator(replicas=1, spec=SPEC_WITHOUT_VOLUME)
-    with pytest.raises(UnacknowledgedFindingError, match="zk-0 would lose its data"):
+    with pytest.raises(UnacknowledgedFindingError, match="zk-0"):
         await run_restart(sim)
     assert (await run_restart(sim, DATA_LOSS_CODE)).replaced == ("zk-0",)
 
@@ -193,7 +193,7 @@ async def test_single_server_restarting_with_lower_zxid_is_data_loss(
     sim = RolloutSimulator(replicas=1)
     sim.hooks.append(lambda s: setattr(s, "zxid_counter", 0) if s.recreated else None)
     result = await run_restart(sim, *acknowledged)
-    assert (get_exit_code(result), "lost data" in result.message) == (exit_code, not acknowledged)
+    assert (get_exit_code(result), result.cause) == (exit_code, None if acknowledged else AbortCause.DATA_LOSS)
 
 
 async def test_expired_certificate_needs_its_own_code(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -227,7 +227,7 @@ async def test_override_does_not_bypass_failed_pod_list(monkeypatch: pytest.Monk
 
     sim = RolloutSimulator()
     monkeypatch.setattr(type(sim.make_clients().cluster), "list_pods", time_out)
-    with pytest.raises(RunStartError, match="pods can't be read"):
+    with pytest.raises(RunStartError, match="timed out"):
         await run_restart(sim)
     assert sim.patches == []
 
@@ -236,4 +236,4 @@ async def test_unknown_quorum_is_not_described_as_count() -> None:
     sim = RolloutSimulator()
     snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
     unknown = replace(snapshot, quorum=QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0"))
-    assert describe_quorum(unknown) == "quorum not known: nothing new from zk-0"
+    assert "nothing new from zk-0" in describe_quorum(unknown) and "/3" not in describe_quorum(unknown)

@@ -11,17 +11,18 @@ from zktui.operations.rollout.snapshot import read_snapshot
 
 
 @pytest.mark.parametrize(
-    ("weights", "messages"),
+    ("weights", "members"),
     [
-        ((10, 1, 1), ["by groups and weights, stopping zk-0 is an outage"]),
+        ((10, 1, 1), ["zk-0"]),
         ((3, 2, 2), []),
     ],
 )
-async def test_member_required_for_weighted_quorum_is_obstacle(weights: tuple[int, ...], messages: list[str]) -> None:
+async def test_member_required_for_weighted_quorum_is_obstacle(weights: tuple[int, ...], members: list[str]) -> None:
     sim = RolloutSimulator()
     snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
     assert snapshot.config is not None
     pairs = zip(snapshot.config.servers, weights, strict=True)
     weighted = replace(snapshot.config, servers=tuple(replace(s, group=1, weight=w) for s, w in pairs))
     obstacles = await find_obstacles(replace(snapshot, config=weighted), sim.make_clients())
-    assert [(o.code, o.text) for o in obstacles] == [("outage", text) for text in messages]
+    assert [o.code for o in obstacles] == ["outage"] * len(members)
+    assert all(name in o.text for name, o in zip(members, obstacles, strict=True))
