@@ -23,6 +23,7 @@ import textual.app
 import textual.pilot
 
 from zktui.tui.widgets import table
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.tui.znodes import controller, search, tree, value, watch
 
 CLOCK_READING_MODULES = (table, controller, search, tree, value, watch)
@@ -32,6 +33,16 @@ MAX_BUSY_ITERATIONS, TICK = 100, 0.001
 
 QUIET_PERIOD = 0.02
 """The app is idle once nothing has run for this many seconds, which is longer than one of Textual's frames."""
+
+
+_press = textual.pilot.Pilot.press
+
+
+async def press_after_paint(pilot: textual.pilot.Pilot[object], *keys: str) -> None:
+    """Press keys like a user, who sees a screen before answering it. A guarded screen drops earlier keys."""
+    while isinstance(screen := pilot.app.screen, TypeAheadGuardMixin) and screen.painted_at == math.inf:  # noqa: ASYNC110
+        await asyncio.sleep(QUIET_PERIOD)
+    await _press(pilot, *keys)
 
 
 class _ClockSelector(selectors.DefaultSelector):
@@ -86,3 +97,4 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         monkeypatch.setattr(textual._time, "get_time", self.time)
         monkeypatch.setattr(textual.app, "wait_for_idle", self.wait_for_idle)
         monkeypatch.setattr(textual.pilot, "wait_for_idle", self.wait_for_idle)
+        monkeypatch.setattr(textual.pilot.Pilot, "press", press_after_paint)

@@ -25,6 +25,12 @@ class SourceKind(enum.StrEnum):
     MEMBERS = "members"
     CONFIG = "configuration"
 
+    @property
+    def label(self) -> str:
+        """The source's name in text for people."""
+        labels = {SourceKind.OTHER_PODS: "non-StatefulSet pods", SourceKind.BUDGETS: "PDBs", SourceKind.CLAIMS: "PVCs"}
+        return labels.get(self, self.value)
+
 
 WatchedObject = Node | Pod | StatefulSet | DisruptionBudget | VolumeClaim | PersistentVolume
 

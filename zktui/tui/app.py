@@ -38,8 +38,9 @@ from zktui.tui.support.textual_internals import clear_styles_cache
 from zktui.tui.support.theme import ANSI_VARIABLES, THEMES, Tone, ensure_contrast
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
-from zktui.tui.widgets.ordered_keys import OrderedKeysApp
+from zktui.tui.widgets.ordered_keys import OrderedKeysApp, build_key_event
 from zktui.tui.widgets.page import build_row
+from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
 from zktui.util.short_names import ShortNames
 
 
@@ -55,9 +56,10 @@ class ZktuiApp(OrderedKeysApp):
     """
 
     TITLE = "zktui"
+    VERTICAL_BREAKPOINTS = [(0, "-low"), (FULL_FRAME_HEIGHT, "-high")]  # noqa: RUF012  # Textual declares it
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("colon", "command_palette", "Command"),
-        Binding("b", "inject_fault", "Break something"),
+        Binding("b", "inject_fault", "Inject fault"),
         Binding("question_mark", "help", "Help"),
         Binding("ctrl+l", "redraw", "Redraw", show=False),
         Binding("q", "quit", "Quit"),
@@ -76,6 +78,9 @@ class ZktuiApp(OrderedKeysApp):
         self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
         self.short_names = ShortNames()
         """See `get_short_names`."""
+        self.context_name = session.context.context
+        self.context_names = ShortNames((self.context_name, *session.context.contexts))
+        """See `get_context_names`."""
         self.painter.subscribe(self._collect_names)
         self.operation_runner = OperationRunner(self._notify_operation_ended, self.report_error)
         self.leave_unattended = False
@@ -123,7 +128,8 @@ class ZktuiApp(OrderedKeysApp):
         self.screen_change_signal.subscribe(self, _release_closed_screens)  # pyright: ignore[reportUnknownMemberType]
         self.theme_changed_signal.subscribe(self, self._save_theme_choice)
         if (theme := self.session.config.screen.theme) and theme not in self.available_themes:
-            self.notify(f"config.toml: there is no theme {theme!a}. : lists them.", severity="warning", markup=False)
+            message = f"config.toml: unknown theme {theme!a}. Press : and type theme to list the themes."
+            self.notify(message, severity="warning", markup=False)
         self.session.start_streams()
         self.run_worker(self.painter.run, name="painter")
 
@@ -201,8 +207,8 @@ class ZktuiApp(OrderedKeysApp):
         for both. The app has no alt bindings, so the user meant the two keys.
         """
         if isinstance(event, events.Key) and not event.is_forwarded and _is_alt_alphanumeric(event):
-            await super().on_event(events.Key("escape", "\x1b"))
-            event = events.Key(event.character or "", event.character)
+            await super().on_event(build_key_event("escape", "\x1b", event.time))
+            event = build_key_event(event.character or "", event.character or "", event.time)
         await super().on_event(event)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
@@ -229,9 +235,10 @@ class ZktuiApp(OrderedKeysApp):
 
         engine = self.session.engine
         if self.operation_runner.active_run is not None or (engine is not None and not engine.run.status.has_ended):
-            self.notify("A change is in progress here. Finish it first, or open a second zktui.", severity="warning")
+            message = "Cannot switch context during a run or an operation. Wait for it, or start a second zktui."
+            self.notify(message, severity="warning")
         else:
-            self.push_screen(ContextsScreen(self.session), on_chosen)
+            self.push_screen(ContextsScreen(self.session, self.context_names), on_chosen)
 
     def _redraw_after_resume(self, _: object) -> None:
         self.action_redraw()
@@ -245,7 +252,7 @@ class ZktuiApp(OrderedKeysApp):
         from zktui.tui.screens.help import HelpScreen  # noqa: PLC0415  # keeps the first paint fast
 
         alias_hints = [
-            KeyHint(key, f"the same as {target}", key, True, "YourKeys", False) for key, target in self.aliases.items()
+            KeyHint(key, f"Same as {target}", key, True, "YourKeys", False) for key, target in self.aliases.items()
         ]
         self.push_screen(HelpScreen([*build_key_hints(self.screen.active_bindings.values()), *alias_hints]))
 
@@ -280,11 +287,11 @@ class ZktuiApp(OrderedKeysApp):
             if confirmed:
                 self.run_worker(stop_and_quit, name="quit")
 
-        lines = [build_row("", [Span(f"{run.operation.title} is under way.", Tone.WAITING)])]
-        lines.append(build_row("", [Span("What is in flight is awaited; nothing else is begun. Then zktui ends.")]))
+        lines = [build_row("", [Span(f"{run.operation.title} is in progress.", Tone.WAITING)])]
+        lines.append(build_row("", [Span("zktui waits for the current request, starts no further step, and exits.")]))
         if not isinstance(self.screen, ConfirmScreen):
             self.push_screen(
-                ConfirmScreen("Stop it and leave?", lines, "stop it and leave", "stay", unguarded=True), on_answered
+                ConfirmScreen("Stop and quit?", lines, "stop and quit", "keep running", unguarded=True), on_answered
             )
 
     def _notify_operation_ended(self, run: OperationRun) -> None:
@@ -297,11 +304,11 @@ class ZktuiApp(OrderedKeysApp):
         for hint in build_key_hints(screen.active_bindings.values()):
             if hint.enabled and (hint.show or hint.owner == MainScreen.__name__) and hint.description != "Command":
                 yield SystemCommand(
-                    hint.description, f"key {hint.keys}", lambda key=hint.click_key: self.simulate_key(key)
+                    hint.description, f"Key: {hint.keys}", lambda key=hint.click_key: self.simulate_key(key)
                 )
         if isinstance(screen, MainScreen):
             yield from screen.get_palette_commands()
-        yield SystemCommand("Theme", "Change the colours", self.action_change_theme)
+        yield SystemCommand("Theme", "Change the color theme", self.action_change_theme)
         yield SystemCommand(
             "Screenshot", "Save this screen as an SVG", lambda: self.set_timer(0.1, self._take_screenshot)
         )

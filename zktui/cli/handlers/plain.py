@@ -12,43 +12,53 @@ from contextlib import suppress
 
 from zktui.cli.handlers.console import handle_interrupts, read_line
 from zktui.cli.handlers.output import echo
-from zktui.cli.handlers.status import wait_for_fresh_view, wait_for_sync
+from zktui.cli.handlers.status import format_quorum, wait_for_fresh_view, wait_for_sync
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
-from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
 from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
-from zktui.util.text import format_count, format_time, sanitize
+from zktui.util.text import format_time, sanitize
 
 POLL_INTERVAL = 1.0
 """Seconds between checks for changes."""
-USAGE_HINT = "Type a command, such as: maintain NODE, logs, znode ls /, help, quit. Enter alone repeats the state."
+USAGE_HINT = "Type a command, or ? for help. Press Enter to repeat the state."
+HELP_TEXT = """\
+Changes in the cluster are printed as they happen. Type one of these, then Enter:
+  (empty line)    Repeat the current state.
+  status          Show members, quorum and PDBs as a table.
+  check           Check the configuration and health of the ensemble.
+  logs            Show the members' logs.
+  znode ls /      List znodes.
+  maintain NODE   Drain a node safely. Add --plan for a dry run.
+  where           Show unfinished runs and cordoned nodes.
+  help            List all commands. help COMMAND shows the flags of one.
+  quit            Exit."""
 
 
 def describe_cluster(view: ClusterView) -> Iterator[str]:
     """Yield sentences that describe the cluster. A sentence stays identical until its subject changes."""
     for kind in view.list_stale_sources():
-        yield f"What is known of {kind.value} is old or missing: {view.sources[kind].error.rstrip('.')}."
+        yield f"Data on {kind.label} is stale or missing: {view.sources[kind].error.rstrip('.')}."
     if not view.ensembles:
-        yield "No ZooKeeper ensemble is in view."
+        yield "No ZooKeeper ensemble found."
     for ensemble_view in view.ensembles:
-        quorum, name = ensemble_view.quorum, f"{ensemble_view.ensemble.namespace}/{ensemble_view.ensemble.name}"
-        has_count = quorum.voters and quorum.health is not QuorumHealth.UNKNOWN
-        serving = f" {quorum.serving} of {quorum.voters} voters serve." if has_count else ""
-        yield f"Ensemble {name}: {quorum.describe()}.{serving}"
+        name = f"{ensemble_view.ensemble.namespace}/{ensemble_view.ensemble.name}"
+        yield f"Ensemble {name}. {format_quorum(ensemble_view)}."
+        if advice := advise_on_quorum_loss(ensemble_view, view):
+            yield " ".join(advice.sentences)
         for member in ensemble_view.members:
             pod, report = member.pod, member.report
             role_known = report.is_fresh(view.at) or member.role is ServerMode.UNREACHABLE
             role = member.role if role_known else ServerMode.UNKNOWN
             state = "ready" if pod.ready and not pod.is_terminating else f"{pod.status}, not ready"
-            yield f"Member {pod.namespace}/{pod.name}: {role}, {state}, on {pod.node or 'no node'}."
+            yield f"Member {pod.namespace}/{pod.name}: {role.label}, {state}, on {pod.node or 'no node'}."
         for budget in ensemble_view.budgets:
-            disruptions = format_count(budget.disruptions_allowed, "disruption")
-            yield f"Budget {budget.namespace}/{budget.name} allows {disruptions}."
+            yield f"PDB {budget.namespace}/{budget.name} allows {budget.describe_allowed()}."
     yield f"Cordoned nodes: {', '.join(node.name for node in view.nodes if node.unschedulable) or 'none'}."
     if not view.list_stale_sources():
-        yield "All of this is current."
+        yield "All data is current."
 
 
 class PlainShell:
@@ -64,7 +74,7 @@ class PlainShell:
         """Run until `quit`, the end of the input, or Ctrl-C, and return the exit code."""
         session = self._session
         echo(sanitize(f"Context {session.context.context}{', read-only' if session.settings.read_only else ''}."))
-        await wait_for_sync(session, "what is missing is shown as unknown")
+        await wait_for_sync(session, "missing data is shown as unknown")
         await wait_for_fresh_view(session)
         self._print_changes("")
         echo(USAGE_HINT)
@@ -73,7 +83,9 @@ class PlainShell:
                 line = await self._read_command()
                 if line is None or line.strip() in ("q", "quit", "exit"):
                     break
-                if line.strip():
+                if line.strip() == "?":
+                    echo(HELP_TEXT)
+                elif line.strip():
                     await self._run_command(line)
                 else:
                     self._printed.clear()
@@ -109,14 +121,14 @@ class PlainShell:
         try:
             argv = shlex.split(line)
         except ValueError as error:
-            echo(f"Nothing was run: {str(error).lower()}.")
+            echo(f"Invalid command line: {str(error).lower()}. Nothing was run.")
             return
         argv = argv[1:] if argv[0] == "zktui" else argv
-        argv = [*argv[1:], "--help"] if argv[:1] in ([], ["help"]) else argv
+        argv = [*argv[1:], "--help"] if argv[:1] in ([], ["help"], ["?"]) else argv
         flags = self._session.settings.to_flags(self._session.context)
         environment = {**os.environ, READ_ONLY_REASON_VARIABLE: self._session.settings.read_only_reason}
         self._child = await asyncio.create_subprocess_exec(
             sys.executable, "-P", "-m", "zktui", "--plain", *flags, *argv, env=environment
         )
         code, self._child = await self._child.wait(), None
-        echo(f"The command ended with exit code {code}.")
+        echo(f"Command exited with code {code}.")

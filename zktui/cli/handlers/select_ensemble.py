@@ -22,10 +22,10 @@ async def select_ensemble(session: Session, *, member: str = "", name: str = "")
     names = ", ".join(f"{e.ensemble.namespace}/{e.ensemble.name}" for e in matches or view.ensembles)
     if not matches:
         raise UsageError(
-            f"There is no {sanitize(member or name)} in {sanitize(names)}.",
-            f"See {command_hints.format_zktui('status')}",
+            f"{'Member' if member else 'Ensemble'} {sanitize(member or name)} not found. Ensembles: {sanitize(names)}.",
+            f"List the members with: {command_hints.format_zktui('status')}",
         )
-    raise UsageError(f"Several are meant: {sanitize(names)}.", "Choose one with --ensemble NAMESPACE/NAME.")
+    raise UsageError(f"Multiple ensembles match: {sanitize(names)}.", "Choose one with --ensemble NAMESPACE/NAME.")
 
 
 def _is_match(view: EnsembleView, member: str, name: str) -> bool:

@@ -10,6 +10,7 @@ from zktui.cli.handlers.diagnosis import add_causes
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
+from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
 from zktui.core.discovery import remote_voters
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import DisruptionBudget, Node
@@ -61,7 +62,7 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
         responded.update(_find_responding_uids(view))
         return is_synced(view)
 
-    await wait_for_sync(session, "what is missing is shown as unknown", is_ready)
+    await wait_for_sync(session, "missing data is shown as unknown", is_ready)
     await _retry_slow_members(session)
     with suppress(TimeoutError):
         await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
@@ -80,8 +81,8 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
         return EXIT_FORBIDDEN
     stale = view.list_stale_sources()
     for reason in dict.fromkeys(view.sources[kind].error for kind in stale):
-        kinds = join_names([kind.value for kind in stale if view.sources[kind].error == reason])
-        warn(f"Information about {kinds} is old or missing: {sanitize(reason)}. Try again.")
+        kinds = join_names([kind.label for kind in stale if view.sources[kind].error == reason])
+        warn(f"Data on {kinds} is stale or missing: {sanitize(reason)}. Try again.")
     healthy = all(e.quorum.health is QuorumHealth.QUORUM for e in view.ensembles)
     return EXIT_OK if healthy and not stale else EXIT_BLOCKED
 
@@ -157,7 +158,7 @@ async def wait_for_sync(
         await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
         await session.store.wait_for(is_ready or is_synced, FIRST_POLL_TIMEOUT)
     except TimeoutError:
-        warn(f"Not everything answered in time{'; ' if consequence else ''}{consequence}.")
+        warn(f"Some requests timed out{'; ' if consequence else ''}{consequence}.")
 
 
 async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -> ClusterView:
@@ -233,18 +234,16 @@ def build_no_ensemble_error(session: Session) -> ZktuiError:
     for freshness in session.store.get_view().sources.values():
         if freshness.state is SourceState.DENIED:
             return NotPermittedError(
-                f"{sanitize(freshness.error)}.", "Ask for a role that allows it, or try another --namespace."
+                f"{sanitize(freshness.error)}.", "Ask for a role with this permission, or try another --namespace."
             )
         if freshness.state is SourceState.STALE and freshness.last_seen_at == float("-inf"):
             hint = f"Nothing was changed. Check context {context}, or choose another with --context."
-            return ConnectionFailedError(
-                f"The API server does not list the objects: {sanitize(freshness.error)}.", hint
-            )
+            return ConnectionFailedError(f"Cannot list objects from the API server: {sanitize(freshness.error)}.", hint)
     scope = "any namespace" if session.settings.all_namespaces else f"namespace {session.context.namespace}"
     named = f' named "{session.settings.ensemble}"' if session.settings.ensemble else ""
     return NoEnsembleError(
         f"No ZooKeeper ensemble{named} was found in {scope} of context {context}.",
-        "Look elsewhere with --namespace or --all-namespaces; zktui status --explain shows what was left out, and why.",
+        "Try --namespace or --all-namespaces. To see why a workload was not detected, run zktui status --explain.",
     )
 
 
@@ -335,53 +334,60 @@ def _format_status(view: ClusterView, session: Session) -> str:
 
 
 def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
-    lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {_format_headline(view)}"]
+    lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {format_quorum(view)}"]
+    if advice := advise_on_quorum_loss(view, cluster_view):
+        lines += [f"  {sanitize(line)}" for line in (*advice.sentences, f"$ {advice.command}")]
     pods_error = find_list_failure(cluster_view, SourceKind.PODS)
     budgets_error = find_list_failure(cluster_view, SourceKind.BUDGETS)
     lines.append(
-        _format_members(view.members, cluster_view) if pods_error is None else "? which members it has is not known"
+        _format_members(view.members, cluster_view) if pods_error is None else "? Members unknown: cannot list pods"
     )
     if transport_error := next((member.report.error for member in view.members if _has_transport_error(member)), ""):
-        lines.append(f"? who serves is not known: {sanitize(transport_error)}")
+        lines.append(f"? Cannot query members: {sanitize(transport_error)}")
     if warning := describe_separate_data(view.members):
         lines.append(f"! {sanitize(warning)}")
     lines += format_notes(view.members)
     lines += [f"! {sanitize(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
     lines += [f"! {sanitize(message)}" for message in remote_voters.describe_remote_voters(view.remote_voters)]
     if view.voter_conflicts:
-        lines.append(f"! members count different voters: {'; '.join(map(sanitize, view.voter_conflicts))}")
+        lines.append(f"! Members have different voter lists: {'; '.join(map(sanitize, view.voter_conflicts))}")
     override_errors = dict.fromkeys(error for member in view.members for error in member.pod.override.errors)
     lines += [f"! {sanitize(error)}" for error in override_errors]
     for budget in view.budgets:
-        counts = f"({budget.current_healthy} healthy, {budget.desired_healthy} needed, {budget.expected_pods} expected)"
-        lines.append(f"budget {sanitize(budget.name)} allows {budget.disruptions_allowed} {counts}")
+        counts = (
+            f"({budget.current_healthy} healthy, minimum {budget.desired_healthy}, {budget.expected_pods} expected)"
+        )
+        lines.append(f"PDB {sanitize(budget.name)} allows {budget.describe_allowed()} {counts}")
     if pods_error is not None or budgets_error is not None:
-        lines.append("? which budgets cover its members is not known")
+        lines.append("? PDB unknown")
     elif not view.budgets:
-        lines.append("no budget covers its members: the server would grant every eviction")
+        lines.append("! No PDB covers these members. A drain can break quorum.")
     if find_list_failure(cluster_view, SourceKind.NODES) is not None:
-        lines.append("? which of the nodes are cordoned is not known")
+        lines.append("? Cordoned nodes unknown: cannot list nodes")
     return "\n".join(lines)
 
 
-def _format_headline(view: EnsembleView) -> str:
-    """Format the health and the count of voters. A voter whose state is unknown is never counted as down."""
+def format_quorum(view: EnsembleView) -> str:
+    """Format the quorum state and the count of voters. A voter whose state is unknown is never counted as down."""
     quorum = view.quorum
     if describe_separate_servers(view.members):
-        return f"{quorum.health.value}, separate standalone servers"
+        return "QUORUM UNKNOWN: separate standalone servers"
     voters = {server.myid for server in view.config.voters} if view.config is not None else set[int]()
     members = (*view.members, *(remote.member for remote in view.remote_voters if remote.member is not None))
     unknown = len({member.myid for member in members if member.role is ServerMode.UNKNOWN} & voters)
     if not quorum.voters:
-        voter_text = "voters not known"
+        count = "voter count unknown"
     elif quorum.health is QuorumHealth.UNKNOWN:
-        voter_text = f"{quorum.voters} voters"
+        count = f"{quorum.voters} voters"
     elif unknown and not quorum.serving:
-        voter_text = f"{quorum.voters} voters ({unknown} unknown)"
+        count = f"{quorum.voters} voters ({unknown} unknown)"
     else:
-        voter_text = f"{quorum.serving}/{quorum.voters} voters serve" + (f" ({unknown} unknown)" if unknown else "")
+        count = f"{quorum.serving}/{quorum.voters} up" + (f" ({unknown} unknown)" if unknown else "")
     leader = f", leader {quorum.leader}" if quorum.leader else ""
-    return sanitize(f"{quorum.health.value}, {voter_text}, {quorum.describe()}{leader}")
+    if quorum.health is QuorumHealth.QUORUM:
+        return sanitize(f"Quorum: {count}{leader}; {quorum.describe()}")
+    state = "NO QUORUM" if quorum.health is QuorumHealth.NO_QUORUM else "QUORUM UNKNOWN"
+    return sanitize(f"{state}: {quorum.reason}; {count}{leader}")
 
 
 def format_notes(members: Sequence[Member]) -> list[str]:
@@ -390,7 +396,7 @@ def format_notes(members: Sequence[Member]) -> list[str]:
     for member in members:
         if note := member.report.note:
             is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
-            text = note if is_usual_source else f"{note}, by {member.report.source}"
+            text = note if is_usual_source else f"{note} (source: {member.report.source})"
             pods_by_note.setdefault(text, []).append(member.pod.name)
     member_count = len(members)
     return [
@@ -412,7 +418,7 @@ def _format_members(members: Sequence[Member], view: ClusterView) -> str:
     return format_table(
         members,
         TextColumn("MEMBER", lambda member: member.pod.name),
-        TextColumn("ROLE", lambda member: member.report.mode.value),
+        TextColumn("ROLE", lambda member: member.report.mode.label),
         TextColumn("ID", lambda member: _format_optional(member.myid), align_right=True),
         TextColumn("NODE", format_node),
         TextColumn("READY", lambda member: "yes" if member.pod.ready else member.pod.status),

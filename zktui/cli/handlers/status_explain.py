@@ -91,7 +91,7 @@ async def read_detection_report(session: Session) -> DetectionReport:
     config_file = format_path(config_path) if config_path is not None else "zktui/config.toml"
     if not isinstance(pods_reply, Success):
         reason = pods_reply.message if isinstance(pods_reply, Rejection) else pods_reply.error
-        return DetectionReport(config_file, read_error=f"pods can't be read: {reason}")
+        return DetectionReport(config_file, read_error=f"cannot list pods: {reason}")
     pods_by_workload: dict[tuple[str, str, str], list[Pod]] = {}
     for pod in pods_reply.value:
         if not pod.is_finished:
@@ -132,28 +132,28 @@ def _index_members(view: ClusterView) -> Mapping[str, tuple[EnsembleView, Member
 
 def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
     if report.read_error:
-        yield _wrap(f"What there is can't be explained: {report.read_error}.")
+        yield _wrap(f"Detection results are unavailable: {report.read_error}.")
         return
     servers = [workload for workload in report.workloads if workload.detection is not None]
     undetected = [workload for workload in report.workloads if workload.detection is None]
     near_misses = [workload for workload in undetected if workload.resembles_zookeeper]
     others = [workload for workload in undetected if not workload.resembles_zookeeper]
-    yield "Recognised as ZooKeeper servers:" if servers else "Nothing is recognised as a ZooKeeper server."
+    yield "Detected as ZooKeeper servers:" if servers else "No ZooKeeper servers were detected."
     for workload in servers:
         yield from _format_server(workload, members_by_uid)
     if near_misses:
-        yield "\nLeft out, though something about them suggests ZooKeeper:"
+        yield "\nNot detected, but possibly related to ZooKeeper:"
         for workload in near_misses:
             reasons = "; ".join((non_detection_reason(workload.sample), *workload.sample.override.errors))
             yield _wrap(f"{_format_name(workload)}: {reasons}", 1)
     if others:
-        yield "\nLeft out, with no sign of ZooKeeper:"
+        yield "\nUnrelated to ZooKeeper:"
         yield _wrap(", ".join(map(_format_name, others)), 1)
     if report.unused_rules:
-        yield "\nRules of yours that cover nothing here:"
+        yield "\nConfigured rules that match no workload:"
         yield from (_wrap(rule, 1) for rule in report.unused_rules)
     example = next((workload.title for workload in (*near_misses, *others)), "statefulset/NAME")
-    yield "\n" + _wrap(f"If this is wrong, say so in {report.config_file}, such as:")
+    yield "\n" + _wrap(f"To override the detection, add a rule to {report.config_file}:")
     yield f'  [[workload]]\n  name = "{sanitize(example)}"'
     yield "  zookeeper = true   # or false; also: container, client-port, ensemble"
 
@@ -169,27 +169,27 @@ def _format_server(workload: Workload, members_by_uid: Mapping[str, tuple[Ensemb
     for pod in workload.pods:
         yield _wrap(f"{pod.name}: {_describe_member(pod, members_by_uid)}", 2)
     if not workload.pods:
-        yield _wrap("it has no pods", 2)
+        yield _wrap("no pods", 2)
 
 
 def _describe_member(pod: Pod, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> str:
     """Describe the member's response, and how its server id and voter list were determined."""
     if pod.uid not in members_by_uid:
-        return "not among the ensembles that are shown"
+        return "not part of a listed ensemble"
     ensemble, member = members_by_uid[pod.uid]
     report, voter_view = member.report, _get_voter_view(ensemble, member)
-    response = f"{report.source or 'srvr'} says {report.mode}"
+    response = f"{report.source or 'srvr'} reports {report.mode}"
     if report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN):
-        response = f"{report.mode}: {report.error or 'it was not asked'}"
+        response = f"{report.mode.label}: {report.error or 'not queried'}"
     id_sources = {
-        None: "which server it is is not known",
-        "server": "by its own word",
-        "line": "by the line that names it",
+        None: "server id unknown",
+        "server": "(self-reported)",
+        "line": "(from its server.N line)",
     }
     identity = f"server {member.myid} " if member.myid is not None else ""
-    voters = f"counts voters {join_names(map(str, sorted(voter_view.voters)))} by {voter_view.source}"
+    voters = f"voters {join_names(map(str, sorted(voter_view.voters)))} (from {voter_view.source})"
     if not voter_view.voters:
-        voters = f"which voters it counts is not known{f': {voter_view.error}' if voter_view.error else ''}"
+        voters = f"voter list unknown{f': {voter_view.error}' if voter_view.error else ''}"
     return f"{response}; {identity}{id_sources[_get_id_source(ensemble, member)]}; {voters}"
 
 

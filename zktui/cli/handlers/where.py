@@ -38,7 +38,7 @@ def format_overview(overview: UnfinishedOverview, timestamp: float) -> str:
     blocks += [_format_remote_drill(drill) for drill in overview.drills_elsewhere]
     if not overview.has_unfinished:
         blocks.append(
-            "Nothing is unfinished." if not overview.read_failures else "Whether anything is unfinished is not known."
+            "No unfinished runs." if not overview.read_failures else "Cannot tell whether any run is unfinished."
         )
     if overview.read_failures:
         blocks.append(format_read_failures(overview.read_failures))
@@ -56,8 +56,8 @@ def format_overview(overview: UnfinishedOverview, timestamp: float) -> str:
                 overview.out_of_service,
                 TextColumn("OUT OF SERVICE", lambda outage: outage.node),
                 TextColumn("BY", lambda outage: outage.tainted_by),
-                TextColumn("READY AGAIN", lambda outage: "yes" if outage.ready else "no"),
-                TextColumn("TO PUT IT BACK", lambda outage: outage.manual_command),
+                TextColumn("READY", lambda outage: "yes" if outage.ready else "no"),
+                TextColumn("TO RETURN TO SERVICE", lambda outage: outage.manual_command),
             )
         )
     return "\n\n".join(blocks)
@@ -65,35 +65,36 @@ def format_overview(overview: UnfinishedOverview, timestamp: float) -> str:
 
 def format_read_failures(failures: Iterable[ReadFailure]) -> str:
     """Format the failed reads, each with the server's message, which names any missing permission."""
-    return "\n".join(["Not everything could be read:", *(f"  ? {sanitize(str(failure))}" for failure in failures)])
+    return "\n".join(["Some data could not be read:", *(f"  ? {sanitize(str(failure))}" for failure in failures)])
 
 
 def format_unfinished_drill(drill: DrillRecovery) -> str:
     """Describe an unfinished storage drill, and how to finish it."""
-    state = "is under way on this machine" if drill.is_running else "was interrupted"
+    state = "is running on this machine" if drill.is_running else "was interrupted"
     lines = [
         f"A storage drill of {sanitize(drill.namespace)}/{sanitize(drill.name)} {state}.",
-        f"To finish it: {drill.finish_command}; or by hand, where the StatefulSet is not there:",
+        f"To finish it: {drill.finish_command}",
+        "Or manually, if the StatefulSet is missing:",
         *(f"  {sanitize(line)}" for line in drill.format_manual_commands()),
-        f"The same, explained: {sanitize(str(drill.folder / INSTRUCTIONS_FILE))}",
+        f"Instructions: {sanitize(str(drill.folder / INSTRUCTIONS_FILE))}",
     ]
     return "\n".join(lines)
 
 
 def format_journal_run(run: JournaledRun, timestamp: float) -> str:
     """Describe a run whose Lease cannot be read from here: its last known state, and the command that shows it."""
-    last_state = f"{run.status.value}, and {', '.join(run.cordoned) or 'nothing'} cordoned by it"
-    lines = [f"Run {run.run_id}: unfinished, by its journal on this machine"]
-    lines.append(f"  last written {_format_time_and_age(run.last_event_time, timestamp)}: {last_state}")
+    last_state = f"{run.status.value}; cordoned: {', '.join(run.cordoned) or 'none'}"
+    lines = [f"Run {run.run_id}: unfinished, according to its local journal"]
+    lines.append(f"  Last update {_format_time_and_age(run.last_event_time, timestamp)}: {last_state}")
     if run.in_progress:
-        lines.append(f"  it is under way: {run.holder} is alive on this machine")
+        lines.append(f"  Still running on this machine ({run.holder})")
     if run.in_this_cluster:
-        lines.append("  what became of it since could not be read: see below")
+        lines.append("  Current state unknown. See the errors below.")
         return "\n".join(sanitize(line) for line in lines)
     if run.context is None:
-        lines.append("  it is not of this cluster, and its journal does not say of which")
+        lines.append("  Belongs to another cluster, which the journal does not name")
     else:
-        lines.append(f"  it is of context {run.context.context} ({run.context.server})")
+        lines.append(f"  Belongs to context {run.context.context} ({run.context.server})")
     lines.append(f"  To see it:     {run.connection_flags.format_zktui('where', namespace=run.namespace)}")
     lines.append(f"  To forget it:  {shlex.join(['touch', str(run.ended_marker)])}")
     return "\n".join(sanitize(line) for line in lines)
@@ -101,7 +102,7 @@ def format_journal_run(run: JournaledRun, timestamp: float) -> str:
 
 def _format_remote_drill(drill: DrillRecovery) -> str:
     name = f"{drill.namespace}/{drill.name}"
-    lines = [f"A storage drill of {name} was interrupted, in another cluster: {drill.server}"]
+    lines = [f"A storage drill of {name} was interrupted in another cluster: {drill.server}"]
     command = drill.connection_flags.format_zktui("drill", "storage", "--finish", namespace=drill.namespace)
     lines.append(f"  To finish it: {command}")
     return "\n".join(sanitize(line) for line in lines)
@@ -121,22 +122,22 @@ def _build_drill_document(drill: DrillRecovery) -> Document:
 def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
     run_id = node.annotations.get(RUN_ANNOTATION, "")
     if not run_id:
-        return "someone else, not by zktui"
+        return "not zktui"
     if any(run.run_id == run_id for run in (*overview.runs, *overview.journal_runs)):
         return f"run {run_id}"
-    return f"run {run_id}, {'which is over' if not overview.read_failures else 'of which nothing else is known'}"
+    return f"run {run_id}, {'ended' if not overview.read_failures else 'state unknown'}"
 
 
 def describe_run(run: UnfinishedRun, timestamp: float) -> str:
     """Describe a run: its holder, its progress, its next step, and the commands that finish it manually."""
     lines = [f"Run {sanitize(run.run_id)}: {format_headline(run)}"]
-    holder = sanitize(run.holder) or "someone who has released it"
-    lines.append(f"  begun {_format_time_and_age(run.started, timestamp)} by {holder}")
+    holder = f" by {sanitize(run.holder)}" if run.holder else ""
+    lines.append(f"  Started {_format_time_and_age(run.started, timestamp)}{holder}")
     lines.append(f"  {describe_lease(run, timestamp)}")
     if run.note:
-        lines.append(f"  note: {sanitize(run.note)}")
+        lines.append(f"  Note: {sanitize(run.note)}")
     if run.message:
-        lines.append(f"  it said: {sanitize(run.message)}")
+        lines.append(f"  Last message: {sanitize(run.message)}")
     if run.nodes:
         listing = format_table(
             run.nodes,
@@ -146,21 +147,21 @@ def describe_run(run: UnfinishedRun, timestamp: float) -> str:
         )
         lines += ["", *(f"  {line}" for line in listing.splitlines())]
     if run.members_down:
-        lines += ["", f"  Not known to be back: {sanitize(', '.join(run.members_down))}"]
+        lines += ["", f"  Not confirmed to have rejoined: {sanitize(', '.join(run.members_down))}"]
     lines += ["", *(f"  {line}" for line in format_next_steps(run))]
-    lines += ["  By hand:", *(f"    {sanitize(line)}" for line in run.manual_commands)]
+    lines += ["  Manual steps:", *(f"    {sanitize(line)}" for line in run.manual_commands)]
     return "\n".join(lines)
 
 
 def format_headline(run: UnfinishedRun) -> str:
     """Summarize the run's state in a few words."""
     if run.status in (RunStatus.FAILED, RunStatus.ABORTED):
-        return f"{run.status.value}, and {sanitize(', '.join(run.cordoned))} is left cordoned"
+        return f"{run.status.value}; still cordoned: {sanitize(', '.join(run.cordoned))}"
     if not run.nodes:
-        return "unfinished, and what it has written can't be used"
+        return "unfinished; its saved state is unreadable"
     current = next((node for node in run.nodes if not node.step.is_finished), None)
     if current is None:
-        return "every node is done, and it was not ended"
+        return "all nodes are done, but the run was not closed"
     return f"unfinished, {_STEP_PHRASES.get(current.step, current.step.value)} {sanitize(current.name)}"
 
 
@@ -169,32 +170,32 @@ _STEP_PHRASES = {
     NodeStep.ACQUIRE: "before",
     NodeStep.CORDON: "cordoning",
     NodeStep.DRAIN: "draining",
-    NodeStep.DRAINED: "with the members back from",
+    NodeStep.DRAINED: "after draining",
     NodeStep.HOLD: "holding",
     NodeStep.UNCORDON: "uncordoning",
-    NodeStep.REJOIN: "awaiting the members of",
+    NodeStep.REJOIN: "waiting for members to rejoin after",
     NodeStep.STOPPED: "stopped at",
 }
 
 
 def describe_lease(run: UnfinishedRun, timestamp: float) -> str:
     """Describe whether the run's holder is still active, and when it last renewed the Lease."""
-    renewed = f"its lease was renewed {format_age(max(0.0, timestamp - run.renewed))} ago by its holder's clock"
+    renewed = f"last heartbeat {format_age(max(0.0, timestamp - run.renewed))} ago"
     if not run.holder:
-        return "its lease was released"
+        return "Owner: none"
     if run.free and not run.confirmation:
-        return "its process, on this machine, is gone"
+        return "Its process on this machine has exited"
     if run.wait is None:
-        return f"it is under way: {sanitize(run.holder)} is alive on this machine"
+        return f"Still running on this machine ({sanitize(run.holder)})"
     if run.free:
-        return f"its lease is no longer renewed: {renewed}"
-    return f"checking whether it is still active takes {run.wait:.0f} s: {renewed}"
+        return f"Its owner has stopped ({renewed})"
+    return f"May still be running ({renewed}). Checking takes {run.wait:.0f}s."
 
 
 def format_next_steps(run: UnfinishedRun) -> list[str]:
     """Return lines that give the next safe command and its effect."""
     if run.wait is None:
-        return ["Go to the terminal where it runs."]
+        return ["Use the terminal in which it is running."]
     run_args = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
     lines: list[str] = []
     if run.blocking_reason:
@@ -203,8 +204,8 @@ def format_next_steps(run: UnfinishedRun) -> list[str]:
         lines += [f"Next: {sanitize(run.next_step)}", f"To continue: {_format_command('resume', run_args, run)}"]
     if run.status.has_ended:
         names = sanitize(", ".join(run.cordoned))
-        return [*lines, f"It is over. Once uncordoned, as below, it leaves nothing: {names}"]
-    return [*lines, f"To end it:   {_format_command('abort', run_args, run)}"]
+        return [*lines, f"The run has ended. To clean up, uncordon {names}."]
+    return [*lines, f"To discard:  {_format_command('abort', run_args, run)}"]
 
 
 def _format_command(verb: str, run_args: tuple[str, ...], run: UnfinishedRun) -> str:

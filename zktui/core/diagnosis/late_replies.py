@@ -32,4 +32,4 @@ def list_late_members(members: Sequence[Member], config: EnsembleConfig | None, 
 
 def describe_late_members(names: Sequence[str]) -> str:
     """Return the message that replaces "no quorum" when only timeouts suggest it."""
-    return f"quorum is not confirmed: no answer in time from {join_names(names)}"
+    return f"quorum unconfirmed: requests timed out for {join_names(names)}"

@@ -18,26 +18,26 @@ LOG_READ_TIMEOUT = 1.5
 """The time limit in seconds for reading the end of a log."""
 _TAIL_LINES = 300
 
-_MYID_HINT = "is the myid on its volume another member's, as after a restore?"
+_MYID_HINT = "Check whether the volume has another member's myid, for example after a restore"
 _CAUSES = {
     r"No snapshot found, but there are log entries\. Something is broken": (
-        "its data has transactions and no snapshot. ZooKeeper 3.4 left it so: then start it once with "
-        "-Dzookeeper.snapshot.trust.empty=true. Else snapshots are lost: it must not start so"
+        "transaction logs exist without a snapshot. After an upgrade from ZooKeeper 3.4, start once with "
+        "-Dzookeeper.snapshot.trust.empty=true. Otherwise the snapshots are lost: do not use that flag"
     ),
     r"Log directory has snapshot files|Snapshot directory has log files": (
-        "dataDir and dataLogDir are exchanged, or were one before"
+        "dataDir and dataLogDir are swapped, or used to be the same directory"
     ),
-    r"The current epoch, \S+ is older than the last zxid": "its file currentEpoch is older than its data",
-    r"The accepted epoch, \S+ is less than the current epoch": "its files acceptedEpoch and currentEpoch contradict",
+    r"The current epoch, \S+ is older than the last zxid": "the currentEpoch file is older than the data",
+    r"The accepted epoch, \S+ is less than the current epoch": "acceptedEpoch is less than currentEpoch",
     r"(?:My id|No QuorumServer correspoding to myid) (?P<id>\d+)": (
-        f"no server line names server {{id}}, as which it starts: {_MYID_HINT}"
+        f"myid {{id}} matches no server.N line. {_MYID_HINT}"
     ),
     r"BindException: (?:Cannot assign requested address|Address already in use)": (
-        f"the address in its own server line is not its pod's: {_MYID_HINT}"
+        f"cannot bind the address in its server.N line. {_MYID_HINT}"
     ),
-    r"myid file is missing": "its data folder has no myid",
-    r"No space left on device": "its disk is full",
-    r"java\.lang\.OutOfMemoryError": "it ran out of memory",
+    r"myid file is missing": "the myid file is missing from dataDir",
+    r"No space left on device": "disk is full (No space left on device)",
+    r"java\.lang\.OutOfMemoryError": "out of memory (OutOfMemoryError)",
     r"(?P<error>Certificate(?:Expired|NotYetValid)Exception(?:: Not\w+: [\w :+-]{1,40})?)": "{error}",
     r"(?P<error>Received fatal alert: certificate_expired)": "{error}",
 }
@@ -79,8 +79,8 @@ async def read_logged_cause(logs: LogSource, pod: Pod, container: str) -> tuple[
     cause = find_log_cause(lines)
     has_started = pod.get_start_time(container) is not None and (pod.ready or any(map(_STARTED_PATTERN.search, lines)))
     if cause or has_started or not (pod.restarts or pod.reason == "CrashLoopBackOff"):
-        return cause, "its log"
-    return find_log_cause(await _read_previous(logs, pod, container)), "its previous container's log"
+        return cause, "container log"
+    return find_log_cause(await _read_previous(logs, pod, container)), "previous container log"
 
 
 async def _read_previous(logs: LogSource, pod: Pod, container: str) -> list[str]:

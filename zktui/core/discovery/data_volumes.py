@@ -56,7 +56,7 @@ class DataVolume(NamedTuple):
         return self.kind in (VolumeKind.NONE, VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL)
 
     def describe(self) -> str:
-        return "on no volume" if self.kind is VolumeKind.NONE else f"on the {self.kind.value} {self.name}"
+        return "not on a volume" if self.kind is VolumeKind.NONE else f"on {self.kind.value} {self.name}"
 
 
 class VolatileDir(NamedTuple):
@@ -66,7 +66,7 @@ class VolatileDir(NamedTuple):
     storage: DataVolume
 
     def describe(self) -> str:
-        return f"{self.path or 'its dataDir'} is {self.storage.describe()}"
+        return f"{self.path or 'dataDir'} is {self.storage.describe()}"
 
 
 def parse_data_dirs(text: str) -> DataDirs:

@@ -124,9 +124,9 @@ def non_detection_reason(pod: Pod) -> str:
     if override.zookeeper is not None and not override.zookeeper.value:
         return override.zookeeper.source
     if override.container is not None and not any(_is_candidate(c, override) for c in pod.spec.containers):
-        return f"{override.container.source}: it has no such container"
+        return f"{override.container.source}: no such container"
     reasons = (_assess_container(container).rejection_reason for container in _list_active_containers(pod))
-    return "; ".join(dict.fromkeys(reasons)) or "its command only sleeps"
+    return "; ".join(dict.fromkeys(reasons)) or "the command only sleeps"
 
 
 def _list_active_containers(pod: Pod) -> Iterable[Container]:
@@ -156,9 +156,9 @@ def _assess_container(container: Container) -> _Assessment:
     server_program = next((program for program in programs if _starts_server(program)), None)
     parts = _split_name(_parse_image_name(container.image))
     if server_program is None and _is_companion(parts):
-        return _Assessment(0, rejection_reason=f"image {container.image} is no server, by its name")
+        return _Assessment(0, rejection_reason=f"image {container.image} is named like a client or a tool")
     if server_program is None and (client := _find_non_server_program(programs)):
-        return _Assessment(0, rejection_reason=f"its command runs {client}, which is no server")
+        return _Assessment(0, rejection_reason=f"the command runs {client}, which is not a server")
     ports = {number for _, number in container.ports}
     evidence: list[str] = []
     if _ZOOKEEPER_WORDS.intersection(parts):
@@ -173,9 +173,11 @@ def _assess_container(container: Container) -> _Assessment:
         evidence.append("ports 2888 and 3888")
     if DEFAULT_CLIENT_PORT in ports:
         evidence.append(f"port {DEFAULT_CLIENT_PORT}")
-    detail = f"runs {programs[-1].name}" if programs else "is not ZooKeeper's, by its name"
+    detail = f"runs {programs[-1].name}" if programs else "is not named like ZooKeeper"
     description = f"image {container.image} {detail}"
-    return _Assessment(rank, tuple(evidence), f"only {evidence[0]} speaks for it" if evidence else description)
+    return _Assessment(
+        rank, tuple(evidence), f"{evidence[0]} alone is not enough to detect ZooKeeper" if evidence else description
+    )
 
 
 def _has_server_environment(env: Mapping[str, str], image_parts: Sequence[str]) -> bool:

@@ -86,13 +86,15 @@ def describe_remote_voters(remote_voters: Iterable[RemoteVoter]) -> list[str]:
     for namespace in dict.fromkeys(voter.namespace for voter in remote_voters):
         voters = [voter for voter in remote_voters if voter.namespace == namespace]
         unseen = [str(voter.server.myid) for voter in voters if voter.member is None]
-        observed = [f"{m.pod.name} (server {m.myid}, {m.role})" for voter in voters if (m := voter.member) is not None]
+        observed = [
+            f"{m.pod.name} (server {m.myid}, {m.role.label})" for voter in voters if (m := voter.member) is not None
+        ]
         location = f"in namespace {namespace}"
         if observed:
             messages.append(f"{join_names(observed)} of this ensemble {_conjugate_run(observed)} {location}")
         if unseen:
-            hint = "--all-namespaces (-A) shows them"
-            messages.append(f"{_format_servers(unseen)} {_conjugate_run(unseen)} {location}: {hint}")
+            hint = "Use --all-namespaces to query all voters."
+            messages.append(f"{_format_servers(unseen)} {_conjugate_run(unseen)} {location}. {hint}")
     return messages
 
 
@@ -116,7 +118,7 @@ def _adjust_for_unseen(
     ):
         return quorum
     ids = [str(myid) for myid in sorted(unseen)]
-    reason = f"{_format_servers(ids)} {_conjugate_run(ids)} in another namespace (--all-namespaces shows them)"
+    reason = f"{_format_servers(ids)} {_conjugate_run(ids)} in another namespace (use --all-namespaces)"
     return replace(quorum, health=QuorumHealth.UNKNOWN, reason=reason)
 
 

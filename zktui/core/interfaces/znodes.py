@@ -19,7 +19,7 @@ ANY_VERSION = -1
 
 
 class ZnodeErrorReason(enum.StrEnum):
-    """The reason why a server rejected a request. The value is the message for the user."""
+    """The reason why a server rejected a request. The value appears in JSON output, and must not change."""
 
     NO_NODE = "it does not exist"
     NO_AUTH = "not permitted by its ACL"
@@ -35,12 +35,34 @@ class ZnodeErrorReason(enum.StrEnum):
     CONNECTION_LIMIT = "zktui refuses to keep a session open for it"
     OTHER = "ZooKeeper refused it"
 
+    @property
+    def label(self) -> str:
+        """The reason in text for people."""
+        return _ERROR_LABELS[self]
+
+
+_ERROR_LABELS = {
+    ZnodeErrorReason.NO_NODE: "znode does not exist",
+    ZnodeErrorReason.NO_AUTH: "permission denied by the ACL",
+    ZnodeErrorReason.BAD_VERSION: "znode was modified by another client",
+    ZnodeErrorReason.NODE_EXISTS: "znode already exists",
+    ZnodeErrorReason.NOT_EMPTY: "znode has children",
+    ZnodeErrorReason.EPHEMERAL_PARENT: "an ephemeral znode cannot have children",
+    ZnodeErrorReason.INVALID_ACL: "invalid ACL",
+    ZnodeErrorReason.QUOTA_EXCEEDED: "quota exceeded",
+    ZnodeErrorReason.READ_ONLY: "the member is read-only (no quorum)",
+    ZnodeErrorReason.BAD_ARGUMENTS: "invalid name or value",
+    ZnodeErrorReason.UNIMPLEMENTED: "not supported by this ZooKeeper version",
+    ZnodeErrorReason.CONNECTION_LIMIT: "session not opened because of the connection limit",
+    ZnodeErrorReason.OTHER: "rejected by ZooKeeper",
+}
+
 
 class ZnodeError(BrowserError):
     """A server rejected a request for one znode. The session remains valid."""
 
     def __init__(self, path: str, code: ZnodeErrorReason, detail: str = "") -> None:
-        message = f"{path}: {code.value}{f' ({detail})' if detail else ''}"
+        message = f"{path}: {code.label}{f' ({detail})' if detail else ''}"
         super().__init__(message, not_found=code is ZnodeErrorReason.NO_NODE, denied=code is ZnodeErrorReason.NO_AUTH)
         self.path = path
         self.code = code

@@ -28,4 +28,4 @@ def describe_not_yet_available(owner: StatefulSet, pods: Iterable[Pod], exclude_
     names = [pod.name for pod in find_pods_not_yet_available(owner, pods) if pod.uid != exclude_uid]
     if not names:
         return ""
-    return f"{', '.join(names)} not available yet: Ready for less than minReadySeconds ({owner.min_ready_seconds} s)"
+    return f"{', '.join(names)} not available yet: Ready for less than minReadySeconds ({owner.min_ready_seconds}s)"

@@ -110,4 +110,4 @@ def _parse_requirement(part: str) -> Requirement:
         return Requirement(match["key"], "Gt" if match["sign"] == ">" else "Lt", (match["value"],))
     elif match := _EXISTS_PATTERN.match(part):
         return Requirement(match["key"], "DoesNotExist" if match["no"] else "Exists")
-    raise ValueError(f"not a label selector: {part!r}")
+    raise ValueError(f"invalid label selector: {part!r}")

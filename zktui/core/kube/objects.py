@@ -303,6 +303,10 @@ class DisruptionBudget(Struct, frozen=True):
         """Whether the disruption controller has observed this generation. Until then, every eviction is rejected."""
         return self.observed_generation >= self.generation
 
+    def describe_allowed(self) -> str:
+        """Return the allowed disruptions as `0 disruptions` or `1 disruption`."""
+        return f"{self.disruptions_allowed} disruption{'' if self.disruptions_allowed == 1 else 's'}"
+
     def covers(self, pod: Pod) -> bool:
         if pod.namespace != self.namespace or self.selector is None:
             return False

@@ -45,30 +45,31 @@ def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVer
     0 disruptions allowed if enough others are healthy (IfHealthyBudget), or always (AlwaysAllow).
     """
     if pod.phase in ("Pending", "Succeeded", "Failed") or pod.is_terminating:
-        return BudgetVerdict(EvictionAllowance.YES, f"a {pod.status.lower()} pod is not counted by any budget")
+        return BudgetVerdict(EvictionAllowance.YES, f"PDBs do not apply to a pod that is {pod.status}")
     covering = list(find_pod_budgets(pod, budgets))
     if not covering:
-        return BudgetVerdict(EvictionAllowance.YES, "no budget covers this pod: the server always says yes")
+        return BudgetVerdict(EvictionAllowance.YES, "no PDB covers this pod, so its eviction is always allowed")
     if len(covering) > 1:
         names = ", ".join(sorted(budget.name for budget in covering))
-        reason = f"{names} all cover this pod: the server refuses it (500)"
+        reason = f"multiple PDBs cover this pod ({names}), so the API server rejects its eviction"
         return BudgetVerdict(EvictionAllowance.MULTIPLE_BUDGETS, reason, covering[0])
     budget = covering[0]
+    counts = f"({budget.current_healthy} healthy, minimum {budget.desired_healthy})"
     if not pod.ready:
         if budget.unhealthy_policy == "AlwaysAllow":
-            reason = f"{budget.name} lets pods that are not ready go (AlwaysAllow)"
+            reason = f"PDB {budget.name} allows evicting pods that are not Ready (AlwaysAllow)"
             return BudgetVerdict(EvictionAllowance.YES, reason, budget)
         if budget.is_current and budget.current_healthy >= budget.desired_healthy and budget.desired_healthy > 0:
-            reason = f"not ready, and {budget.name} has its {budget.desired_healthy} healthy without it"
+            reason = f"PDB {budget.name} allows evicting this pod, which is not Ready {counts}"
             return BudgetVerdict(EvictionAllowance.YES, reason, budget)
     if budget.error:
-        return BudgetVerdict(EvictionAllowance.NO, f"{budget.name} allows none: {budget.error}", budget)
+        return BudgetVerdict(EvictionAllowance.NO, f"PDB {budget.name} allows 0 disruptions: {budget.error}", budget)
     if not budget.is_current:
         observed, generation = budget.observed_generation, budget.generation
-        reason = f"{budget.name}'s status is older than its specification ({observed} < {generation})"
+        reason = f"PDB {budget.name} has a stale status (observedGeneration {observed}, generation {generation})"
         return BudgetVerdict(EvictionAllowance.STALE, reason, budget)
     if budget.disruptions_allowed < 1:
-        reason = f"{budget.name} allows 0: needs {budget.desired_healthy} healthy, has {budget.current_healthy}"
+        reason = f"PDB {budget.name} allows 0 disruptions {counts}"
         return BudgetVerdict(EvictionAllowance.NO, reason, budget)
-    reason = f"{budget.name} allows {budget.disruptions_allowed}, status current"
+    reason = f"PDB {budget.name} allows {budget.describe_allowed()} {counts}"
     return BudgetVerdict(EvictionAllowance.YES, reason, budget, consumes_disruption=True)

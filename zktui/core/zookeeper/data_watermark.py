@@ -39,11 +39,11 @@ def compare_watermarks(before: Watermark, after: Watermark) -> DataCheck:
     """
     old, new = Zxid(before.zxid), Zxid(after.zxid)
     if new < old:
-        return DataCheck(loss=f"its zxid went back from {old} to {new}")
+        return DataCheck(loss=f"zxid went back from {old} to {new}")
     if new.epoch == old.epoch:
         return DataCheck()
     if before.znodes is None or after.znodes is None:
-        return DataCheck(warning="it started a new epoch, and its znodes could not be counted (mntr is not available)")
+        return DataCheck(warning="new epoch, and the znode count is unknown (mntr is not available)")
     if after.znodes < before.znodes:
-        return DataCheck(loss=f"it has {after.znodes} non-ephemeral znodes, and had {before.znodes}")
+        return DataCheck(loss=f"non-ephemeral znodes dropped from {before.znodes} to {after.znodes}")
     return DataCheck()

@@ -15,7 +15,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, MemberReport, ServerMode
 
 _LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
-INFERRED_LEADER_NOTE = "it leads, since all other voters follow, and serves no clients by itself (leaderServes=no)"
+INFERRED_LEADER_NOTE = "leader inferred from its followers, and accepts no clients (leaderServes=no)"
 
 
 def has_hidden_leader(pods: Sequence[Pod], reports: Mapping[str, MemberReport]) -> bool:

@@ -23,7 +23,7 @@ from zktui.core.zookeeper.quorum_verifier import (
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.standalone import mark_standalone
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, VoterView, Zxid
-from zktui.util.text import join_names
+from zktui.util.text import format_count
 
 _LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
 
@@ -101,24 +101,15 @@ class QuorumStatus(Struct, frozen=True):
         return max(0, self.margin)
 
     def describe(self) -> str:
-        """Return a phrase that states how many more members the ensemble can lose."""
-        if self.health is QuorumHealth.UNKNOWN:
-            return f"not known: {self.reason}" if self.reason else "not known"
-        if self.health is QuorumHealth.NO_QUORUM:
-            return f"quorum is lost: {self.reason}" if self.reason else "quorum is lost"
-        match self.failure_tolerance:
-            case 0:
-                return f"can lose none{self._describe_removable()}"
-            case 1:
-                return "can lose 1 more member"
-            case count:
-                return f"can lose {count} more members"
-
-    def _describe_removable(self) -> str:
-        ids = [str(myid) for myid in self.weighted.removable_ids] if self.weighted is not None else []
-        if not ids:
-            return ""
-        return f"; servers {join_names(ids)} may each go" if len(ids) > 1 else f"; server {ids[0]} may go"
+        """Return a lowercase phrase with the number of tolerated failures, or why the quorum is lost or unknown."""
+        if self.health is not QuorumHealth.QUORUM:
+            state = "quorum unknown" if self.health is QuorumHealth.UNKNOWN else "no quorum"
+            return f"{state}: {self.reason}" if self.reason else state
+        if self.failure_tolerance:
+            return f"tolerates {format_count(self.failure_tolerance, 'failure')}"
+        if ids := self.weighted.removable_ids if self.weighted is not None else ():
+            return f"tolerates only the failure of server {' or '.join(map(str, ids))}"
+        return "one more failure loses quorum"
 
 
 def resolve_voter_view(member: Member, config: EnsembleConfig) -> VoterView:
@@ -126,19 +117,19 @@ def resolve_voter_view(member: Member, config: EnsembleConfig) -> VoterView:
     if config.voter_views is None:
         view = VoterView(config.servers, config.source)
     else:
-        view = config.voter_views.get(member.pod.uid, VoterView(error="it was not asked"))
+        view = config.voter_views.get(member.pod.uid, VoterView(error="not queried"))
     quorum_size = member.report.detail.quorum_size if member.report.detail is not None else None
     if quorum_size is None:
         return view
     if view.servers:
         if len(view.voters) == quorum_size:
             return view
-        return VoterView(error=f"it counts {quorum_size} voters, and {view.source} names {len(view.voters)}")
+        return VoterView(error=f"mntr reports {quorum_size} voters, but {view.source} lists {len(view.voters)}")
     if quorum_size == len(config.voters):
         if config.is_hierarchical:
-            return VoterView(error=f"it counts {quorum_size} voters, and does not say by which weights")
+            return VoterView(error=f"mntr reports {quorum_size} voters, but not their weights")
         return VoterView(config.servers, "mntr")
-    return VoterView(error=f"it counts {quorum_size} voters, and does not say which")
+    return VoterView(error=f"mntr reports {quorum_size} voters, but not their ids")
 
 
 class QuorumVerdict(Struct, frozen=True):
@@ -171,13 +162,13 @@ def check_removal(
     combination of voter lists that the members were started with.
     """
     if config is None:
-        return QuorumVerdict(-1, "the running configuration has not been read")
+        return QuorumVerdict(-1, "the voter list has not been read")
     if duplicates := config.find_duplicate_id_error(m.pod for m in members):
         return QuorumVerdict(-1, duplicates)
     leaders = [m for m in members if m.report.mode is ServerMode.LEADER and m.report.is_serving(now)]
     if len(leaders) != 1:
         names = ", ".join(sorted(m.pod.name for m in leaders))
-        return QuorumVerdict(-1, f"{names} all say that they lead" if leaders else "no member leads")
+        return QuorumVerdict(-1, f"multiple leaders ({names})" if leaders else "no leader")
     remaining = [
         m for m in members if m.pod.uid != pod_uid and m.pod.uid not in leaving and _is_serving_voter(m, config, now)
     ]
@@ -193,20 +184,20 @@ def _is_serving_voter(member: Member, config: EnsembleConfig, now: float) -> boo
 
 def _check_remaining(remaining: Sequence[Member], config: EnsembleConfig) -> QuorumVerdict:
     if not remaining:
-        return QuorumVerdict(-1, "no other voter serves")
+        return QuorumVerdict(-1, "no other voter is up")
     ids = {m.myid for m in remaining if m.myid is not None}
     verdicts: list[QuorumVerdict] = []
     for member in remaining:
         view = resolve_voter_view(member, config)
         if not view.servers:
-            reason = f"which voters {member.pod.name} counts is not known: {view.error}"
+            reason = f"the voter list of {member.pod.name} is unknown ({view.error})"
             verdicts.append(QuorumVerdict(-1, reason, member.pod.name))
             continue
         margin = compute_margin(view, ids)
         total = len(view.voters)
-        reason = f"{member.pod.name} counts {total} voters, of which {len(view.voters & ids)} would serve"
+        reason = f"only {len(view.voters & ids)}/{total} voters in the voter list of {member.pod.name} would be up"
         if view.has_groups:
-            reason += ", and they are no quorum by its groups and weights"
+            reason += " (no quorum by its groups and weights)"
         verdicts.append(QuorumVerdict(margin, reason if margin < 0 else ""))
     return min(verdicts, key=lambda verdict: verdict.margin)
 
@@ -239,7 +230,7 @@ def describe_voter_conflicts(members: Sequence[Member], config: EnsembleConfig |
     if len(by_voters) < 2:
         return ()
     return tuple(
-        f"{', '.join(names)} count{'s' if len(names) == 1 else ''} {voters} voters ({voter_list})"
+        f"{', '.join(names)} list{'s' if len(names) == 1 else ''} {voters} voters ({voter_list})"
         for (voters, voter_list), names in sorted(by_voters.items(), key=lambda item: (-len(item[1]), item[0]))
     )
 
@@ -314,13 +305,13 @@ def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now
         return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=duplicates)
     if len(leaders) > 1:
         names = ", ".join(sorted(m.pod.name for m in leaders))
-        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=f"{names} all say that they lead")
+        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=f"multiple leaders ({names})")
     leader = leaders[0] if leaders else None
     unmatched_leaders = [m.pod.name for m in members if m.server is None and m.report.mode is ServerMode.LEADER]
     if leader is None and unmatched_leaders:
         ids_known = all(m.pod.uid in config.server_ids for m in members if m.pod.name in unmatched_leaders)
-        problem = "no server line names it" if ids_known else "which server it is is not known"
-        reason = f"{', '.join(unmatched_leaders)} leads, and {problem}"
+        problem = "matches no server.N line" if ids_known else "has an unknown server id"
+        reason = f"leader {', '.join(unmatched_leaders)} {problem}"
         return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=reason)
     view = _resolve_leader_view(leader, config)
     if leader is None or compute_margin(view, serving_ids) < 0:
@@ -332,13 +323,13 @@ def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now
         if unknown and compute_margin(view, serving_ids | {m.server.myid for m in unknown if m.server}) >= 0:
             names = ", ".join(m.pod.name for m in unknown)
             error_suffix = next((f" ({m.report.error})" for m in unknown if m.report.error), "")
-            reason = f"nothing new from {names}{error_suffix}"
+            reason = f"no recent response from {names}{error_suffix}"
             if leader is None and leader_reached:
-                reason = f"somebody leads, and which of {names} does is not reported{error_suffix}"
+                reason = f"one of {names} is the leader, but none reports it{error_suffix}"
             return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, name, epoch, reason)
         # A leader without its followers steps down within a tick, so its own reply does not prove a quorum.
-        weights_suffix = ", too few by groups and weights" if view.has_groups else ""
-        reason = f"{count} of {len(view.voters)} voters serve{weights_suffix}" if leader else "no member leads"
+        weights_suffix = " (too few by groups and weights)" if view.has_groups else ""
+        reason = f"only {count}/{len(view.voters)} voters up{weights_suffix}" if leader else "no leader"
         return QuorumStatus(QuorumHealth.NO_QUORUM, len(voters), count, name, epoch, reason)
     epoch = _get_epoch(leader.report.zxid)
     min_margin = max(0, _check_remaining(serving, config).margin)
@@ -355,8 +346,8 @@ def _evaluate_without_config(members: Sequence[Member], now: float) -> QuorumSta
     if len(members) == 1 and standalone:
         return QuorumStatus(QuorumHealth.QUORUM, 1, 1, members[0].pod.name, _get_epoch(standalone[0].report.zxid))
     if members and all(is_conclusive(m.report, now) and not m.report.mode.is_serving for m in members):
-        return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads")
-    reason = describe_separate_servers(members) or "the running configuration has not been read"
+        return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no leader")
+    reason = describe_separate_servers(members) or "the voter list has not been read"
     return QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=reason)
 
 

@@ -15,7 +15,7 @@ def describe_separate_servers(members: Sequence[Member]) -> str:
     names = [m.pod.name for m in active if m.role is ServerMode.STANDALONE and not m.report.separate]
     if len(names) < 2:
         return ""
-    return f"{join_names(names)} run in standalone mode: they are separate servers with separate data, not an ensemble"
+    return f"{join_names(names)} run in standalone mode with separate data, and are not an ensemble"
 
 
 def describe_separate_data(members: Sequence[Member]) -> str:

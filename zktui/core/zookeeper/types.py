@@ -41,6 +41,11 @@ class ServerMode(enum.StrEnum):
     """The member has not been polled yet, or its reply was not recognized."""
 
     @property
+    def label(self) -> str:
+        """The mode's name in text for people. JSON and journals use the value."""
+        return "unreachable" if self is ServerMode.UNREACHABLE else self.value
+
+    @property
     def is_serving(self) -> bool:
         """Whether the mode serves the ensemble. A read-only server does not: it has no quorum, and stale data."""
         return self in (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER, ServerMode.STANDALONE)
@@ -284,7 +289,7 @@ class EnsembleConfig(Struct, frozen=True):
             if pod.uid in self.server_ids and _is_active(pod):
                 names.setdefault(self.server_ids[pod.uid], []).append(pod.name)
         phrases = (
-            f"{join_names(sorted(pod_names))} each say that they are server {myid}"
+            f"{join_names(sorted(pod_names))} report the same server id {myid}"
             for myid, pod_names in names.items()
             if pod_names[1:]
         )

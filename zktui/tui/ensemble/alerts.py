@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
+from zktui.core.diagnosis.quorum_loss import QuorumAdvice, advise_on_quorum_loss
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import ServerMode
@@ -22,6 +23,7 @@ from zktui.tui.support.member_problems import (
     describe_problems,
     find_member_problems,
 )
+from zktui.tui.support.text import capitalize_first
 from zktui.util.text import join_names
 
 MINOR_ALERT_DELAY = 3.0
@@ -67,6 +69,16 @@ def find_worst_alert(
             if alert.critical or view.at - latest.at >= MINOR_ALERT_DELAY:
                 return alert, latest.format(view.timestamp)
     return None
+
+
+def find_advice(
+    view: ClusterView, displayed: EnsembleView, first_seen: FirstSeenTracker, causes: Mapping[str, str] | None = None
+) -> QuorumAdvice | None:
+    """Return the advice for a lost quorum, unless the loss began so recently that it may be an ordinary election."""
+    start = first_seen.get(displayed.key)
+    if start is None or (start.exact and view.at - start.at < MINOR_ALERT_DELAY):
+        return None
+    return advise_on_quorum_loss(displayed, view, causes)
 
 
 def describe_logs_stale_since(view: ClusterView, first_seen: FirstSeenTracker) -> str:
@@ -118,19 +130,20 @@ def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivit
     for ensemble in unknown:
         detail = f": {ensemble.quorum.reason}" if ensemble.quorum.reason else ""
         suggestion = KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES
-        subject = "Quorum" if ensemble is displayed else f"The quorum of {format_ensemble_name(ensemble, view)}"
-        yield Alert(f"{subject} is not known{detail}", (ensemble.key,), critical=False, suggestion=suggestion)
+        subject = "Quorum" if ensemble is displayed else f"Quorum of {format_ensemble_name(ensemble, view)}"
+        yield Alert(f"{subject} unknown{detail}", (ensemble.key,), critical=False, suggestion=suggestion)
     for ensemble in (displayed, *others):
         if ensemble.quorum.health is QuorumHealth.QUORUM and (problems := _find_problems(ensemble, view, activity)):
             subjects = tuple((ensemble.key, problem.name) for problem in problems)
             summary = describe_problems(problems, len(ensemble.members))
-            message = f"{summary}: {format_ensemble_name(ensemble, view)} {ensemble.quorum.describe()}"
+            prefix = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
+            message = f"{prefix}{summary}. {capitalize_first(ensemble.quorum.describe())}."
             suggestion = _choose_suggestion(problems) if ensemble is displayed else KeySuggestion.ENSEMBLES
             yield Alert(message, subjects, critical=False, suggestion=suggestion)
     for ensemble in (displayed, *others):
         if ensemble.voter_conflicts:
             name = format_ensemble_name(ensemble, view)
-            message = f"Members of {name} count different voters: {'; '.join(ensemble.voter_conflicts)}"
+            message = f"Members of {name} have different voter lists: {'; '.join(ensemble.voter_conflicts)}"
             suggestion = KeySuggestion.MAINTENANCE if ensemble is displayed else KeySuggestion.ENSEMBLES
             yield Alert(message, ((ensemble.key, VOTER_MISMATCH),), critical=False, suggestion=suggestion)
 
@@ -180,14 +193,14 @@ def _iter_source_alerts(view: ClusterView) -> Iterator[Alert]:
     stale, unavailable = _find_stale_sources(view)
     error = view.sources[stale[0]].error if stale else ""
     if unavailable:
-        yield Alert(f"The API server is unavailable: pods and nodes are old ({error})", stale, show_in_full=True)
+        yield Alert(f"API server unavailable. Pod and node data is stale: {error}", stale, show_in_full=True)
     elif stale:
-        message = f"The {'list' if len(stale) == 1 else 'lists'} of {join_names(stale)} can't be renewed: {error}"
+        message = f"Cannot refresh {join_names(kind.label for kind in stale)}: {error}"
         yield Alert(message, stale, critical=False, show_in_full=True)
     member_source = view.sources.get(SourceKind.MEMBERS)
     if member_source is not None and member_source.state is SourceState.STALE:
         yield Alert(
-            f"No member can be reached: {member_source.error}", (SourceKind.MEMBERS,), critical=False, show_in_full=True
+            f"Cannot query any member: {member_source.error}", (SourceKind.MEMBERS,), critical=False, show_in_full=True
         )
 
 

@@ -2,72 +2,111 @@
 
 from __future__ import annotations
 
+import enum
+from collections.abc import Mapping
 from textwrap import wrap
+
+from msgspec.structs import replace
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.deltas import SourceKind
+from zktui.core.diagnosis.quorum_loss import QuorumAdvice
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import Run, RunStatus
-from zktui.tui.ensemble.alerts import Alert, RunActivity, find_worst_alert, format_ensemble_name
+from zktui.tui.ensemble.alerts import Alert, RunActivity, find_advice, find_worst_alert, format_ensemble_name
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark
-from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_span, build_tolerance_span
+from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_part, build_tolerance_span
 from zktui.tui.support import timezone
+from zktui.tui.support.app_access import get_context_names, get_short_names
 from zktui.tui.support.member_problems import FirstSeenTracker, KeySuggestion
 from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.status_line import PART_GAP, StatusBar, StatusLine, StatusPart
+from zktui.tui.widgets.status_line import PART_GAP, StatusBar, StatusLine, StatusPart, chain_parts
+from zktui.util.short_names import COMPACT_WIDTH, ShortNames
+from zktui.util.text import summarize_names
 
 MAX_ALERT_LINES = 8
+MAX_ADVICE_LINES = 3
+"""The most lines for one sentence of the advice on a lost quorum."""
 MIN_WRAP_WIDTH = 20
 """The minimum width in cells at which an alert is wrapped rather than truncated."""
 
 
+class Drop(enum.IntEnum):
+    """What the banner gives up for space, the highest value first. The context and the quorum state always stay."""
+
+    LAST_RESORT = enum.auto()
+    BUDGET = enum.auto()
+    ENSEMBLE = enum.auto()
+    LEADER = enum.auto()
+    NAMESPACE = enum.auto()
+    PROGRAM = enum.auto()
+    LEADER_PREFIX = enum.auto()
+    TIME_ZONE = enum.auto()
+    DEMO = enum.auto()
+    CONTEXT_PREFIX = enum.auto()
+    BUDGET_NAME = enum.auto()
+    BUDGET_COUNTS = enum.auto()
+    EPOCH = enum.auto()
+
+
 def build_location_parts(
-    context: ClusterContext, ensemble: EnsembleView | None, read_only: bool
+    context: ClusterContext, ensemble: EnsembleView | None, read_only: bool, contexts: ShortNames
 ) -> tuple[StatusPart, ...]:
     """Build the parts for the program name, context, namespace and ensemble, and the demo and read-only labels."""
-    names = (context.context, ensemble.ensemble.namespace, ensemble.ensemble.name) if ensemble else (context.context,)
-    spans = [Span("zktui  ", Tone.KEY)]
-    for i, name in enumerate(names):
-        spans += [Span(" / ", Tone.DIM)] if i else []
-        spans.append(Span(name, Tone.STRONG if i == len(names) - 1 else Tone.PLAIN))
-    # A context name can be long, such as a cloud's full resource path. It is truncated so that the quorum is not.
-    parts = [StatusPart(tuple(spans), truncatable=True)]
+    path = (ensemble.ensemble.namespace, ensemble.ensemble.name) if ensemble else ()
+
+    def build_part(context_width: int, rest: tuple[str, ...], priority: int) -> StatusPart:
+        spans = [Span("zktui  ", Tone.KEY)] if priority >= Drop.PROGRAM else []
+        spans.append(Span(contexts.shorten(context.context, context_width), Tone.STRONG))
+        return StatusPart((*spans, *(span for name in rest for span in (Span(" / ", Tone.DIM), Span(name)))), priority)
+
+    parts = [
+        chain_parts(
+            build_part(2 * len(context.context), path, Drop.CONTEXT_PREFIX),
+            build_part(24, path, Drop.PROGRAM),
+            build_part(24, path, Drop.NAMESPACE),
+            build_part(24, path[1:], Drop.ENSEMBLE),
+            build_part(24, (), Drop.LAST_RESORT),
+            build_part(COMPACT_WIDTH, (), 0),
+        )
+    ]
     if context.demo:
-        parts.append(StatusPart((Span("rehearsal", Tone.DIM),), 6))
+        parts.append(StatusPart((Span("demo", Tone.DIM),), Drop.DEMO))
     if read_only:
-        parts.append(StatusPart((Span("READ-ONLY", Tone.WAITING),)))
+        abbreviated = StatusPart((Span("RO", Tone.WAITING),))
+        parts.append(StatusPart((Span("READ-ONLY", Tone.WAITING),), Drop.LAST_RESORT, fallback=abbreviated))
     return tuple(parts)
 
 
-def build_quorum_parts(quorum: QuorumStatus) -> tuple[StatusPart, ...]:
+def build_quorum_parts(quorum: QuorumStatus, names: ShortNames) -> tuple[StatusPart, ...]:
     sign, tone = get_health_mark(quorum)
     labels = {
         QuorumHealth.QUORUM: "quorum",
         QuorumHealth.NO_QUORUM: "NO QUORUM",
-        QuorumHealth.UNKNOWN: "quorum not known",
+        QuorumHealth.UNKNOWN: "quorum unknown",
     }
     parts = [StatusPart((Span(f"{sign} {labels[quorum.health]}{format_voter_count(quorum)}", tone),))]
     if quorum.leader:
-        parts.append(StatusPart((Span(f"★ {quorum.leader}", Tone.LEADER),), 1))
+        short = StatusPart((Span(f"★ {names.shorten(quorum.leader)}", Tone.LEADER),), Drop.LEADER)
+        parts.append(StatusPart((Span(f"★ {quorum.leader}", Tone.LEADER),), Drop.LEADER_PREFIX, fallback=short))
     if quorum.epoch is not None:
-        parts.append(StatusPart((Span(f"epoch {quorum.epoch}", Tone.DIM),), 4))
+        parts.append(StatusPart((Span(f"epoch {quorum.epoch}", Tone.DIM),), Drop.EPOCH))
     return tuple(parts)
 
 
 def build_budget_parts(budget: DisruptionBudget, stale: bool, *, detailed: bool) -> tuple[StatusPart, ...]:
-    """Build the parts for one PDB. The tabbed layout shows its counts only here, so `detailed` never drops them."""
-    allowed_part = StatusPart((Span(budget.name), Span(" allows ", Tone.DIM), build_allowed_span(budget, stale)))
+    """Build the parts for one PDB. The tabbed layout shows its counts only here, so `detailed` drops them last."""
+    allowed = build_allowed_part(budget, stale, Drop.BUDGET_NAME)
+    counts = (Span(f"({budget.current_healthy} healthy, minimum {budget.desired_healthy})", Tone.DIM),)
     if detailed:
-        counts = f"current {budget.current_healthy}  desired {budget.desired_healthy}  expected {budget.expected_pods}"
-        return (allowed_part, StatusPart((Span(counts, Tone.DIM),)))
-    return (
-        allowed_part,
-        StatusPart((Span(f"({budget.current_healthy} healthy, {budget.desired_healthy} needed)", Tone.DIM),), 3),
-    )
+        return allowed, StatusPart(counts, Drop.LAST_RESORT)
+    assert allowed.fallback is not None
+    unnamed = replace(allowed.fallback, drop_priority=Drop.BUDGET)
+    return replace(allowed, fallback=unnamed), StatusPart(counts, Drop.BUDGET_COUNTS)
 
 
 def build_budget_summary(view: ClusterView, ensemble: EnsembleView, *, detailed: bool) -> tuple[StatusPart, ...]:
@@ -77,9 +116,8 @@ def build_budget_summary(view: ClusterView, ensemble: EnsembleView, *, detailed:
         return tuple(
             part for budget in ensemble.budgets[:2] for part in build_budget_parts(budget, stale, detailed=detailed)
         )
-    if budgets_unknown_reason(view):
-        return (StatusPart((Span("? budget not known", Tone.WAITING),)),)
-    return (StatusPart((Span("⚠ no budget", Tone.BLOCKED),)),)
+    warning = Span("? PDB unknown", Tone.WAITING) if budgets_unknown_reason(view) else Span("⚠ no PDB", Tone.BLOCKED)
+    return (StatusPart((warning,), Drop.BUDGET),)
 
 
 def build_alert_line(alert: Alert, since: str, *, show_keys: bool) -> StatusLine:
@@ -115,13 +153,24 @@ def build_alert_lines(alert: Alert, since: str, *, show_keys: bool, width: int) 
     return [StatusLine((StatusPart((Span(first, tone),), truncatable=True),), line.right), *lines]
 
 
+def build_advice_lines(advice: QuorumAdvice, width: int, names: ShortNames) -> list[StatusLine]:
+    """Wrap the advice below its alert. A sentence that needs more than one line gets short names."""
+    lines: list[StatusLine] = []
+    width = max(MIN_WRAP_WIDTH, width - 2)
+    for sentence, tone in zip(advice.sentences, (Tone.PLAIN, Tone.STRONG, Tone.WAITING), strict=False):
+        (text,) = names.fit([sanitize(sentence)], width, can_wrap=True)
+        chunks = wrap(text, width, max_lines=MAX_ADVICE_LINES, placeholder="…", break_on_hyphens=False)
+        lines += [StatusLine((StatusPart((Span(f"  {chunk}", tone),)),)) for chunk in chunks]
+    return lines
+
+
 def build_run_parts(run: Run | None, unfinished_count: int = 0) -> tuple[StatusPart, ...]:
     """Build the part for a run that is in progress or unfinished, with the key that opens it."""
     if run is None or run.status.has_ended or run.status is RunStatus.READY:
         if not unfinished_count:
             return ()
         label = "unfinished run" if unfinished_count == 1 else f"{unfinished_count} unfinished runs"
-        return (StatusPart((Span(f"⚠ {label}", Tone.BLOCKED), Span(" u", Tone.KEY))),)
+        return (_build_run_part(Span(f"⚠ {label}", Tone.BLOCKED), "⚠ run", "u"),)
     position = f"maintenance {run.current + 1}/{len(run.nodes)}"
     step = f" {run.node.step}" if run.node is not None else ""
     work = run.node.active_work if run.node is not None else None
@@ -134,14 +183,19 @@ def build_run_parts(run: Run | None, unfinished_count: int = 0) -> tuple[StatusP
         span = Span(f"{sign} {position} {describe_work(work, run.plan.options)}", tone)
     else:
         span = Span(f"▸ {position}{step}", Tone.WAITING)
-    return (StatusPart((span, Span(" m", Tone.KEY))),)
+    return (_build_run_part(span, f"{span.text[0]} run {run.current + 1}/{len(run.nodes)}", "m"),)
+
+
+def _build_run_part(span: Span, short_text: str, key: str) -> StatusPart:
+    short = StatusPart((Span(short_text, span.tone), Span(f" {key}", Tone.KEY)))
+    return StatusPart((span, Span(f" {key}", Tone.KEY)), Drop.LAST_RESORT, fallback=short)
 
 
 class Banner(StatusBar):
     """Shows the location, the quorum and the PDBs at the top of a screen.
 
     They take one line, or two in the tabbed layout, where the panes with the details may be hidden. Further lines show
-    the health of each ensemble, if there are several, and the worst alert, if there is one.
+    the health of each ensemble, if there are several, and the worst alert, with advice if the quorum is lost.
     """
 
     DEFAULT_CSS = """
@@ -159,22 +213,28 @@ class Banner(StatusBar):
         read_only: bool,
         tabbed: bool,
         unfinished_count: int = 0,
+        causes: Mapping[str, str] | None = None,
     ) -> None:
         """Update the banner from a view, with which `first_seen` must already have been updated.
 
-        Pass None for `activity` where the main screen's keys do not work, so that no key is suggested.
+        Pass None for `activity` where the main screen's keys do not work, so that no key is suggested. `causes`
+        holds the reasons why members are down, by name.
         """
         run = activity.run if activity is not None else None
-        location = (*build_location_parts(context, ensemble, read_only), *build_run_parts(run, unfinished_count))
-        location += (StatusPart((Span(timezone.get_zone_abbreviation(view.timestamp), Tone.DIM),), 2),)
+        names = get_short_names(self)
+        location = build_location_parts(context, ensemble, read_only, get_context_names(self))
+        location += build_run_parts(run, unfinished_count)
+        location += (StatusPart((Span(timezone.get_zone_abbreviation(view.timestamp), Tone.DIM),), Drop.TIME_ZONE),)
         if ensemble is None:
             self.show(StatusLine(location))
             return
-        quorum = build_quorum_parts(ensemble.quorum)
+        quorum = build_quorum_parts(ensemble.quorum, names)
         budgets = build_budget_summary(view, ensemble, detailed=tabbed)
         lines = [StatusLine(location, quorum if tabbed else (*quorum, *budgets))]
         if tabbed:
-            lines.append(StatusLine(budgets, (StatusPart((build_tolerance_span(ensemble.quorum),), 1),)))
+            has_quorum = ensemble.quorum.health is QuorumHealth.QUORUM  # otherwise the alert explains the state
+            tolerance = (StatusPart((build_tolerance_span(ensemble.quorum),)),) if has_quorum else ()
+            lines.append(StatusLine(budgets, tolerance))
         worst = find_worst_alert(view, ensemble, activity or RunActivity(), first_seen)
         if len(view.ensembles) > 1:
             # Do not show the key twice: the alert below may suggest it too.
@@ -184,5 +244,11 @@ class Banner(StatusBar):
                 HealthLine(ensembles=healths, selected=format_ensemble_name(ensemble, view), show_key=show_key)
             )
         if worst:
-            lines += build_alert_lines(*worst, show_keys=activity is not None, width=self.content_size.width)
+            (alert, since), width = worst, self.content_size.width
+            advice = find_advice(view, ensemble, first_seen, causes)
+            if advice is not None and advice.to_restore:  # the advice gives the reasons
+                verb = "are" if advice.down[1:] else "is"
+                alert = replace(alert, message=f"No quorum: {summarize_names(sorted(advice.down), 2)} {verb} down")
+            lines += build_alert_lines(alert, since, show_keys=activity is not None, width=width)
+            lines += build_advice_lines(advice, width, names) if advice is not None else ()
         self.show(*lines)

@@ -22,14 +22,14 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.redact import REDACTED, redact_secrets
-from zktui.util.text import format_age, format_count, join_names, parse_timestamp
+from zktui.util.text import format_age, join_names, parse_timestamp
 
 MAX_EVENTS = 30
 """The number of Events shown, newest first."""
 NODE_LABELS = (
     ("topology.kubernetes.io/region", "region"),
     ("topology.kubernetes.io/zone", "zone"),
-    ("node.kubernetes.io/instance-type", "machine"),
+    ("node.kubernetes.io/instance-type", "instance type"),
 )
 PROBE_FIELDS = (("startupProbe", "startup"), ("readinessProbe", "readiness"), ("livenessProbe", "liveness"))
 SECRET_NAME_PATTERN = re.compile(r"pass|secret|token|credential|key", re.IGNORECASE)
@@ -68,11 +68,13 @@ def describe_budget(budget: Document, events: Sequence[Document], members: Seque
     rows = [_build_heading("PodDisruptionBudget")]
     rows += [_build_field(rule, str(spec[rule])) for rule in ("minAvailable", "maxUnavailable") if rule in spec]
     rows.append(
-        _build_field("allows", Span(format_count(allowed, "disruption"), Tone.SAFE if allowed else Tone.WAITING))
+        _build_field(
+            "allows", Span(f"{allowed} disruption{'s' * (allowed != 1)}", Tone.SAFE if allowed else Tone.WAITING)
+        )
     )
     if get_int(status, "observedGeneration") != get_int(budget, "metadata", "generation"):
-        rows.append(_build_field("", Span("its status is older than its spec: evictions are refused", Tone.WAITING)))
-    rows.append(_build_field("pods", f"{current} healthy, {desired} needed, {expected} expected"))
+        rows.append(_build_field("", Span("Status is stale. Evictions are rejected until it updates.", Tone.WAITING)))
+    rows.append(_build_field("pods", f"{current} healthy, minimum {desired}, {expected} expected"))
     rows.append(_build_field("unready pods", get_text(spec, "unhealthyPodEvictionPolicy") or "IfHealthyBudget"))
     rows.append(
         _build_field("members", join_names(pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members))
@@ -127,9 +129,9 @@ def _iter_pod_rows(pod: Document, node: Document | None, owners: Sequence[str], 
         yield _build_field("", Span(reason, Tone.WAITING))
     node_name = get_text(pod, "spec", "nodeName")
     topology = [get_text(node, "metadata", "labels", label) for label, _ in NODE_LABELS[:2]] if node is not None else []
-    yield _build_field("node", node_name or "none yet", Span(f"  {', '.join(filter(None, topology))}", Tone.DIM))
-    yield _build_field("address", get_text(pod, "status", "podIP") or "none yet")
-    yield _build_field("owner", " ← ".join(owners) or "none: nothing creates it again")
+    yield _build_field("node", node_name or "not scheduled", Span(f"  {', '.join(filter(None, topology))}", Tone.DIM))
+    yield _build_field("IP", get_text(pod, "status", "podIP") or "none")
+    yield _build_field("owner", " ← ".join(owners) or "none (the pod is not recreated if deleted)")
     yield _build_field("created", _format_ago(get_text(pod, "metadata", "creationTimestamp"), now))
 
 
@@ -146,12 +148,12 @@ def _iter_node_rows(node: Document, now: float) -> Iterator[PageRow]:
         yield _build_field("taint", Span(f"{get_text(taint, 'key')}{value}:{get_text(taint, 'effect')}", Tone.WAITING))
     allocatable = get_mapping(node, "status", "allocatable")
     yield _build_field(
-        "room",
+        "allocatable",
         ", ".join(f"{name} {get_text(allocatable, name)}" for name in ("cpu", "memory", "pods") if name in allocatable),
     )
     node_info = get_mapping(node, "status", "nodeInfo")
     version_fields = ("kubeletVersion", "containerRuntimeVersion", "osImage", "kernelVersion")
-    yield _build_field("runs", ", ".join(filter(None, (get_text(node_info, name) for name in version_fields))))
+    yield _build_field("versions", ", ".join(filter(None, (get_text(node_info, name) for name in version_fields))))
     addresses = [get_text(address, "address") for address in get_objects(node, "status", "addresses")]
     yield _build_field("addresses", ", ".join(dict.fromkeys(addresses)) or "none")
     yield _build_field("created", _format_ago(get_text(node, "metadata", "creationTimestamp"), now))
@@ -164,13 +166,13 @@ def describe_cordon(node: Document, now: float) -> str:
         if get_nested(entry, "fieldsV1", "f:spec", "f:unschedulable") is not None:
             actor = f"by {get_text(entry, 'manager')}" + (f", maintenance {run_id}" if run_id else "")
             return f"{actor}, {_format_ago(get_text(entry, 'time'), now)}"
-    return f"by maintenance {run_id}" if run_id else "by whom is not known"
+    return f"by maintenance {run_id}" if run_id else "by an unknown user"
 
 
 def _iter_node_pod_rows(pods: Sequence[Pod] | str) -> Iterator[PageRow]:
-    yield _build_heading("Pods on it")
+    yield _build_heading("Pods")
     if isinstance(pods, str):
-        yield _build_field("", Span(f"not known: {pods}", Tone.WAITING))
+        yield _build_field("", Span(f"Cannot list pods: {pods}", Tone.WAITING))
         return
     if not pods:
         yield _build_field("", "none")
@@ -215,7 +217,7 @@ def _format_container_state(state: Document, now: float) -> Iterator[Span]:
         yield Span(f"running for {_format_elapsed(get_text(running, 'startedAt'), now)}")
     elif terminated := get_mapping(state, "terminated"):
         yield Span(
-            f"ended: {_describe_exit(terminated, now)}",
+            f"exited: {_describe_exit(terminated, now)}",
             Tone.DIM if get_int(terminated, "exitCode") == 0 else Tone.BLOCKED,
         )
     else:
@@ -226,7 +228,7 @@ def _format_container_state(state: Document, now: float) -> Iterator[Span]:
 def _describe_exit(terminated: Document, now: float) -> str:
     code = get_int(terminated, "exitCode")
     ago = _format_ago(get_text(terminated, "finishedAt"), now)
-    summary = f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}, {ago}"
+    summary = f"{get_text(terminated, 'reason') or 'Terminated'}, exit code {code}, {ago}"
     return f"{summary}: {get_text(terminated, 'message')}" if get_text(terminated, "message") else summary
 
 
@@ -239,7 +241,9 @@ def _describe_probe(probe: Document) -> str:
     else:
         action = f"port {get_nested(probe, 'tcpSocket', 'port') or get_nested(probe, 'grpc', 'port')}"
     period, timeout = get_int(probe, "periodSeconds") or 10, get_int(probe, "timeoutSeconds") or 1
-    return f"{action}  every {period} s, {timeout} s to answer, {get_int(probe, 'failureThreshold') or 3} failures"
+    return (
+        f"{action}  period {period}s, timeout {timeout}s, failure threshold {get_int(probe, 'failureThreshold') or 3}"
+    )
 
 
 def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
@@ -249,11 +253,11 @@ def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
     yield _build_heading("Volumes")
     for volume in volumes:
         if claim := get_text(volume, "persistentVolumeClaim", "claimName"):
-            yield _build_field(get_text(volume, "name"), f"claim {claim}")
+            yield _build_field(get_text(volume, "name"), f"PVC {claim}")
             continue
         kind = next((key for key in volume if key != "name"), "")
         if kind == "emptyDir":
-            yield _build_field(get_text(volume, "name"), Span("emptyDir: lost with the pod", Tone.WAITING))
+            yield _build_field(get_text(volume, "name"), Span("emptyDir (deleted with the pod)", Tone.WAITING))
         elif kind != "projected":
             source = (
                 get_text(volume, kind, "name") or get_text(volume, kind, "secretName") or get_text(volume, kind, "path")
@@ -286,7 +290,7 @@ def _iter_condition_rows(document: Document, now: float) -> Iterator[PageRow]:
 def _iter_event_rows(events: Sequence[Document], now: float) -> Iterator[PageRow]:
     yield _build_heading("Events")
     if not events:
-        yield _build_field("", "none are kept: clusters forget them after an hour")
+        yield _build_field("", "none (Events usually expire after 1h)")
     for event in sort_newest_first(events)[:MAX_EVENTS]:
         times = get_int(event, "series", "count") or get_int(event, "count") or 1
         is_warning = get_text(event, "type") == "Warning"
@@ -296,7 +300,7 @@ def _iter_event_rows(events: Sequence[Document], now: float) -> Iterator[PageRow
         yield _build_field(
             _format_elapsed(_get_event_time(event), now),
             message,
-            Span(f"  {times} times" if times > 1 else "", Tone.DIM),
+            Span(f"  (x{times})" if times > 1 else "", Tone.DIM),
         )
 
 

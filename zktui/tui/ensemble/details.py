@@ -18,6 +18,7 @@ from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_te
 from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
+from zktui.tui.ensemble.previous_log import TAIL_LINES, read_previous_log
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
@@ -43,13 +44,15 @@ NODE_EVENTS_NAMESPACE = "default"
 
 class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     ERROR_SUBJECT = "The details"
-    ERROR_HINT = "r reads them again."
+    ERROR_HINT = "Press r to refresh."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("c", "cordon(True)", "Cordon"),
         Binding("c", "cordon(False)", "Uncordon"),
+        Binding("p,P", "toggle_previous_log(True)", "Previous log", key_display="p"),
+        Binding("p,P", "toggle_previous_log(False)", "Details", key_display="p"),
         Binding("x", "toggle_yaml", "YAML"),
         Binding("y", "copy", "Copy"),
-        Binding("r", "reload", "Read again"),
+        Binding("r", "reload", "Refresh"),
         Binding("escape", "dismiss", "Back"),
     ]
 
@@ -62,6 +65,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._resource_version = ""
         """The object's resource version in the newest view. A change triggers a new read."""
         self._show_yaml = False
+        self._show_log = False
+        """Whether the page shows the previous container's log instead of the object."""
         self._document: Document | None = None
         self._raw_node: Document | None = None
         """The unsanitized document of a node, whose managed fields show who changed what."""
@@ -74,7 +79,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._pane.set_title_spans(self._subject.name, Span("  reading …", Tone.DIM))
+        self._pane.set_title_spans(self._subject.name, Span("  loading…", Tone.DIM))
         self._page.focus()
         self.add_cleanup(self._painter.subscribe(self._reload_if_changed))
         self.action_reload()
@@ -86,25 +91,26 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         if version != self._resource_version:
             previous, self._resource_version = self._resource_version, version
             if previous:
-                self.action_reload()
+                self.run_worker(self._load, name="details", exclusive=True)
 
     def action_reload(self) -> None:
-        self.run_worker(self._load, name="details", exclusive=True)
+        if self._show_log:
+            self.run_worker(self._load_previous_log, name="previous log", exclusive=True, group="log")
+        else:
+            self.run_worker(self._load, name="details", exclusive=True)
 
     async def _load(self) -> None:
         api, subject = self._session.objects, self._subject
         if api is None:
-            self._show_error("there is no API server to ask")
+            self._show_error("not connected to an API server")
             return
         reply = await api.read(RESOURCE_BY_TYPE[type(subject)], self._namespace, subject.name)
         if not isinstance(reply, Success):
             deleted = isinstance(reply, Rejection) and reply.code == 404
-            self._show_error(
-                "it is gone" if deleted else reply.message if isinstance(reply, Rejection) else reply.error
-            )
+            self._show_error("deleted" if deleted else reply.message if isinstance(reply, Rejection) else reply.error)
             return
         if get_text(reply.value, "metadata", "uid") != subject.uid:
-            self._show_error("it is gone; another one has its name now")
+            self._show_error("deleted and recreated")
             return
         # The kubelet's Events about a node use the node's name as the UID.
         uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
@@ -125,14 +131,41 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self._description_rows = describe_node(reply.value, events, pods_or_error, now)
             self._raw_node = reply.value
         self._document = sanitize_document(reply.value)
-        self._pane.set_title_spans(subject.name)
         self.refresh_bindings()
-        await self._update_page()
+        if not self._show_log:
+            self._pane.set_title_spans(subject.name)
+            await self._update_page()
+
+    async def _load_previous_log(self) -> None:
+        assert isinstance(self._subject, Pod), "only a pod has a log"
+        members = ((e.ensemble, m.pod) for e in self._painter.view.ensembles for m in e.members)
+        ensemble, pod = next(((e, pod) for e, pod in members if pod.uid == self._subject.uid), (None, self._subject))
+        self._pane.set_title_spans(pod.name, Span(f" · previous log (last {TAIL_LINES} lines)", Tone.WAITING))
+        if ensemble is None:
+            rows = [build_row("The pod was deleted, so its logs are unavailable.")]
+        elif not pod.restarts and pod.reason != "CrashLoopBackOff":
+            rows = [build_row("No previous log: the container has not restarted.")]
+        else:
+            self._page.show([build_row(Span("Loading…", Tone.DIM))])
+            rows = await read_previous_log(self._session.logs, pod, ensemble.get_owner_group(pod).container)
+        self._page.show(rows)
+        self._page.scroll_end(animate=False)
+
+    async def action_toggle_previous_log(self, show: bool) -> None:
+        self._show_log = show
+        self.refresh_bindings()
+        if not show:
+            self.workers.cancel_group(self, "log")  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
+            self._pane.set_title_spans(self._subject.name)
+            await self._update_page()
+            self._page.scroll_home(animate=False)
+        self.action_reload()
 
     def _show_error(self, error: str) -> None:
         """Show the error in the title. Content that was read earlier stays and is labeled as old."""
-        stale_note = "; what follows is old" if self._description_rows else ""
-        self._pane.set_title_spans(self._subject.name, Span(f"  {error}{stale_note}", Tone.WAITING))
+        stale_note = " (data below is stale)" if self._description_rows else ""
+        if not self._show_log:
+            self._pane.set_title_spans(self._subject.name, Span(f"  {error}{stale_note}", Tone.WAITING))
 
     async def _update_page(self) -> None:
         if self._show_yaml and self._document is not None:
@@ -142,6 +175,10 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self._page.show(self._description_rows)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action == "toggle_previous_log":
+            return isinstance(self._subject, Pod) and parameters != (self._show_log,)
+        if action == "toggle_yaml":
+            return not self._show_log
         if action != "cordon":
             return True
         node = self._document if not self._namespace else None
@@ -153,9 +190,9 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     def action_cordon(self, cordon: bool) -> None:
         """Cordon or uncordon the node. Ask first, because the user who cordoned it may still be working on it."""
-        name, yes_label = self._subject.name, "cordon it" if cordon else "uncordon it"
+        name, yes_label = self._subject.name, "cordon" if cordon else "uncordon"
         lines = (
-            [build_row("No new pod goes there. Those that run there stay.")]
+            [build_row("No new pods will be scheduled on this node. Running pods are not affected.")]
             if cordon
             else self._describe_existing_cordon()
         )
@@ -164,15 +201,15 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             if confirmed:
                 self.run_worker(self._set_cordon(cordon), name="cordon", exclusive=True, group="cordon")
 
-        get_app(self).push_screen(
-            ConfirmScreen(f"{yes_label.partition(' ')[0].capitalize()} {name}?", lines, yes_label), on_answered
-        )
+        get_app(self).push_screen(ConfirmScreen(f"{yes_label.capitalize()} {name}?", lines, yes_label), on_answered)
 
     def _describe_existing_cordon(self) -> list[PageRow]:
         assert self._raw_node is not None, "only a node is cordoned"
-        lines = [build_row(f"It was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")]
+        lines = [
+            build_row(f"The node was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")
+        ]
         if get_text(self._raw_node, "metadata", "annotations", RUN_ANNOTATION):
-            lines.append(build_row(Span("That maintenance pauses when it finds it open.", Tone.WAITING)))
+            lines.append(build_row(Span("That maintenance run will pause if the node is uncordoned.", Tone.WAITING)))
         return lines
 
     async def _set_cordon(self, cordon: bool) -> None:
@@ -219,9 +256,7 @@ async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document)
 async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
     reply = await api.list(EVENTS_RESOURCE, namespace or NODE_EVENTS_NAMESPACE)
     if not isinstance(reply, Success):
-        return (
-            {"reason": "NotRead", "type": "Warning", "message": f"Events can't be read: {_describe_failure(reply)}"},
-        )
+        return ({"reason": "NotRead", "type": "Warning", "message": f"Cannot list Events: {_describe_failure(reply)}"},)
     return tuple(event for event in reply.value if get_text(event, "involvedObject", "uid") in uids)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.config.settings import Settings
+from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, SourceState
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ClusterContext
@@ -59,7 +60,7 @@ def _build_denied_state(
         (
             *(view.sources[kind].error for kind in denied),
             "",
-            "Ask for a role that may get, list and watch them, or look elsewhere: --namespace, --context.",
+            "Ask for a role that can get, list and watch these resources, or use --namespace or --context.",
             "Nothing was changed.",
         ),
         Tone.BLOCKED,
@@ -69,11 +70,11 @@ def _build_denied_state(
 def _build_unreachable_state(view: ClusterView, stale: list[SourceKind], context: ClusterContext) -> EmptyState:
     # One outage affects every source, so the first source's error stands for all.
     return EmptyState(
-        f"The API server {context.server} can't be reached.",
+        f"Cannot reach the API server {context.server}.",
         (
             view.sources[stale[0]].error,
             "",
-            "zktui keeps trying. Check the network, the VPN and the credentials, or choose another --context.",
+            "Retrying. Check the network, the VPN and your credentials.",
             "Nothing was changed.",
         ),
         Tone.BLOCKED,
@@ -81,10 +82,10 @@ def _build_unreachable_state(view: ClusterView, stale: list[SourceKind], context
 
 
 def _build_connecting_state(view: ClusterView, context: ClusterContext) -> EmptyState:
-    starting = [kind.value for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STARTING]
-    waiting = starting or [SourceKind.OTHER_PODS.value]
+    starting = [kind.label for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STARTING]
+    waiting = starting or [SourceKind.OTHER_PODS.label]
     return EmptyState(
-        f"Connecting to {context.context} …",
+        f"Connecting to {context.context}…",
         (f"Waiting for {', '.join(waiting)} from {context.server}.",),
         Tone.DIM,
     )
@@ -92,15 +93,17 @@ def _build_connecting_state(view: ClusterView, context: ClusterContext) -> Empty
 
 def _build_not_found_state(context: ClusterContext, settings: Settings) -> EmptyState:
     if settings.ensemble is not None:
-        headline = f"There is no ZooKeeper ensemble {settings.ensemble} {_describe_scope(context, settings)}."
+        headline = f"No ZooKeeper ensemble named {settings.ensemble} {_describe_scope(context, settings)}."
     else:
-        headline = f"There is no ZooKeeper ensemble {_describe_scope(context, settings)}."
-    advice = "Try another --context." if settings.all_namespaces else "Try -n NAMESPACE, or --all-namespaces."
+        headline = f"No ZooKeeper ensemble found {_describe_scope(context, settings)}."
     return EmptyState(
         headline,
         (
-            "zktui looks for pods that run ZooKeeper: by image, command, ports and operators' labels.",
-            f"{advice} zktui keeps watching: an ensemble that appears is shown at once.",
+            "zktui detects ZooKeeper pods by their image, command, ports and labels.",
+            "A new ensemble appears here as soon as it is created.",
+            "",
+            *(() if settings.all_namespaces else ("To search all namespaces, run zktui --all-namespaces.",)),
+            f"To see why a workload was not detected, run {command_hints.format_zktui('status', '--explain')}",
         ),
         Tone.WAITING,
     )

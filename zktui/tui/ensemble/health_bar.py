@@ -5,9 +5,11 @@ from __future__ import annotations
 from textual.content import Content
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
+from zktui.tui.support.app_access import NO_NAMES
+from zktui.tui.support.text import Span, measure_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import PART_GAP, StatusLine, StatusPart, layout_line
+from zktui.util.short_names import ShortNames
 
 MAX_NAME_WIDTH = 32
 """The maximum width of a name in cells, so that the worst ensemble always fits."""
@@ -50,11 +52,11 @@ class HealthLine(StatusLine, frozen=True):
     show_key: bool = True
     """Whether to show the key that lists the ensembles. It does not work on every screen."""
 
-    def render(self, width: int) -> Content:
+    def render(self, width: int, names: ShortNames = NO_NAMES) -> Content:
         key_hint = StatusPart((Span("e", Tone.KEY), Span(" ensembles", Tone.DIM)) if self.show_key else ())
         parts = [self._build_part(label, quorum) for label, quorum in self.ensembles]
         if sum(part.width + PART_GAP for part in parts) + key_hint.width <= width:
-            return layout_line(StatusLine(tuple(parts), (key_hint,)), width)
+            return layout_line(StatusLine(tuple(parts), (key_hint,)), width, names)
         worst_first = sorted(self.ensembles, key=lambda entry: rank_health(entry[1]))
         visible, remaining = list[StatusPart](), width - key_hint.width - PART_GAP - len(f"+{len(worst_first)} more")
         for part in (self._build_part(label, quorum) for label, quorum in worst_first):
@@ -63,11 +65,12 @@ class HealthLine(StatusLine, frozen=True):
                 break
             visible.append(part)
         more = StatusPart((Span(f"+{len(worst_first) - len(visible)} more", Tone.DIM),))
-        return layout_line(StatusLine((*visible, more), (key_hint,)), width)
+        return layout_line(StatusLine((*visible, more), (key_hint,)), width, names)
 
     def _build_part(self, label: str, quorum: QuorumStatus) -> StatusPart:
         sign, tone = get_health_mark(quorum)
         name = sanitize(label)
-        name = fit_to_width(name, min(MAX_NAME_WIDTH, measure_width(name)))
+        if measure_width(name) > MAX_NAME_WIDTH:
+            name = ShortNames(sanitize(other) for other, _ in self.ensembles).shorten(name, MAX_NAME_WIDTH)
         name_tone = Tone.STRONG if label == self.selected else Tone.PLAIN
         return StatusPart((Span(f"{sign} ", tone), Span(name, name_tone), Span(format_voter_count(quorum), tone)))

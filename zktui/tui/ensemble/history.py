@@ -96,16 +96,16 @@ RESERVED_WIDTH = 36
 
 class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
     ERROR_SUBJECT = "The history"
-    ERROR_HINT = "r reads it again."
+    ERROR_HINT = "Press r to refresh."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("r", "reload", "Read again"),
+        Binding("r", "reload", "Refresh"),
         Binding("escape,H", "dismiss", "Back", key_display="esc"),
     ]
 
     def __init__(self, session: Session, painter: Painter, ensemble: EnsembleView, metrics: MetricHistory) -> None:
         super().__init__()
         self._session, self._painter, self._ensemble, self._metrics = session, painter, ensemble, metrics
-        self._event_rows = [build_row("  ", Span("reading the logs …", Tone.DIM))]
+        self._event_rows = [build_row("  ", Span("Reading logs…", Tone.DIM))]
         self._page = Page()
 
     def compose(self) -> ComposeResult:
@@ -127,11 +127,13 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         incident = await collect_evidence(sources, self._ensemble, now - HISTORY_SECONDS, now)
         events = [event for event in reversed(incident.timeline) if event.kind in INCIDENT_KINDS]
         rows = [
-            build_row(Span(f"  {format_time(event.timestamp)}  ", Tone.DIM), f"{event.member} {event.text}")
+            build_row(
+                Span(f"  {format_time(event.timestamp)}  ", Tone.DIM), f"{event.member} {event.text}", shorten=True
+            )
             for event in events
         ]
-        rows += [build_row("  ", Span(f"⚠ not read: {error}", Tone.BLOCKED)) for error in incident.missing]
-        self._event_rows = rows or [build_row("  ", "none in the logs that are kept")]
+        rows += [build_row("  ", Span(f"⚠ Incomplete: {error}", Tone.BLOCKED)) for error in incident.missing]
+        self._event_rows = rows or [build_row("  ", "None in the available logs.")]
         self._paint(self._painter.view)
 
     def _paint(self, view: ClusterView) -> None:
@@ -139,7 +141,7 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         if self._ensemble.quorum.leader not in ("", previous.quorum.leader):
             self.action_reload()
         zone = timezone.get_zone_abbreviation(view.timestamp)
-        heading = build_row(Span(f"Elections and starts of the last hour ({zone})", Tone.STRONG))
+        heading = build_row(Span(f"Elections and restarts in the last hour ({zone})", Tone.STRONG))
         self._page.show([*self._iter_member_rows(view), build_row(), heading, *self._event_rows])
 
     def _iter_member_rows(self, view: ClusterView) -> Iterator[PageRow]:
@@ -169,7 +171,5 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
                 bars = render_sparkline(line, maximum).lstrip(GAP_CHAR)
                 label = Span(f"  {title:<12}{GAP_CHAR * (cell_count - len(bars))}", Tone.DIM)
                 yield build_row([label, Span(bars, Tone.KEY), summary])
-        legend = (
-            f"{format_age(step)} a cell; {GAP_CHAR} not seen serving. Latency is the server's average since its start."
-        )
+        legend = f"{format_age(step)} per cell; {GAP_CHAR} means no data. Latency is the average since server start."
         yield build_row("  ", Span(legend, Tone.DIM))

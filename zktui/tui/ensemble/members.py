@@ -17,6 +17,7 @@ from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
+from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_age
 
 ROLE_MARKS = {
@@ -30,14 +31,15 @@ ROLE_MARKS = {
     ServerMode.UNKNOWN: ("?", Tone.DIM),
 }
 NO_VALUE = "–"
+NO_MEMBERS_MESSAGE = "This ensemble has no pods."
 
 
 def build_role_span(member: Member, now: float) -> Span:
     """Format the member's role with its mark, or with a question mark if the report is stale."""
     mark, tone = ("✗", Tone.BLOCKED) if member.report.separate else ROLE_MARKS[member.role]
     if not is_report_current(member.report, now):
-        return Span(f"? {member.role}", Tone.STALE)
-    return Span(f"{mark} {member.role}", tone)
+        return Span(f"? {member.role.label}", Tone.STALE)
+    return Span(f"{mark} {member.role.label}", tone)
 
 
 def is_report_current(report: MemberReport, now: float) -> bool:
@@ -62,7 +64,7 @@ def _build_ready_cell(member: Member, view: ClusterView) -> TableCell:
     if pod.status != "Running":
         spans.append(Span(f" {pod.status}", Tone.WAITING))
     elif not pod.ready:
-        spans.append(Span(" not ready", Tone.WAITING))
+        spans.append(Span(" NotReady", Tone.WAITING))
     return TableCell(tuple(spans))
 
 
@@ -105,9 +107,9 @@ def _choose_report_tone(member: Member, view: ClusterView) -> Tone:
 
 
 MEMBERS_TABLE = TableLayout[Member, ClusterView](
-    (Column("MEMBER", 6, 24), _build_name_cell),
-    (Column("ROLE", 10, 12), lambda member, view: TableCell((build_role_span(member, view.at),))),
-    (Column("NODE", 6, 20), _build_node_cell),
+    (Column("MEMBER", 6, COMPACT_WIDTH), _build_name_cell),
+    (Column("ROLE", 10, 13, protected=True), lambda member, view: TableCell((build_role_span(member, view.at),))),
+    (Column("NODE", 6, COMPACT_WIDTH), _build_node_cell),
     (Column("READY", 15, 22), _build_ready_cell),
     (Column("ZXID", 10, 17, "right", drop_priority=2), _build_zxid_cell),
     (Column("LAG", 3, 9, "right", drop_priority=1), _build_lag_cell),
@@ -166,7 +168,8 @@ def build_detail_line(member: Member | None, view: ClusterView, *, config_known:
 class EnsemblePane(GridPane):
     """Shows the members by ordinal, the details of the member at the cursor, and the PDBs."""
 
-    ERROR_SUBJECT = "The list of members"
+    ERROR_SUBJECT = "The member list"
+    SHOWS_FULL_NAME = False
     DEFAULT_CSS = """
     EnsemblePane > StatusBar { background: $background; }
     EnsemblePane > BudgetBar { background: $surface; }
@@ -179,11 +182,11 @@ class EnsemblePane(GridPane):
         selected = dict.fromkeys(name.lower() for name in (*titles[:2], *(columns or titles)))
         self._table = MEMBERS_TABLE.select(selected)
         self.warnings = [
-            f"config.toml: there is no column {name!a} (known: {', '.join(titles)})"
+            f"config.toml: unknown column {name!a} (valid: {', '.join(titles)})"
             for name in selected
             if name not in titles
         ]
-        super().__init__(Grid(self._table.columns, empty_message="No member's pod exists now."), id="ensemble")
+        super().__init__(Grid(self._table.columns, empty_message=NO_MEMBERS_MESSAGE, name_column=0), id="ensemble")
         self._view: ClusterView | None = None
         self._ensemble: EnsembleView | None = None
         self._detail = StatusBar(id="detail")
@@ -197,9 +200,9 @@ class EnsemblePane(GridPane):
         """Update the pane. With `show_counts`, the PDB counts are shown here rather than in the banner."""
         self._view, self._ensemble = view, ensemble
         if is_stale(view, SourceKind.PODS):
-            self.grid.set_empty_message(f"Pods can't be listed: {view.sources[SourceKind.PODS].error}")
+            self.grid.set_empty_message(f"Cannot list pods: {view.sources[SourceKind.PODS].error}")
         else:
-            self.grid.set_empty_message("No member's pod exists now.")
+            self.grid.set_empty_message(NO_MEMBERS_MESSAGE)
         members = ensemble.members if ensemble else ()
         self.grid.set_rows([self._table.build_row(member.pod.uid, member, view) for member in members])
         self._update_title()
@@ -208,8 +211,8 @@ class EnsemblePane(GridPane):
 
     @property
     def lines_needed(self) -> int:
-        """The height at which all members and PDBs are visible, including the border, header and detail line."""
-        return 3 + len(self.grid.rows) + len(self._budgets.lines) + 2 * self.has_errors
+        """The height at which all members and PDBs are visible, including the frame, header and detail line."""
+        return 4 + len(self.grid.rows) + len(self._budgets.lines) + 2 * self.has_errors
 
     def _update_title(self) -> None:
         if self._ensemble is None:
@@ -217,11 +220,11 @@ class EnsemblePane(GridPane):
             return
         spans = [Span("Ensemble "), Span(self._ensemble.ensemble.name)]
         if self._ensemble.ensemble.statefulset.is_updating:
-            spans.append(Span(" · … rolling update", Tone.WAITING))
+            spans.append(Span(" · rolling update", Tone.WAITING))
         # If no member is serving, that is why the configuration was not read, and the banner reports it.
         any_serving = any(member.role.is_serving for member in self._ensemble.members)
         if any_serving and self._ensemble.config is None and self._ensemble.config_error:
-            spans.append(Span(f" · configuration not read: {self._ensemble.config_error}", Tone.WAITING))
+            spans.append(Span(f" · cannot read configuration: {self._ensemble.config_error}", Tone.WAITING))
         self.set_title_spans(*spans)
 
     def _update_detail(self) -> None:

@@ -14,6 +14,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
+from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_age
 
 NodeMembers = tuple[tuple[str, bool], ...]
@@ -22,11 +23,14 @@ NodeMembers = tuple[tuple[str, bool], ...]
 
 NODES_TABLE = TableLayout[Node, NodeMembers, str, bool](
     (
-        Column("NODE", 6, 24),
+        Column("NODE", 6, COMPACT_WIDTH),
         lambda node, _members, _age, stale: build_cell(node.name, Tone.STALE if stale else Tone.STRONG),
     ),
-    (Column("MEMBERS", 7, 24), lambda _node, members, _age, _stale: build_members_cell(members)),
-    (Column("STATE", 17, 34), lambda node, _members, _age, stale: TableCell(format_node_state(node, stale))),
+    (Column("MEMBERS", 7, COMPACT_WIDTH), lambda _node, members, _age, _stale: build_members_cell(members)),
+    (
+        Column("STATE", 10, 21, protected=True),
+        lambda node, _members, _age, stale: TableCell(format_node_state(node, stale)),
+    ),
     # AGE must stay last: when only the age has changed, the pane replaces the last cell of the cached row.
     (
         Column("AGE", 4, 7, "right", drop_priority=1),
@@ -64,14 +68,11 @@ def build_members_cell(members: NodeMembers) -> TableCell:
 
 def format_node_state(node: Node, stale: bool = False) -> tuple[Span, ...]:
     """Format a node's readiness, cordon and pressure conditions."""
-    match node.ready:
-        case True:
-            # Unlike kubectl's "Ready,SchedulingDisabled", a cordoned node is ready unless shown otherwise.
-            spans = [] if node.unschedulable else [Span("Ready", Tone.STALE if stale else Tone.SAFE)]
-        case False:
-            spans = [Span("✗ NotReady", Tone.BLOCKED)]
-        case None:
-            spans = [Span("NotReady: kubelet silent", Tone.BLOCKED)]
+    if node.ready:
+        # Unlike kubectl's "Ready,SchedulingDisabled", a cordoned node is ready unless shown otherwise.
+        spans = [] if node.unschedulable else [Span("Ready", Tone.STALE if stale else Tone.SAFE)]
+    else:
+        spans = [Span("✗ NotReady", Tone.BLOCKED)]
     if node.unschedulable:
         spans.append(Span("⊘ cordoned", Tone.WAITING))
     spans += [Span(f"⚠ {pressure.removesuffix('Pressure')}", Tone.WAITING) for pressure in node.pressures]
@@ -82,20 +83,20 @@ def format_node_state(node: Node, stale: bool = False) -> tuple[Span, ...]:
 class NodesPane(GridPane):
     """Shows all nodes of the cluster."""
 
-    ERROR_SUBJECT = "The list of nodes"
+    ERROR_SUBJECT = "The node list"
     DEFAULT_CSS = """
     NodesPane > ErrorNotice { max-height: 2; }
     """
 
     def __init__(self) -> None:
-        super().__init__(Grid(NODES_TABLE.columns, empty_message="No node is known yet."), id="nodes")
+        super().__init__(Grid(NODES_TABLE.columns, empty_message="Loading nodes…", name_column=0), id="nodes")
         self._row_cache: dict[str, tuple[Node, NodeMembers, str, bool, TableRow]] = {}
         """Each node's row with its inputs. With thousands of nodes, few rows change from one view to the next."""
 
     def show(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         error = view.sources[SourceKind.NODES].error if SourceKind.NODES in view.sources else ""
         if is_stale(view, SourceKind.NODES) and not view.nodes:
-            self.grid.set_empty_message(f"Nodes can't be listed: {error}")
+            self.grid.set_empty_message(f"Cannot list nodes: {error}")
         self.grid.set_rows(self._build_rows(view, ensemble))
         cordoned = sum(node.unschedulable for node in view.nodes)
         self.set_title_spans("Nodes", Span(f" · {cordoned} cordoned" if cordoned else "", Tone.WAITING))

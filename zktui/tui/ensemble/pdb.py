@@ -7,7 +7,7 @@ from zktui.core.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.tui.support.text import Span
+from zktui.tui.support.text import Span, capitalize_first
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 
@@ -38,12 +38,13 @@ def budgets_unknown_reason(view: ClusterView) -> str:
 
 
 def build_budget_lines(view: ClusterView, ensemble: EnsembleView | None) -> tuple[StatusLine, ...]:
-    """Build the lines for the ensemble's PDBs and its fault tolerance. A failed read is not shown as "no budget"."""
+    """Build the lines for the ensemble's PDBs and its fault tolerance. A failed read is not shown as "no PDB"."""
     if ensemble is None:
         return ()
     tolerance = (StatusPart((build_tolerance_span(ensemble.quorum),)),)
-    if ensemble.quorum.health is not QuorumHealth.QUORUM or not ensemble.budgets:
-        # A problem needs a line of its own.
+    if ensemble.quorum.health is not QuorumHealth.QUORUM:  # the banner explains it
+        return _build_pdb_lines(view, ensemble, ())
+    if not ensemble.budgets:  # the warning needs the whole line
         return (*_build_pdb_lines(view, ensemble, ()), StatusLine(tolerance))
     return _build_pdb_lines(view, ensemble, tolerance)
 
@@ -54,9 +55,9 @@ def _build_pdb_lines(
     """Build a line for each PDB. The first line has `right` on its right side."""
     stale = SourceKind.BUDGETS in view.list_stale_sources()
     if not ensemble.budgets and (reason := budgets_unknown_reason(view)):
-        return (StatusLine((StatusPart((Span(f"? budgets: {reason}", Tone.WAITING),)),), right),)
+        return (StatusLine((StatusPart((Span(f"? PDB unknown: {reason}", Tone.WAITING),)),), right),)
     if not ensemble.budgets:
-        message = "no budget covers these members: every eviction would be granted"
+        message = "No PDB covers these members. A drain can break quorum."
         return (StatusLine((StatusPart((Span("⚠ " + message, Tone.BLOCKED),)),), right),)
     overlapping = any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members)
     lines = [
@@ -64,7 +65,7 @@ def _build_pdb_lines(
         for i, budget in enumerate(ensemble.budgets)
     ]
     if overlapping:
-        message = "more than one budget covers a member: the server refuses every eviction of it (500)"
+        message = "Multiple PDBs cover a member. Its eviction always fails."
         lines.append(StatusLine((StatusPart((Span("✗ " + message, Tone.BLOCKED),)),)))
     return tuple(lines)
 
@@ -80,15 +81,22 @@ def _build_status_parts(budget: DisruptionBudget, stale: bool) -> tuple[StatusPa
         f"minAvailable {budget.min_available}" if budget.min_available else f"maxUnavailable {budget.max_unavailable}"
     )
     parts = [
-        StatusPart((Span(budget.name, Tone.STRONG), Span(" allows ", Tone.DIM), build_allowed_span(budget, stale))),
-        build_count("current", budget.current_healthy),
-        build_count("desired", budget.desired_healthy),
-        build_count("expected", budget.expected_pods),
+        build_allowed_part(budget, stale, 4),
+        build_count("current", budget.current_healthy, 1),
+        build_count("desired", budget.desired_healthy, 1),
+        build_count("expected", budget.expected_pods, 2),
     ]
     if not budget.is_current:
-        parts.append(StatusPart((Span("… status older than spec", Tone.WAITING),)))
-    parts.append(StatusPart((Span(rule, Tone.DIM),), 2))
+        parts.append(StatusPart((Span("… status is stale", Tone.WAITING),)))
+    parts.append(StatusPart((Span(rule, Tone.DIM),), 5))
     return tuple(parts)
+
+
+def build_allowed_part(budget: DisruptionBudget, stale: bool, name_priority: int) -> StatusPart:
+    """Build the part with the allowed disruptions. The PDB's name is dropped at `name_priority`."""
+    allowed = (Span(" allows ", Tone.DIM), build_allowed_span(budget, stale))
+    label = Span("PDB", Tone.DIM)
+    return StatusPart((label, Span(f" {budget.name}"), *allowed), name_priority, fallback=StatusPart((label, *allowed)))
 
 
 def build_allowed_span(budget: DisruptionBudget, stale: bool) -> Span:
@@ -103,7 +111,7 @@ def allows_eviction(budget: DisruptionBudget) -> bool:
 
 def build_tolerance_span(quorum: QuorumStatus) -> Span:
     """Format how many more voters can be lost, in a tone that warns if none can or the quorum is lost or unknown."""
-    phrase = quorum.describe()
+    phrase = capitalize_first(quorum.describe())
     match quorum.health:
         case QuorumHealth.NO_QUORUM:
             return Span(f"✗ {phrase}", Tone.BLOCKED)

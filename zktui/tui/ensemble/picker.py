@@ -29,19 +29,17 @@ def _build_members_cell(ensemble: EnsembleView, _view: ClusterView) -> TableCell
 
 def _build_budget_cell(ensemble: EnsembleView, view: ClusterView) -> TableCell:
     if ensemble.budgets:
-        return build_cell(
-            ", ".join(f"{budget.name} allows {budget.disruptions_allowed}" for budget in ensemble.budgets)
-        )
-    return build_cell("? not known") if budgets_unknown_reason(view) else build_cell("⚠ none", Tone.BLOCKED)
+        return build_cell(", ".join(f"allows {budget.disruptions_allowed}" for budget in ensemble.budgets))
+    return build_cell("? unknown") if budgets_unknown_reason(view) else build_cell("⚠ none", Tone.BLOCKED)
 
 
 ENSEMBLES_TABLE = TableLayout[EnsembleView, ClusterView](
     (Column("NAMESPACE", 9, 24), lambda ensemble, _: build_cell(ensemble.ensemble.namespace)),
     (Column("ENSEMBLE", 8, 30), lambda ensemble, _: build_cell(ensemble.ensemble.name, Tone.STRONG)),
-    (Column("MEMBERS", 7, align="right"), _build_members_cell),
-    (Column("BUDGET", 8, 26, drop_priority=1), _build_budget_cell),
+    (Column("MEMBERS", 7, align="right", drop_priority=3), _build_members_cell),
+    (Column("PDB", 8, 26, drop_priority=2), _build_budget_cell),
     (
-        Column("QUORUM", 20, 44, drop_priority=2),
+        Column("QUORUM", 20, 31, protected=True),
         lambda ensemble, _: TableCell((build_tolerance_span(ensemble.quorum),)),
     ),
 )
@@ -60,14 +58,14 @@ def _choose_initial_ensemble(view: ClusterView, current: EnsembleKey | None) -> 
 class EnsemblesScreen(CancelOnRemoveMixin, ModalScreen[EnsembleKey | None]):
     """A live list of all discovered ensembles. It returns the chosen one's key, or None."""
 
-    ERROR_SUBJECT = "The list of ensembles"
+    ERROR_SUBJECT = "The ensemble list"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,e", "dismiss(None)", "Back"),
         Binding("enter", "choose", "Show"),
     ]
     DEFAULT_CSS = """
     EnsemblesScreen { align: center middle; }
-    EnsemblesScreen > GridPane { width: 90%; max-width: 110; height: 60%; border: solid $primary; }
+    EnsemblesScreen > #dialog { width: 96%; max-width: 120; height: 60%; border: heavy $primary; }
     """
 
     def __init__(self, painter: Painter, current: EnsembleKey | None) -> None:
@@ -75,11 +73,11 @@ class EnsemblesScreen(CancelOnRemoveMixin, ModalScreen[EnsembleKey | None]):
         self._painter = painter
         self._current = current
         self._keys: dict[str, EnsembleKey] = {}
-        self._grid = Grid(ENSEMBLES_TABLE.columns, empty_message="No ensemble is known.")
+        self._grid = Grid(ENSEMBLES_TABLE.columns, empty_message="No ensembles found.", name_column=1)
 
     def compose(self) -> ComposeResult:
-        pane = GridPane(self._grid)
-        pane.set_title_spans("Ensembles ", Span("worst first", Tone.DIM))
+        pane = GridPane(self._grid, id="dialog")
+        pane.set_title_spans("Ensembles ", Span("· least healthy first", Tone.DIM))
         yield pane
         yield KeyBar()
 

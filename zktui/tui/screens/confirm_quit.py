@@ -17,30 +17,35 @@ from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
+from zktui.util.text import summarize_names
 
 QuitChoice = Literal["detach", "unattended", "abort"]
 
 
-class LeaveScreen(ErrorBoundaryMixin, ModalScreen[QuitChoice | None]):
+class LeaveScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[QuitChoice | None]):
     """A dialog that returns what to do with the run on exit, or None to stay.
 
     With `detach` the run continues in the terminal. With `unattended` it stops and can be resumed. With `abort` it
     ends. There is no daemon, so the user must choose one of the three.
     """
 
-    ERROR_SUBJECT = "This question"
-    ERROR_HINT = "esc leaves it; the run goes on."
+    GUARDED_KEYS = frozenset("lwa")
+    ERROR_SUBJECT = "This dialog"
+    ERROR_HINT = "The run continues. Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,n", "dismiss(None)", "Stay"),
-        Binding("l", "dismiss('detach')", "Leave"),
-        Binding("w", "dismiss('unattended')", "Leave unattended"),
-        Binding("a", "dismiss('abort')", "Abort and leave"),
+        Binding("escape,n", "dismiss(None)", "Cancel"),
+        Binding("l", "dismiss('detach')", "Detach"),
+        Binding("w", "dismiss('unattended')", "Suspend and quit"),
+        Binding("a", "dismiss('abort')", "Abort and quit"),
     ]
     DEFAULT_CSS = """
     LeaveScreen { align: center middle; }
     LeaveScreen > Vertical {
-        width: 74; max-width: 96%; height: auto; border: solid $warning; padding: 1 2; background: $surface;
+        width: 76; max-width: 100%; height: auto; max-height: 100%; padding: 0 2;
+        border: round $warning; border-title-style: bold; background: $surface;
     }
+    LeaveScreen #choices { dock: bottom; padding-top: 1; }
     LeaveScreen Static { height: auto; }
     """
 
@@ -50,20 +55,21 @@ class LeaveScreen(ErrorBoundaryMixin, ModalScreen[QuitChoice | None]):
 
     def compose(self) -> ComposeResult:
         run = self._run
-        lines = [
-            to_content(Span(f"A maintenance is under way: {_describe_position(run)}.", Tone.WAITING)),
+        state = [
+            to_content(Span(f"Maintenance in progress: {_describe_position(run)}.", Tone.WAITING)),
             *(to_content(line) for line in _describe_leftovers(run)),
-            Content(""),
-            _format_choice("l", "leave the screen; the run continues in this terminal, as text"),
-            _format_choice("w", "leave it unattended: the request already sent will finish, then"),
-            _format_choice(
-                "", "nothing more is done. To resume it:", Span(f" {command_hints.format_zktui('resume')}", Tone.KEY)
-            ),
-            _format_choice("a", "abort the run and leave; the request already sent will finish"),
-            _format_choice("esc", "stay"),
         ]
-        with Vertical():
-            yield Static(Content("\n").join(lines))
+        choices = [
+            _format_choice("l", "Detach. The run continues as text in this terminal."),
+            _format_choice("w", "Suspend the run after the current request. Resume with:"),
+            _format_choice("", Span(command_hints.format_zktui("resume"), Tone.STRONG)),
+            _format_choice("a", "Abort the run after the current request."),
+            _format_choice("esc", "Cancel."),
+        ]
+        with Vertical() as box:
+            box.border_title = "Quit?"
+            yield Static(Content("\n").join(state))
+            yield Static(Content("\n").join(choices), id="choices")
 
 
 def _format_choice(key: str, *description: Span | str) -> Content:
@@ -77,14 +83,14 @@ def _describe_position(run: Run) -> str:
         return position
     if node.active_work is not None:
         return f"{position}, {node.name}, {describe_work(node.active_work, run.plan.options)}"
-    return f"{position}, {node.name}, {'yours' if node.is_held else node.step.value}"
+    return f"{position}, {node.name}, {'drained and on hold' if node.is_held else node.step.value}"
 
 
 def _describe_leftovers(run: Run) -> list[str]:
     """Describe the cordoned nodes, running command and missing members that remain if the run is left unattended."""
-    lines = [f"Cordoned by it: {', '.join(run.cordoned)}." if run.cordoned else "It has cordoned nothing."]
+    lines = [f"Cordoned by this run: {summarize_names(run.cordoned, 2) if run.cordoned else 'none'}."]
     if run.node is not None and run.has_running_command and not run.stopping_command:
         lines.append(f"The command for {run.node.name} keeps running after zktui exits.")
         lines.append("Only an abort stops it (SIGTERM), and remote work may continue.")
     missing = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.is_possibly_down]
-    return [*lines, f"Not back yet: {', '.join(missing)}."] if missing else lines
+    return [*lines, f"Not rejoined yet: {summarize_names(missing)}."] if missing else lines

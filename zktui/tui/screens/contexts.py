@@ -21,6 +21,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableRow, build_cell
+from zktui.util.short_names import ShortNames
 
 ALL_NAMESPACES = "*"
 
@@ -28,33 +29,32 @@ ALL_NAMESPACES = "*"
 class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
     """A picker that returns the settings for the chosen context. The kubeconfig's current context is not changed."""
 
-    ERROR_SUBJECT = "The list of contexts"
+    ERROR_SUBJECT = "The context list"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "choose", "Switch"),
-        Binding("n", "namespace", "Another namespace"),
+        Binding("n", "namespace", "Namespace"),
         Binding("escape", "dismiss(None)", "Back"),
     ]
     DEFAULT_CSS = """
     ContextsScreen { align: center middle; }
-    ContextsScreen > GridPane { width: 90%; max-width: 110; height: 60%; border: solid $primary; }
+    ContextsScreen > #dialog { width: 96%; max-width: 110; height: 60%; border: heavy $primary; }
     """
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, names: ShortNames) -> None:
         super().__init__()
         self._session = session
-        self._grid = Grid((Column("CONTEXT", 20, 90), Column("", 7)))
+        self._grid = Grid((Column("CONTEXT", 20, 90), Column("", 9)), name_column=0, names=names)
 
     def compose(self) -> ComposeResult:
-        pane = GridPane(self._grid)
+        pane = GridPane(self._grid, id="dialog")
         pane.set_title_spans("Contexts")
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
         current = self._session.context.context
         names = self._session.context.contexts or (current,)
-        self._grid.set_rows(
-            [TableRow(name, (build_cell(name), build_cell("● here" * (name == current), Tone.SAFE))) for name in names]
-        )
+        marks = {current: build_cell("● current", Tone.SAFE)}
+        self._grid.set_rows([TableRow(name, (build_cell(name), marks.get(name, build_cell("")))) for name in names])
         self._grid.move_to(current)
         self._grid.focus()
 
@@ -71,14 +71,14 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
                 self.dismiss(settings)
 
         if context := self._grid.cursor_uid:
-            field = FormField("namespace", "namespace", f"the context's own; {ALL_NAMESPACES} for all")
+            field = FormField("namespace", "namespace", f"empty for the context's default, {ALL_NAMESPACES} for all")
             get_app(self).push_screen(
                 FormScreen(context, (field,), "switch", partial(self._parse_namespace_form, context)), on_chosen
             )
 
     def _parse_namespace_form(self, context: str, values: FormValues) -> Settings | str:
         if not re.fullmatch(r"\*|[a-z0-9-]{0,63}", values["namespace"]):
-            return "a namespace has small letters, digits and hyphens"
+            return "Invalid namespace. Use lowercase letters, digits and hyphens."
         return self._build_settings(context, values["namespace"])
 
     def _build_settings(self, context: str, namespace: str) -> Settings:

@@ -17,15 +17,16 @@ from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableLayout, TableRow, build_cell
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.errors import ZktuiError
 
 REFRESH_SECONDS = 1.0
 """The interval at which the menu is reloaded while a fault is active. Some, such as a reboot, end by themselves."""
 
 FAULTS_TABLE = TableLayout[FaultChoice](
-    (Column("WHAT", 13), lambda choice: build_cell(choice.name, Tone.STRONG)),
-    (Column("OF", 8, 24), lambda choice: build_cell(choice.target)),
-    (Column("THAT IS TO SAY", 20, 80, drop_priority=1), lambda choice: build_cell(choice.description)),
+    (Column("ACTION", 13), lambda choice: build_cell(choice.name, Tone.STRONG)),
+    (Column("TARGET", 8, 16), lambda choice: build_cell(choice.target)),
+    (Column("DESCRIPTION", 20, 24, drop_priority=1), lambda choice: build_cell(choice.description)),
 )
 
 
@@ -33,26 +34,27 @@ def build_fault_row(choice: FaultChoice) -> TableRow:
     return FAULTS_TABLE.build_row(f"{choice.name}={choice.target}", choice)
 
 
-class FaultMenuScreen(ErrorBoundaryMixin, ModalScreen[None]):
+class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]):
     """A menu that stays open so that several faults can be injected. It shows each result and the active faults."""
 
+    GUARDED_KEYS = frozenset({"enter"})
     ERROR_SUBJECT = "This menu"
-    ERROR_HINT = "esc leaves it; open it again to see what is broken."
+    ERROR_HINT = "Press esc, then b to reload it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,b", "dismiss(None)", "Back"),
-        Binding("enter", "choose", "Do it"),
+        Binding("enter", "choose", "Apply"),
     ]
     DEFAULT_CSS = """
     FaultMenuScreen { align: center middle; }
-    FaultMenuScreen > GridPane { width: 95%; max-width: 120; height: 80%; border: solid $primary; }
+    FaultMenuScreen > #dialog { width: 96%; max-width: 120; height: 80%; border: heavy $primary; }
     """
 
     def __init__(self, injector: FaultInjector) -> None:
         super().__init__()
         self._injector = injector
         self._choices: dict[str, FaultChoice] = {}
-        self._grid = Grid(FAULTS_TABLE.columns, empty_message="Asking the rehearsal cluster …")
-        self._pane = GridPane(self._grid)
+        self._grid = Grid(FAULTS_TABLE.columns, empty_message="Loading…", name_column=1)
+        self._pane = GridPane(self._grid, id="dialog")
         self._refresh_timer: Timer | None = None
 
     def compose(self) -> ComposeResult:
@@ -71,9 +73,9 @@ class FaultMenuScreen(ErrorBoundaryMixin, ModalScreen[None]):
 
     def _update_title(self, active_faults: str) -> None:
         note = (
-            Span(f"broken now: {active_faults}", Tone.BLOCKED) if active_faults else Span("in this rehearsal", Tone.DIM)
+            Span(f"· active: {active_faults}", Tone.BLOCKED) if active_faults else Span("· demo cluster only", Tone.DIM)
         )
-        self._pane.set_title_spans("Break something ", note)
+        self._pane.set_title_spans("Inject a fault ", note)
 
     async def _load_choices(self) -> None:
         try:

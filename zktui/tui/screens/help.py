@@ -28,15 +28,16 @@ MOVE_DESCRIPTIONS = frozenset(
 """The lowercase descriptions of the navigation bindings of `Grid` and of Textual's scrolling."""
 DESCRIPTION_WIDTH = 22
 MARK_LEGEND = (
-    (Span("●", Tone.SAFE), "serves, or safe to go on"),
-    (Span("★", Tone.LEADER), "the leader"),
-    (Span("○", Tone.SAFE), "an observer: serves, has no vote"),
-    (Span("◌", Tone.WAITING), "up, not serving: looking for a leader, or read-only"),
-    (Span("▲", Tone.WAITING), "quorum holds, and no member may be lost"),
-    (Span("✗", Tone.BLOCKED), "silent, lost, or blocked"),
-    (Span("?", Tone.STALE), "not known now: the last answer is too old to count"),
-    (Span("⊘", Tone.WAITING), "cordoned: nothing new is scheduled there"),
-    (Span("⚠", Tone.BLOCKED), "look here"),
+    (Span("●", Tone.SAFE), "up, or safe to continue"),
+    (Span("★", Tone.LEADER), "leader"),
+    (Span("○", Tone.SAFE), "observer (up, does not vote)"),
+    (Span("◌", Tone.WAITING), "running without quorum (looking or read-only)"),
+    (Span("▲", Tone.WAITING), "one more failure loses quorum"),
+    (Span("✗", Tone.BLOCKED), "unreachable, failed or blocked"),
+    (Span("?", Tone.STALE), "unknown (no recent response)"),
+    (Span("⊘", Tone.WAITING), "cordoned (no new pods are scheduled)"),
+    (Span("⚠", Tone.BLOCKED), "needs attention"),
+    (Span("…", Tone.DIM), "shortened name (y in a table copies the full name)"),
 )
 
 
@@ -50,7 +51,7 @@ def render_help(hints: Sequence[KeyHint]) -> Content:
             tone = Tone.KEY if hint.enabled else Tone.STALE
             lines.append(to_content("  ", fit_to_width(hint.description, DESCRIPTION_WIDTH), Span(hint.keys, tone)))
         lines.append(Content(""))
-    lines.append(to_content(Span("Marks", Tone.DIM)))
+    lines.append(to_content(Span("Symbols", Tone.DIM)))
     lines += [to_content("  ", mark, "  ", meaning) for mark, meaning in MARK_LEGEND]
     return Content("\n").join(lines)
 
@@ -71,18 +72,18 @@ def merge_navigation_keys(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
 def format_heading(class_name: str) -> str:
     """Turn a class name into a heading, such as `EnsemblePane` into `Ensemble pane`."""
     heading = "".join(f" {char.lower()}" if char.isupper() else char for char in class_name).strip()
-    heading = heading.removesuffix(" screen") if heading != "main screen" else "everywhere here"
-    return {"zktui app": "always", "grid": "table"}.get(heading, heading).capitalize()
+    heading = heading.removesuffix(" screen") if heading != "main screen" else heading
+    return {"zktui app": "global", "grid": "table"}.get(heading, heading).capitalize()
 
 
 class HelpScreen(ErrorBoundaryMixin, ModalScreen[None]):
     ERROR_SUBJECT = "This help"
-    ERROR_HINT = "esc leaves it."
+    ERROR_HINT = "Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,question_mark,q", "dismiss(None)", "Back")]
     DEFAULT_CSS = """
     HelpScreen { align: center middle; }
     HelpScreen > VerticalScroll {
-        width: 76; max-width: 96%; height: auto; max-height: 90%; border: solid $primary; padding: 1 2;
+        width: 76; max-width: 96%; height: auto; max-height: 90%; border: round $primary; padding: 0 2;
         background: $surface; border-title-color: $text-primary;
     }
     HelpScreen Static { height: auto; }
@@ -95,6 +96,6 @@ class HelpScreen(ErrorBoundaryMixin, ModalScreen[None]):
 
     def compose(self) -> ComposeResult:
         with VerticalScroll() as scroll:
-            scroll.border_title = "Keys and marks"
+            scroll.border_title = "Keys and symbols"
             yield Static(render_help(self._hints))
         yield KeyBar()

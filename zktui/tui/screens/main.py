@@ -33,6 +33,7 @@ from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
 from zktui.tui.ensemble.history import MetricHistory
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
+from zktui.tui.ensemble.quorum_loss import QuorumLossCauses
 from zktui.tui.logs.backfill_export import RunRequested
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.operations.operation import OperationRunner
@@ -43,7 +44,7 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.member_problems import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span, to_content
-from zktui.tui.support.theme import apply_context_color
+from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.table import Grid
@@ -56,7 +57,7 @@ if TYPE_CHECKING:
 MIN_SPLIT_SIZE = (100, 30)
 """The columns and lines needed to show all panes at once. A smaller terminal shows them as tabs."""
 TALL_HEIGHT = 50
-"""The height from which the log pane gets twice as many lines as the znode pane."""
+"""The height from which the log pane gets twice as many lines as a znode pane that is in use."""
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
 
@@ -67,10 +68,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     ERROR_SUBJECT = "The main screen"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("greater_than_sign", "lesson('next')", "Next lesson", key_display=">"),
-        Binding("less_than_sign", "lesson('back')", "Back", key_display="<"),
+        Binding("less_than_sign", "lesson('back')", "Previous lesson", key_display="<"),
         Binding("ctrl+t", "lesson('hide')", "Hide lesson"),
-        Binding("ctrl+y", "lesson('copy')", "Copy kubectl's line", show=False),
-        Binding("exclamation_mark", "lesson('trigger')", "Cause the incident", show=False),
+        Binding("ctrl+y", "lesson('copy')", "Copy kubectl command", show=False),
+        Binding("exclamation_mark", "lesson('trigger')", "Trigger incident", show=False),
         Binding("m", "maintain", "Maintain"),
         Binding("u", "unfinished", "Unfinished run"),
         Binding("enter", "details", "Details", show=False),
@@ -84,7 +85,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("r", "runs", "Runs", show=False),
         Binding("n", "focus_pane('nodes')", "Nodes", group=PANE_KEYS),
         Binding("H", "history", "History", show=False),
-        Binding("B", "budget", "Budget", show=False),
+        Binding("B", "budget", "PDB details", show=False),
+        Binding("K", "look_elsewhere", "Context, namespace"),
         Binding("K", "app.contexts", "Context, namespace", show=False),
         Binding("Z", "toggle_time_zone", "Local time or UTC", show=False),
         Binding("tab", "app.focus_next", "Next pane", show=False),
@@ -94,12 +96,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     MainScreen {
         layout: vertical;
         #top { height: 9; }
-        #nodes { border-left: solid $border-blurred; }
-        #nodes:focus-within { border-left: solid $primary; }
-        #ensemble { width: 41fr; }
-        #nodes { width: 19fr; }
+        #ensemble { width: 13fr; }
+        #nodes { width: 7fr; }
         #panes { height: 1fr; }
-        &.-tall #logs { height: 2fr; }
+        #logs { height: 3fr; }
+        #znodes { min-height: 6; }
+        &.-browsing #znodes { height: 3fr; }
+        &.-browsing.-tall #logs { height: 6fr; }
         #empty-state { height: 1fr; padding: 2 4; display: none; }
         #tabs, #checks { display: none; }
         &.-checking { #top, #logs, #znodes { display: none; } #checks { display: block; } }
@@ -110,11 +113,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             #logs.-shown, #znodes.-shown { display: block; }
         }
         &.-zoomed #top > * { display: none; }
-        &.-zoomed #top > .-shown { display: block; width: 1fr; border-left: none; }
+        &.-zoomed #top > .-shown { display: block; width: 1fr; }
         &.-tabbed {
             #tabs { display: block; }
             #top { layout: vertical; }
-            #ensemble, #nodes { width: 1fr; border-left: none; }
+            #ensemble, #nodes { width: 1fr; }
         }
         &.-tabbed.-empty #tabs { display: none; }
     }
@@ -138,6 +141,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
         self._first_seen = FirstSeenTracker()
         self._metrics = MetricHistory()
+        self._loss_causes = QuorumLossCauses(session)
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
         self._tabs = PaneTabs(TABS, id="tabs")
@@ -175,11 +179,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         for warning in self._ensemble_pane.warnings[:1]:
             self.notify(warning, severity="warning", timeout=20, markup=False)
         if warnings := self._session.config.warnings:
-            more = f"\n{len(warnings) - 1} more: zktui status names them." if warnings[1:] else ""
+            more = f"\n{len(warnings) - 1} more. Run zktui status to list them." if warnings[1:] else ""
             self.notify(f"{warnings[0]}{more}", severity="warning", timeout=20, markup=False)
         if reason := self._session.config.guard_error_reason(self._session.context.context):
             self.notify(reason, severity="error", timeout=20, markup=False)
         self.call_after_refresh(self.guard_callback(self._finish_startup))
+
+    async def on_unmount(self) -> None:
+        await self._loss_causes.close()
 
     def _finish_startup(self) -> None:
         """Start the logs, the znodes and the scan for unfinished runs after the first frame.
@@ -277,6 +284,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
             unfinished_count=len(self._unfinished_runs),
+            causes=self._loss_causes.update(view, ensemble),
         )
 
     def _show_empty_state(self, state: EmptyState | None) -> None:
@@ -284,24 +292,30 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return
         self._empty_state = state
         self.set_class(state is not None, "-empty")
+        self.refresh_bindings()
         if state is not None:
             self.set_focus(None)
             lines: list[Content] = [to_content(Span(state.headline, state.tone)), Content("")]
             lines += [to_content(line) for line in state.lines]
+            if not self._session.settings.served:
+                lines += [Content(""), to_content("Press ", Span("K", Tone.KEY), " to switch context or namespace.")]
             self._empty_state_text.update(Content("\n").join(lines))
         elif self.focused is None:
             self._ensemble_pane.grid.focus()
 
     def _fit_top_row(self, view: ClusterView) -> None:
-        """Size the upper panes to their rows, up to a third of the screen."""
-        rows = max(self._ensemble_pane.lines_needed, len(view.nodes) + 2)
-        height = max(8, min(rows, max(9, self.size.height // 3)))
-        top = self._top_row
-        fixed_height = None if self.has_class("-tabbed") or self.has_class("-zoomed") else height
-        if fixed_height is None:
+        """Size the upper panes to their rows, up to a third of the screen. As a tab, the nodes get the spare lines."""
+        top, members = self._top_row, self._ensemble_pane
+        is_tabbed, is_zoomed = self.has_class("-tabbed"), self.has_class("-zoomed")
+        if is_tabbed or is_zoomed:
             top.styles.clear_rule("height")
         else:
-            top.styles.height = fixed_height
+            rows = max(members.lines_needed, len(view.nodes) + 3 + self._nodes_pane.full_name_height)
+            top.styles.height = max(9, min(rows, max(11, self.size.height // 3)))
+        if is_tabbed and not is_zoomed:
+            members.styles.max_height = max(7, members.lines_needed)
+        else:
+            members.styles.clear_rule("max_height")
 
     # -- unfinished runs
 
@@ -325,7 +339,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
         for drill in list_unfinished_drills(self._session.settings.state_dir, self._session.context):
             if not drill.is_running:
-                message = f"A storage drill of {drill.namespace}/{drill.name} was cut off. : offers its end."
+                message = f"A storage drill of {drill.namespace}/{drill.name} was interrupted. Press : to finish it."
                 self.notify(message, severity="warning", timeout=20, markup=False)
 
     def on_screen_resume(self, event: events.ScreenResume) -> None:
@@ -360,6 +374,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if self._active_pane != "checks":
             self._pane_before_checks = self._active_pane
         self.set_class(self._active_pane == "checks", "-checking")
+        if self._active_pane == "znodes":
+            self.add_class("-browsing")  # stays, so that the panes do not move with each change of focus
         in_top_row = self._active_pane in ("ensemble", "nodes")
         visibility = {"top": in_top_row, "logs": self._active_pane == "logs", "znodes": self._active_pane == "znodes"}
         visibility |= {"ensemble": self._active_pane == "ensemble", "nodes": self._active_pane == "nodes"}
@@ -373,6 +389,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
+        if action == "look_elsewhere":  # shows K in the footer, which otherwise has no room for it
+            return self._empty_state is not None and not self._session.settings.served
         if action == "unfinished":
             return bool(self._unfinished_runs)
         if action == "ensembles":
@@ -415,7 +433,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
                 get_app(self), self._session, self._painter, self._operation_runner, None
             )
             return
-        yield SystemCommand("Run all checks", "the tutorial's chapters, member by member", self._make_check_command())
+        yield SystemCommand("Run all checks", command_hints.format_zktui("check"), self._make_check_command())
         for chapter in Chapter:
             name = f"Run checks: {int(chapter)} {chapter.title}"
             yield SystemCommand(
@@ -432,6 +450,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._checks_pane.run_checks(chapters)
 
         return run_checks
+
+    async def action_look_elsewhere(self) -> None:
+        await get_app(self).run_action("contexts")
 
     def action_zoom(self) -> None:
         self.toggle_class("-zoomed")
@@ -519,7 +540,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             timezone.set_zone("" if configured == timezone.UTC else configured)
         self._log_pane.log_view.repaint()
         self._paint(self._painter.view)
-        self.notify(f"Times are in {timezone.get_zone_abbreviation(timestamp)}.", timeout=2, markup=False)
+        self.notify(f"Time zone: {timezone.get_zone_abbreviation(timestamp)}", timeout=2, markup=False)
 
 
 def _is_polled(ensemble: EnsembleView) -> bool:

@@ -20,7 +20,7 @@ def resolve_initial_theme(session: Session, available: Collection[str]) -> str:
     """
     preferred, configured = session.settings.theme, session.config.screen.theme
     if preferred and preferred not in available:
-        raise UsageError(f"There is no theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
+        raise UsageError(f"Unknown theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
     with suppress(OSError, ValueError):
         chosen, configured_then = (session.settings.state_dir / THEME_FILE).read_text("utf-8").split("\n")
         preferred = preferred or (chosen if configured_then == configured else "")

@@ -67,8 +67,8 @@ class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
     def _build_text(self) -> Content:
         size, minimum = get_app(self).size, MIN_TERMINAL_SIZE
         lines = [
-            to_content(Span(f"This terminal is too small: {size.width} x {size.height}.")),
-            to_content(Span(f"zktui needs {minimum.width} x {minimum.height}. Make it larger, or press q to leave.")),
+            to_content(Span(f"Terminal too small: {size.width}x{size.height}.")),
+            to_content(Span(f"zktui needs {minimum.width}x{minimum.height}. Enlarge it, or press q to quit.")),
             Content(""),
             *_build_status_lines(self._session),
         ]
@@ -90,7 +90,7 @@ def _build_status_lines(session: Session) -> list[Content]:
         if run is not None and ensemble.key in run.plan.ensembles:
             indicator = build_safety_indicator(run, ensemble.key, quorum)
             sign, tone = f"{indicator.sign} {indicator.label}", SEVERITY_TONES[indicator.severity]
-        lines.append(to_content(Span(sign, tone), Span(f"  {ensemble.ensemble.name} {quorum.describe()}")))
+        lines.append(to_content(Span(sign, tone), Span(f"  {ensemble.ensemble.name}: {quorum.describe()}")))
     if run is not None:
         first_quorum = next((e.quorum for e in view.ensembles if e.key in run.plan.ensembles), None)
         headline = build_run_headline(run, first_quorum, session.clock.now())

@@ -19,3 +19,8 @@ def get_app(node: MessagePump) -> App[object]:
 def get_short_names(node: MessagePump) -> ShortNames:
     """Return the nodes and members that the app has seen, in that order. The object is replaced when they change."""
     return getattr(get_app(node), "short_names", NO_NAMES)
+
+
+def get_context_names(node: MessagePump) -> ShortNames:
+    """Return the contexts of the kubeconfig, which include the connected one."""
+    return getattr(get_app(node), "context_names", NO_NAMES)

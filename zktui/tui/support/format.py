@@ -36,7 +36,7 @@ def format_role(mode: ServerMode) -> list[Span]:
         case ServerMode.FOLLOWER | ServerMode.OBSERVER | ServerMode.STANDALONE:
             return [Span(mode.value)]
         case _:
-            return [Span(mode.value, Tone.BLOCKED)]
+            return [Span(mode.label, Tone.BLOCKED)]
 
 
 def format_key_hint(name: str, description: str) -> list[Span]:

@@ -60,11 +60,12 @@ def find_member_problems(
             continue
         if name in in_maintenance:
             problems.append(
-                MemberProblem(name, "is out for maintenance", "are out for maintenance", KeySuggestion.MAINTENANCE)
+                MemberProblem(name, "is down for maintenance", "are down for maintenance", KeySuggestion.MAINTENANCE)
             )
         elif name in in_unfinished_run:
-            reason = "out by an unfinished run"
-            problems.append(MemberProblem(name, f"is {reason}", f"are {reason}", KeySuggestion.UNFINISHED))
+            singular = "was evicted by an unfinished run and has not rejoined"
+            plural = "were evicted by an unfinished run and have not rejoined"
+            problems.append(MemberProblem(name, singular, plural, KeySuggestion.UNFINISHED))
         else:
             problems.append(_diagnose_member(name, member, view))
     return tuple(problems)
@@ -86,21 +87,21 @@ def _diagnose_member(name: str, member: Member | None, view: ClusterView) -> Mem
         return MemberProblem(name, "has no pod", "have no pods", KeySuggestion.NODES)
     pod = member.pod
     if not pod.node:
-        return MemberProblem(name, "waits for a node", "wait for a node", KeySuggestion.NODES)
+        return MemberProblem(name, "is Pending", "are Pending", KeySuggestion.NODES)
     node = view.get_node(pod.node)
     if node is not None and not node.ready:
-        return MemberProblem(name, "is not ready", "are not ready", KeySuggestion.NODES, node.name)
+        return MemberProblem(name, "is NotReady", "are NotReady", KeySuggestion.NODES, node.name)
     if not _is_running(pod):
-        return MemberProblem(name, f"does not run: {pod.status}", f"do not run: {pod.status}")
+        return MemberProblem(name, f"is down ({pod.status})", f"are down ({pod.status})")
     match member.role:
         case ServerMode.LOOKING:
             return MemberProblem(name, "is looking for a leader", "are looking for a leader", looking=True)
         case ServerMode.READ_ONLY:
             return MemberProblem(name, "is read-only", "are read-only")
         case ServerMode.UNKNOWN:
-            return MemberProblem(name, "can't be asked", "can't be asked")
+            return MemberProblem(name, "cannot be queried", "cannot be queried")
         case _:
-            return MemberProblem(name, "is silent", "are silent")
+            return MemberProblem(name, "is unreachable", "are unreachable")
 
 
 def _is_running(pod: Pod) -> bool:
@@ -108,7 +109,7 @@ def _is_running(pod: Pod) -> bool:
 
 
 def describe_problems(problems: Sequence[MemberProblem], member_count: int) -> str:
-    """Describe the problems in one phrase, such as `zk-0 and zk-2 are silent, zk-1 waits for a node`."""
+    """Describe the problems in one phrase, such as `zk-0 and zk-2 are unreachable, zk-1 is Pending`."""
     if (
         member_count > 1
         and len(problems) == member_count

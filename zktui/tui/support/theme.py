@@ -142,7 +142,7 @@ TEXT_VARIABLES = (
     *("success", "warning", "error", "secondary"),  # backgrounds of the wizard's status banner
 )
 MUTED_BLEND, CURSOR_BLEND = 0.62, 0.2
-"""The share of the foreground color in muted text, and of the primary color in the cursor line."""
+"""The share of the foreground color in muted text, and at most of the primary color in an unfocused cursor line."""
 
 
 def compute_contrast_ratio(first: Color, second: Color) -> float:
@@ -166,6 +166,11 @@ def ensure_contrast(variables: Mapping[str, str], *, dark: bool) -> dict[str, st
     }
     muted_colors = dict.fromkeys(("text-muted", "text-disabled"), text_colors["foreground-muted"])
     return {**variables, **text_colors, **muted_colors, "footer-background": variables["surface"]}
+
+
+def make_readable(color: Color, background: Color) -> Color:
+    """Lighten or darken a text color until it is readable on one background, such as that of the cursor."""
+    return _raise_contrast(color, [background], max(WHITE, BLACK, key=lambda c: compute_contrast_ratio(c, background)))
 
 
 def _raise_contrast(color: Color, backgrounds: Sequence[Color], target: Color) -> Color:

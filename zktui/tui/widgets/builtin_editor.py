@@ -18,7 +18,7 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
     """A text editor that returns the edited text, or the original text if the user discards the edit."""
 
     ERROR_SUBJECT = "This editor"
-    ERROR_HINT = "esc leaves it; nothing has been written."
+    ERROR_HINT = "Nothing was written. Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("ctrl+s", "done", "Review the change"),
         Binding("escape", "discard", "Discard"),

@@ -19,6 +19,8 @@ class Column(Struct, frozen=True):
     align: Align = "left"
     drop_priority: int = 0
     """When space is short, the highest number is dropped first. A column with 0 is only ever truncated."""
+    protected: bool = False
+    """Whether the column matters for safety, so that it is truncated only after the others have reached `min_width`."""
 
 
 class PlacedColumn(Struct, frozen=True):
@@ -34,8 +36,8 @@ def layout_columns(
     """Return the columns that fit into `available` cells, and the gap between them: 2 cells, or 1 if narrow.
 
     `content_widths` holds the widest content of each column so far, in cells. Columns are dropped by `drop_priority`,
-    from the right among equals. Any remaining excess is taken from the widest visible column, and any spare cells go to
-    the columns whose content is wider than their `max_width`.
+    from the right among equals. Any remaining excess is taken from the widest column that is above its `min_width` and
+    not protected. Any spare cells go to the columns whose content is wider than their `max_width`.
     """
     widths = [
         max(c.min_width, min(w, c.max_width) if c.max_width else 0)
@@ -58,12 +60,27 @@ def layout_columns(
         visible.remove(max(droppable, key=lambda i: (columns[i].drop_priority, i)))
     excess = _sum_widths(visible, widths, 1) - available
     while excess > 0 and visible:
-        widest = max(visible, key=lambda i: widths[i])
+        shrinkable = [i for i in visible if widths[i] > max(1, columns[i].min_width) and not columns[i].protected]
+        widest = max(shrinkable or visible, key=lambda i: widths[i])
         if widths[widest] <= 1:
             break
         widths[widest] -= 1
         excess -= 1
     return tuple(PlacedColumn(i, widths[i]) for i in visible), 1
+
+
+def fill_width(
+    columns: Sequence[Column], placed: Sequence[PlacedColumn], gap: int, available: int
+) -> tuple[PlacedColumn, ...]:
+    """Share the spare cells among the columns that can grow, in proportion to their widths."""
+    spare = available - sum(column.width + gap for column in placed) + gap
+    weights = [column.width if columns[column.index].max_width else 0 for column in placed]
+    filled: list[PlacedColumn] = []
+    for position, column in enumerate(placed):
+        share = max(0, spare) * weights[position] // max(1, sum(weights[position:]))
+        filled.append(PlacedColumn(column.index, column.width + share))
+        spare -= share
+    return tuple(filled)
 
 
 def _sum_widths(visible: Sequence[int], widths: Sequence[int], gap: int) -> int:

@@ -7,46 +7,64 @@ from typing import ClassVar, Protocol, runtime_checkable
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Vertical
+from textual.containers import Horizontal, Vertical
+from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from zktui.tui.support.app_access import get_app
+from zktui.tui.support.app_access import get_app, get_short_names
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
-from zktui.tui.widgets.page import PageRow
+from zktui.tui.widgets.page import Page, PageRow, build_row, wrap_row
+from zktui.tui.widgets.page_table import TableLine
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
+
+DIALOG_WIDTH = 76
+"""The dialog's width in cells. It is wider only for a table, so that names stay complete."""
+FRAME_WIDTH, FRAME_HEIGHT = 6, 4
+"""The cells of the border, the padding and the scrollbar, and the lines of the border and two blank lines."""
+MAX_PINNED_LINES = 4
+"""The most lines that the title, the summary or the word to type takes outside the scrolling body."""
 
 
 @runtime_checkable
 class GuardedApp(Protocol):
     """An app that can require a typed word, the name of a production context, in place of a one-key confirmation."""
 
+    context_name: str
     guard_confirmation: str
 
 
-class ConfirmScreen(ErrorBoundaryMixin, ModalScreen[bool]):
+class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
     """A dialog that returns True if the user confirms.
 
-    If `confirmation` is set, the user must type it in full and press Enter.
+    The first row is the summary. It stays in view with the context and the keys, and the other rows scroll. If
+    `confirmation` is set, the user must type it in full and press Enter.
     """
 
-    ERROR_SUBJECT = "This question"
-    ERROR_HINT = "esc leaves it; nothing has been done."
+    ERROR_SUBJECT = "This dialog"
+    ERROR_HINT = "Nothing was changed. Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "yes", "yes", show=False),
         Binding("n,escape", "no", "no", show=False),
+        Binding("up", "scroll_body(-1)", "Scroll up", show=False),
+        Binding("down", "scroll_body(1)", "Scroll down", show=False),
+        Binding("pageup", "page_body(-1)", "Page up", show=False),
+        Binding("pagedown", "page_body(1)", "Page down", show=False),
     ]
     DEFAULT_CSS = """
     ConfirmScreen { align: center middle; background: $background 60%; }
     ConfirmScreen > Vertical {
-        width: 74; max-width: 95%; height: auto; max-height: 100%; overflow-y: auto;
-        background: $surface; border: round $primary; border-title-style: bold; padding: 1 2;
+        background: $surface; border: round $primary; border-title-style: bold; padding: 1 1 0 2;
     }
     ConfirmScreen.danger > Vertical { border: round $error; }
-    ConfirmScreen .line { height: auto; }
-    ConfirmScreen Input { margin: 1 0 0 0; padding: 0 1; background: $panel; }
-    ConfirmScreen #keys { margin: 1 0 0 0; }
+    ConfirmScreen Static { height: auto; }
+    ConfirmScreen Page { background: $surface; }
+    ConfirmScreen #prompt { margin-top: 1; }
+    ConfirmScreen Horizontal { height: 1; margin-right: 1; }
+    ConfirmScreen Horizontal > Static { width: 2; }
+    ConfirmScreen Input { width: 1fr; background: $panel; }
     """
 
     def __init__(
@@ -54,7 +72,7 @@ class ConfirmScreen(ErrorBoundaryMixin, ModalScreen[bool]):
         title: str,
         lines: Sequence[PageRow],
         yes_label: str,
-        no_label: str = "go back",
+        no_label: str = "cancel",
         *,
         confirmation: str = "",
         danger: bool = False,
@@ -68,37 +86,90 @@ class ConfirmScreen(ErrorBoundaryMixin, ModalScreen[bool]):
         self._no_label = no_label
         self.confirmation = confirmation
         self._unguarded = unguarded
+        self._context_name = ""
+        self._is_scrollable = False
+        self._page = Page()
+        self._page.can_focus = False
+
+    def is_guarded_key(self, key: str) -> bool:
+        """Guard every key that does not cancel, so that the field is also empty when it appears."""
+        return key != "escape" and (key != "n" or bool(self.confirmation))
 
     def compose(self) -> ComposeResult:
-        if not self.confirmation and not self._unguarded and isinstance(app := get_app(self), GuardedApp):
-            self.confirmation = app.guard_confirmation
-        with Vertical() as box:
-            box.border_title = to_content(self._title)
-            for line in self._lines:
-                yield Static(line.head + line.body, classes="line")
+        if isinstance(app := get_app(self), GuardedApp):
+            self._context_name = app.context_name
+            self.confirmation = self.confirmation or ("" if self._unguarded else app.guard_confirmation)
+        with Vertical():
+            yield Static(id="summary")
+            yield self._page
+            yield Static(id="prompt")
             if self.confirmation:
-                yield Input(placeholder=self.confirmation, compact=True)
+                with Horizontal():
+                    yield Static(to_content(Span(">", Tone.KEY)))
+                    yield Input(compact=True)
             yield Static(id="keys")
 
     def on_mount(self) -> None:
-        self._update_hints("")
+        self._lay_out()
 
-    def _update_hints(self, entered: str) -> None:
-        cancel_hint = [Span("esc ", Tone.KEY), Span(self._no_label)]
-        if not self.confirmation:
-            hints = [Span("y ", Tone.KEY), Span(f"{self._yes_label}   "), Span("n ", Tone.KEY), Span(self._no_label)]
-        elif entered == self.confirmation:
-            hints = [Span("enter ", Tone.KEY), Span(f"{self._yes_label}   "), *cancel_hint]
-        else:
-            hints = [Span(f"type {self.confirmation} to {self._yes_label}   "), *cancel_hint]
-        self.query_one("#keys", Static).update(to_content(*hints))
+    def on_resize(self) -> None:
+        self._lay_out()
 
-    def on_input_changed(self, event: Input.Changed) -> None:
-        self._update_hints(event.value.strip())
+    def _lay_out(self) -> None:
+        """Size the dialog to its content, and give the body the lines that the pinned parts leave."""
+        screen, box, names = get_app(self).size, self.query_one(Vertical), get_short_names(self)
+        tables = (row.source.full_width + FRAME_WIDTH for row in self._lines if isinstance(row.source, TableLine))
+        box.styles.width = outer_width = min(screen.width, max([DIALOG_WIDTH, *tables]))
+        width, title = max(1, outer_width - FRAME_WIDTH), to_content(self._title)
+        box.border_title = title if title.cell_length <= width else Content("Confirm")
+        pinned = [] if title.cell_length <= width else _wrap_pinned(build_row(Span(self._title, Tone.STRONG)), width)
+        body = list(self._lines)
+        if body and len(wrap_row(body[0], width, names)) <= MAX_PINNED_LINES:
+            pinned += wrap_row(body.pop(0), width, names)
+        prompt = [line for row in self._build_prompt_rows() for line in _wrap_pinned(row, width)]
+        for selector, lines in (("#summary", pinned), ("#prompt", prompt)):
+            static = self.query_one(selector, Static)
+            static.update(Content("\n").join(lines))
+            static.styles.height = len(lines)
+        self._page.show(body)
+        self._page.display = bool(body)
+        height = FRAME_HEIGHT + len(pinned) + len(prompt) + bool(self.confirmation)
+        height += sum(len(wrap_row(row, width, names)) for row in body)
+        height += len(to_content(*self._build_hints(scrollable=False)).wrap(width + 1))
+        box.styles.height = min(height, screen.height)
+        self._is_scrollable = height > screen.height
+        self._update_hints()
+
+    def _build_prompt_rows(self) -> list[PageRow]:
+        rows = [build_row(Span("Context: ", Tone.DIM), Span(self._context_name, Tone.STRONG))]
+        typed = [build_row(["Type ", Span(self.confirmation, Tone.KEY), " to confirm:"])] if self.confirmation else []
+        return [*rows, *typed] if self._context_name else typed
+
+    def _build_hints(self, *, scrollable: bool) -> list[Span]:
+        yes_key, no_key = ("enter", "esc") if self.confirmation else ("y", "n")
+        enabled = not self.confirmation or self.query_one(Input).value.strip() == self.confirmation
+        hints = [Span(f"{yes_key} ", Tone.KEY if enabled else Tone.STALE)]
+        hints += [Span(self._yes_label, Tone.PLAIN if enabled else Tone.STALE), Span(f"   {no_key} ", Tone.KEY)]
+        return [*hints, Span(self._no_label), *([Span("   ↑↓ ", Tone.KEY), Span("scroll")] if scrollable else [])]
+
+    def _update_hints(self) -> None:
+        self.query_one("#keys", Static).update(to_content(*self._build_hints(scrollable=self._is_scrollable)))
+
+    def on_input_changed(self) -> None:
+        self._update_hints()
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
-        if event.value.strip() == self.confirmation:
+        if event.value.strip() != self.confirmation:
+            error = Span("✗ The text does not match.   ", Tone.BLOCKED)
+            self.query_one("#keys", Static).update(to_content(error, Span("esc ", Tone.KEY), self._no_label))
+        elif self.is_active:
             self.dismiss(True)
+
+    def action_scroll_body(self, step: int) -> None:
+        self._page.scroll_relative(y=step, animate=False)
+
+    def action_page_body(self, step: int) -> None:
+        self.action_scroll_body(step * max(1, self._page.size.height - 1))
 
     def action_yes(self) -> None:
         if not self.confirmation:
@@ -106,3 +177,9 @@ class ConfirmScreen(ErrorBoundaryMixin, ModalScreen[bool]):
 
     def action_no(self) -> None:
         self.dismiss(False)
+
+
+def _wrap_pinned(row: PageRow, width: int) -> list[Content]:
+    """Wrap a row to at most `MAX_PINNED_LINES`. A longer one keeps its start and its end."""
+    lines = wrap_row(row, width)
+    return lines if len(lines) <= MAX_PINNED_LINES else [*lines[: MAX_PINNED_LINES - 2], Content("…"), lines[-1]]

@@ -51,7 +51,7 @@ class ErrorBoundaryMixin(HookedMessagePump):
 
     ERROR_SUBJECT: ClassVar[str] = ""
     """The name that the error notice uses for the stale content. If empty, the enclosing pane shows the notice."""
-    ERROR_HINT: ClassVar[str] = "It tries again."
+    ERROR_HINT: ClassVar[str] = "Retrying."
     """A sentence that tells the user what to do after an error."""
     _failed_operations = frozenset[str]()
     """The operations of this widget whose last attempt failed."""
@@ -92,7 +92,7 @@ class ErrorBoundaryMixin(HookedMessagePump):
         report_location = self.report_error(error)
         self._failed_operations |= {operation}
         # The error's text may quote data or credentials, so it appears only in the crash report.
-        summary = f"{pane.ERROR_SUBJECT} may be old: zktui failed ({type(error).__name__})."
+        summary = f"{pane.ERROR_SUBJECT} may be stale: internal error ({type(error).__name__})."
         pane._set_error_message(self._build_error_key(operation), f"{summary} {pane.ERROR_HINT} {report_location}")
 
     def record_success(self, operation: str) -> None:

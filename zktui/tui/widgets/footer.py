@@ -40,7 +40,7 @@ KEY_LABELS = {
 }
 
 
-DROPPED_FIRST = ("Sort",)
+DROPPED_FIRST = ("Sort", "Copy name")
 """The descriptions of the hints that are dropped first when space is short. Clicking a header also sorts."""
 
 
@@ -156,6 +156,7 @@ class KeyBar(Widget):
                 return hints
         pinned = tuple(hint for hint in self._hints if hint.description in ("Help", "Quit"))
         hints = list(merge_groups([hint for hint in self._hints if hint not in pinned]))
+        hints.sort(key=lambda hint: hint.description in DROPPED_FIRST)
         while hints and _measure_hints((*hints, *pinned)) > width:
             hints.pop()
         return (*hints, *pinned)

@@ -37,17 +37,17 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
     """
 
     ERROR_SUBJECT = "This form"
-    ERROR_HINT = "esc leaves it; nothing has been done."
+    ERROR_HINT = "Nothing was changed. Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss(None)", "Back"),
-        Binding("down", "app.focus_next", "Next line"),
-        Binding("up", "app.focus_previous", "Previous line"),
+        Binding("down", "app.focus_next", "Next field"),
+        Binding("up", "app.focus_previous", "Previous field"),
     ]
     DEFAULT_CSS = """
     FormScreen { align: center middle; background: $background 60%; }
     FormScreen > Vertical {
-        width: 76; max-width: 98%; height: auto; background: $surface; border: round $primary;
-        border-title-style: bold; padding: 1 2;
+        width: 76; max-width: 98%; height: auto; max-height: 100%; overflow-y: auto;
+        background: $surface; border: round $primary; border-title-style: bold; padding: 1 2;
     }
     FormScreen Horizontal { height: 1; }
     FormScreen Horizontal > Static { width: auto; }
@@ -82,8 +82,8 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
         self._update_status("")
 
     def _update_status(self, error: str) -> None:
-        hints = (Span("enter ", Tone.KEY), f"{self._submit_label}   ", Span("tab ", Tone.KEY), "next line   ")
-        spans = (Span(f"✗ {error}", Tone.BLOCKED),) if error else (*hints, Span("esc ", Tone.KEY), "back")
+        hints = (Span("enter ", Tone.KEY), f"{self._submit_label}   ", Span("tab ", Tone.KEY), "next field   ")
+        spans = (Span(f"✗ {error}", Tone.BLOCKED),) if error else (*hints, Span("esc ", Tone.KEY), "cancel")
         self.query_one("#status", Static).update(to_content(*spans))
 
     def on_input_changed(self) -> None:

@@ -19,7 +19,7 @@ from textual.strip import Strip
 from textual.style import Style
 from textual.widget import Widget
 
-from zktui.tui.support.theme import Tone
+from zktui.tui.support.theme import Tone, make_readable
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
 
@@ -38,7 +38,7 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
         scrollbar-size-vertical: 1;
         scrollbar-size-horizontal: 1;
         &.-stale { color: $foreground-muted; text-style: italic; }
-        & > .line--cursor { background: $primary 20%; text-style: bold; }
+        & > .line--cursor { background: $primary 40%; text-style: bold; }
         & > .line--cursor-blurred { background: $primary 10%; }
         &:ansi > .line--cursor { background: $background; }
         &:ansi > .line--cursor-blurred { background: $background; }
@@ -68,7 +68,8 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
                 )
                 if self.has_focus and (self.has_pseudo_class("ansi") or self.has_pseudo_class("nocolor")):
                     base += Style(reverse=True)  # no tint is available
-            self._tone_styles[cursor] = {tone: _resolve_tone(base, tone) for tone in Tone}
+            tinted = cursor and self.has_focus and not base.reverse
+            self._tone_styles[cursor] = {tone: _resolve_tone(base, tone, tinted=tinted) for tone in Tone}
         return self._tone_styles[cursor]
 
     def paint_line(self, y: int) -> Strip:
@@ -81,7 +82,7 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
             strip = self.paint_line(y)
         except Exception as error:  # noqa: BLE001  # one bad line must not end the app
             self.record_failure(f"line {y}", error)
-            return self.build_strip([Segment(" ⚠ This line can't be shown.", self.get_tone_styles()[Tone.BLOCKED])])
+            return self.build_strip([Segment(" ⚠ Cannot display this line.", self.get_tone_styles()[Tone.BLOCKED])])
         if self._failed_operations:
             self.record_success(f"line {y}")
         return strip
@@ -93,9 +94,13 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
         )
 
 
-def _resolve_tone(base: Style, tone: Tone) -> RichStyle:
+def _resolve_tone(base: Style, tone: Tone, *, tinted: bool) -> RichStyle:
+    """Resolve a tone. The theme's colors are adjusted for a `tinted` background, on which they may be unreadable."""
     # Style.parse resolves theme variables through the running app.
-    return (base + Style.parse(tone.value) if tone.value else base).rich_style
+    style = base + Style.parse(tone.value) if tone.value else base
+    if tinted and style.foreground is not None and style.background is not None:
+        style += Style(foreground=make_readable(style.background + style.foreground, style.background))
+    return style.rich_style
 
 
 STRIP_CACHE_SIZE = 512

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
+from functools import cached_property
 
 from textual import events
 from textual.binding import Binding
@@ -10,6 +12,7 @@ from textual.widgets import Input
 
 from zktui.tui.support.textual_internals import HookedApp, type_into
 from zktui.tui.widgets.line_view import LineView
+from zktui.tui.widgets.type_ahead import KeyRepeatTracker, TypeAheadGuardMixin
 
 
 class OrderedKeysApp(HookedApp):
@@ -29,11 +32,29 @@ class OrderedKeysApp(HookedApp):
         target = self.aliases.get(event.key) or self.aliases.get(event.character or "")
         if target is None or (self.focused is not None and self.focused.check_consume_key("a", "a")):
             return event
-        return events.Key(_get_key_name(target), target) if len(target) == 1 else events.Key(target, None)
+        return build_key_event(_get_key_name(target) if len(target) == 1 else target, target, event.time)
+
+    @cached_property
+    def _key_repeats(self) -> KeyRepeatTracker:
+        return KeyRepeatTracker()
+
+    def _is_for_previous_screen(self, event: events.Key) -> bool:
+        """Return whether the top screen's guard rejects the key. A key that bubbles back is checked a second time."""
+        pressed_at = event.time if event.is_forwarded else self._key_repeats.record(event.key, event.time)
+        screen = next(reversed(self.screen_stack), None)
+        if isinstance(screen, TypeAheadGuardMixin) and screen.is_guarded_key(event.key):
+            return pressed_at < screen.painted_at
+        return False
+
+    def simulate_key(self, key: str) -> None:
+        """Press a key for a click or a palette command. It never counts as typed ahead."""
+        self.post_message(build_key_event(key, key, math.inf))
 
     async def on_event(self, event: events.Event) -> None:
         if self.aliases and isinstance(event, events.Key) and not event.is_forwarded:
             event = self._resolve_alias(event)
+        if isinstance(event, events.Key) and self._is_for_previous_screen(event):
+            return
         self._pending_key = event if isinstance(event, events.Key) and not event.is_forwarded else None
         await super().on_event(event)
 
@@ -53,6 +74,13 @@ class OrderedKeysApp(HookedApp):
         """Copy the text, but leave the clipboard unchanged if the text is empty."""
         if text:
             super().copy_to_clipboard(text)
+
+
+def build_key_event(key: str, text: str, pressed_at: float) -> events.Key:
+    """Build an event for a key that was pressed earlier. It types `text` if that is a single character."""
+    event = events.Key(key, text if len(text) == 1 else None)
+    event.time = pressed_at
+    return event
 
 
 def _get_key_name(character: str) -> str:

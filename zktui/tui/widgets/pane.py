@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import ClassVar
 
 from textual import on
@@ -10,26 +11,30 @@ from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 from textual.content import Content
 from textual.geometry import Region
-from textual.widgets import Input
+from textual.widgets import Input, Static
 
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import get_border_title, set_border_title_without_refresh
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.table import Grid
 
+FULL_FRAME_HEIGHT = 30
+"""The terminal height from which a frame has a bottom edge. The app gives lower screens the CSS class `-low`."""
+
 
 class Pane(ErrorBoundaryMixin, Vertical):
-    """A container with a titled top border, which is highlighted while the focus is inside."""
+    """A container with a titled frame, which is heavy and colored while the focus is inside."""
 
     DEFAULT_CSS = """
     Pane {
         width: 1fr; height: 1fr;
-        border-top: solid $border-blurred;
+        border: round $border-blurred;
         border-title-color: $foreground-muted;
         border-subtitle-color: $foreground-muted;
         border-title-style: none;
-        &:focus-within { border-top: solid $primary; border-title-color: $text-primary; border-title-style: bold; }
+        &:focus-within { border: heavy $primary; border-title-color: $text-primary; border-title-style: bold; }
     }
+    .-low Pane, .-low Pane:focus-within { border-bottom: none; }
     """
 
     _title_spans: tuple[Span | str, ...] = ()
@@ -57,14 +62,14 @@ class FilterBar(Input):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "clear_filter", "Clear filter"),
-        Binding("enter", "submit", "Keep filter"),
+        Binding("enter", "submit", "Apply filter"),
     ]
     DEFAULT_CSS = """
     FilterBar { border: none; height: 1; padding: 0 1; background: $panel; &:focus { border: none; } }
     """
 
     def __init__(self, value: str = "") -> None:
-        super().__init__(value, placeholder="filter: type words, Enter keeps, Esc clears", select_on_focus=False)
+        super().__init__(value, placeholder="Filter (enter applies, esc clears)", select_on_focus=False)
 
     async def action_submit(self) -> None:
         # Move the focus at once, because the keys that follow are meant for the table.
@@ -78,17 +83,45 @@ class FilterBar(Input):
 
 
 class GridPane(Pane):
-    """A pane with one Grid, which `/` filters. Subclasses add widgets under the grid in `compose_below`."""
+    """A pane with one Grid, which `/` filters. Subclasses add widgets under the grid in `compose_below`.
+
+    While the grid shortens the names in its `name_column`, the selected row's full name is shown below it.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter")]
+    DEFAULT_CSS = """
+    GridPane > .full-name { display: none; padding: 0 1; text-style: bold; background: $surface; }
+    """
+    SHOWS_FULL_NAME: ClassVar[bool] = True
+    """False if a subclass shows the full name itself."""
 
     def __init__(self, grid: Grid, *, id: str | None = None) -> None:  # noqa: A002  Textual's own name
         super().__init__(id=id)
         self.grid = grid
+        self._full_name = Static(classes="full-name") if self.SHOWS_FULL_NAME and grid.name_column is not None else None
 
     def compose(self) -> ComposeResult:
         yield self.grid
+        if self._full_name is not None:
+            yield self._full_name
         yield from self.compose_below()
+
+    @property
+    def full_name_height(self) -> int:
+        """The lines for the full name. The longest name decides, so that the table does not move with the cursor."""
+        width = self.content_size.width - 2
+        return math.ceil(self.grid.longest_shortened_name / width) if self._full_name is not None and width > 0 else 0
+
+    @on(Grid.CursorMoved)
+    @on(Grid.ColumnsChanged)
+    def _update_full_name(self) -> None:
+        if self._full_name is None:
+            return
+        self._full_name.display = bool(height := self.full_name_height)
+        if height:
+            lines = to_content(self.grid.cursor_name).fold(self.content_size.width - 2)
+            self._full_name.styles.height = height
+            self._full_name.update(Content("\n").join(lines), layout=False)
 
     def compose_below(self) -> ComposeResult:
         yield from ()

@@ -47,8 +47,8 @@ class Prompt(Horizontal):
         Binding("escape", "cancel", "Cancel"),
         Binding("tab", "complete(1)", "Complete"),
         Binding("shift+tab", "complete(-1)", "Complete", show=False),
-        Binding("up", "suggest(1)", "Known places", key_display="↑↓"),
-        Binding("down", "suggest(-1)", "Known places", show=False),
+        Binding("up", "suggest(1)", "Suggestions", key_display="↑↓"),
+        Binding("down", "suggest(-1)", "Suggestions", show=False),
     ]
     DEFAULT_CSS = """
     Prompt {

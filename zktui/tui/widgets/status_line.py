@@ -9,29 +9,34 @@ from msgspec.structs import replace
 from textual.content import Content
 from textual.widget import Widget
 
-from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize, to_content
+from zktui.tui.support.app_access import NO_NAMES, get_short_names
+from zktui.tui.support.text import Span, fit_spans, measure_width, sanitize, to_content
+from zktui.util.short_names import ShortNames
 
 
 class StatusPart(Struct, frozen=True):
     """A group of spans that is shown or dropped as a whole.
 
-    When space is short, the parts with the highest `drop_priority` are dropped first. If the line is still too long, a
-    `truncatable` part loses the end of its longest span.
+    When space is short, the parts with the highest `drop_priority` are dropped first, or replaced by their `fallback`.
+    If the line is still too long, a `truncatable` part has its names shortened, and then loses its end.
     """
 
     spans: tuple[Span, ...]
     drop_priority: int = 0
     truncatable: bool = False
+    fallback: StatusPart | None = None
 
     @property
     def width(self) -> int:
         return sum(measure_width(sanitize(span.text)) for span in self.spans)
 
-    def truncate(self, excess: int) -> StatusPart:
-        longest = max(range(len(self.spans)), key=lambda i: measure_width(sanitize(self.spans[i].text)))
-        text, tone = sanitize(self.spans[longest].text), self.spans[longest].tone
-        shortened = Span(fit_to_width(text, max(1, measure_width(text) - excess)), tone)
-        return replace(self, spans=(*self.spans[:longest], shortened, *self.spans[longest + 1 :]))
+    def truncate(self, excess: int, names: ShortNames) -> StatusPart:
+        return replace(self, spans=tuple(fit_spans(self.spans, max(1, self.width - excess), names)))
+
+
+def chain_parts(*parts: StatusPart) -> StatusPart:
+    """Return the first part, with each further one as the fallback of the one before it."""
+    return replace(parts[0], fallback=chain_parts(*parts[1:])) if parts[1:] else parts[0]
 
 
 class StatusLine(Struct, frozen=True):
@@ -40,15 +45,15 @@ class StatusLine(Struct, frozen=True):
     left: tuple[StatusPart, ...] = ()
     right: tuple[StatusPart, ...] = ()
 
-    def render(self, width: int) -> Content:
+    def render(self, width: int, names: ShortNames = NO_NAMES) -> Content:
         """Render the line in `width` cells."""
-        return layout_line(self, width)
+        return layout_line(self, width, names)
 
 
 PART_GAP = 2
 
 
-def layout_line(line: StatusLine, width: int) -> Content:
+def layout_line(line: StatusLine, width: int, names: ShortNames = NO_NAMES) -> Content:
     """Fit the line into `width` cells. Parts are dropped by `drop_priority`, from the right among equals."""
     left, right = list(line.left), list(line.right)
     while _measure_parts(left, right) > width:
@@ -58,9 +63,10 @@ def layout_line(line: StatusLine, width: int) -> Content:
         highest = max(part.drop_priority for part in droppable)
         side = right if any(part.drop_priority == highest for part in right) else left
         last = max(i for i, part in enumerate(side) if part.drop_priority == highest)
-        del side[last]
+        fallback = side[last].fallback
+        side[last : last + 1] = [] if fallback is None else [fallback]
     if (excess := _measure_parts(left, right) - width) > 0:
-        left = [part.truncate(excess) if part.truncatable else part for part in left]
+        left = [part.truncate(excess, names) if part.truncatable else part for part in left]
     spans = [*_join_parts(left)]
     spare = width - _measure_parts(left, right)
     if right:
@@ -108,4 +114,4 @@ class StatusBar(Widget):
 
     def render(self) -> Content:
         width = self.content_size.width
-        return Content("\n").join([line.render(width) for line in self._lines])
+        return Content("\n").join([line.render(width, get_short_names(self)) for line in self._lines])

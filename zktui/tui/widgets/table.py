@@ -15,7 +15,7 @@ from textual.geometry import Region, Size
 from textual.message import Message
 from textual.strip import Strip
 
-from zktui.tui.support.app_access import NO_NAMES, get_short_names
+from zktui.tui.support.app_access import NO_NAMES, get_app, get_short_names
 from zktui.tui.support.text import (
     Span,
     Tone,
@@ -26,8 +26,9 @@ from zktui.tui.support.text import (
     to_plain_text,
     to_segments,
 )
-from zktui.tui.widgets.columns import Column, PlacedColumn, layout_columns
+from zktui.tui.widgets.columns import Column, PlacedColumn, fill_width, layout_columns
 from zktui.tui.widgets.line_view import LineView
+from zktui.util.short_names import ShortNames
 
 Inputs = TypeVarTuple("Inputs")
 SortKey = tuple[int, float, str]
@@ -91,6 +92,7 @@ class Grid(LineView, inherit_bindings=False):
 
     `set_rows` takes the whole list and repaints only the lines that differ. The cursor follows its row's UID, and stays
     on the same line if that row is removed. Names that do not fit are shortened, and columns are dropped by priority.
+    The columns fill the width, and move only when one of them needs more room.
     With `markable`, Space marks a row with a tick. `action_choose` has no key here: the owner binds it and decides what
     it means.
     """
@@ -104,6 +106,7 @@ class Grid(LineView, inherit_bindings=False):
         Binding("end,G", "jump(True)", "Last", show=False),
         Binding("s", "sort(1)", "Sort"),
         Binding("S", "reverse_sort", "Reverse sort", show=False),
+        Binding("y", "copy_name", "Copy name"),
         Binding("space", "mark", "Mark", show=False),
     ]
     DEFAULT_CSS = """
@@ -125,6 +128,9 @@ class Grid(LineView, inherit_bindings=False):
     class RowChosen(CursorMoved):
         """Posted when a row is double-clicked, or chosen with a key that the owner bound to `choose`."""
 
+    class ColumnsChanged(Message):
+        """Posted when the width of a column or of its content changes."""
+
     class MarksChanged(Message):
         """Posted when the set of marked rows changes."""
 
@@ -143,14 +149,21 @@ class Grid(LineView, inherit_bindings=False):
         *,
         empty_message: str = "",
         markable: bool = False,
+        name_column: int | None = None,
+        names: ShortNames | None = None,
         id: str | None = None,  # noqa: A002  Textual's own name
         classes: str | None = None,
     ) -> None:
-        """`empty_message` is shown while the table has no rows."""
+        """`empty_message` is shown while the table has no rows.
+
+        `name_column` is the index of the column that `y` copies. `names` replaces the app's nodes and members.
+        """
         super().__init__(id=id, classes=classes)
         self.columns = tuple(columns)
         self.empty_message = empty_message
         self.markable = markable
+        self.name_column = name_column
+        self._own_names = names
         self.filter_text = ""
         self.sorted_by: int | None = None
         self.reverse = False
@@ -164,6 +177,8 @@ class Grid(LineView, inherit_bindings=False):
         """The widest content of each column since `_measured_at`."""
         self._measured_at = time.monotonic()
         self._placed_columns: tuple[PlacedColumn, ...] = ()
+        self._has_placed_rows = False
+        """Whether the columns were placed for rows, and not only for the header."""
         self._gap = 2
         self._layout_width = 0
         self._names = NO_NAMES
@@ -183,6 +198,20 @@ class Grid(LineView, inherit_bindings=False):
     @property
     def cursor_line(self) -> int:
         return self._cursor
+
+    @property
+    def cursor_name(self) -> str:
+        """The full name of the row at the cursor, or "" if there is no row or no `name_column`."""
+        return (
+            self._rows[self._cursor].cells[self.name_column].text if self._rows and self.name_column is not None else ""
+        )
+
+    @property
+    def longest_shortened_name(self) -> int:
+        """The width of the longest name if it does not fit into `name_column`, and otherwise 0."""
+        column = next((placed for placed in self._placed_columns if placed.index == self.name_column), None)
+        needed = self._content_widths[column.index] if column is not None else 0
+        return needed if column is not None and needed > column.width else 0
 
     @property
     def marks(self) -> frozenset[str]:
@@ -293,10 +322,17 @@ class Grid(LineView, inherit_bindings=False):
         return (0, cell.sort_value, "") if cell.sort_value is not None else (1, 0.0, cell.text.casefold())
 
     def _layout_columns(self) -> None:
+        resized = self._layout_width != self.scrollable_content_region.width
         self._layout_width = self.scrollable_content_region.width
-        placed, gap = layout_columns(
-            self.columns, self._content_widths, max(1, self._layout_width - GUTTER_WIDTH - RIGHT_MARGIN)
-        )
+        available = max(1, self._layout_width - GUTTER_WIDTH - RIGHT_MARGIN)
+        placed, gap = layout_columns(self.columns, self._content_widths, available)
+        if self.name_column is not None:
+            self.post_message(self.ColumnsChanged())
+        current = {column.index: column.width for column in self._placed_columns}
+        if self._has_placed_rows and not resized and all(p.width <= current.get(p.index, -1) for p in placed):
+            return
+        self._has_placed_rows = bool(self._all_rows)
+        placed = fill_width(self.columns, placed, gap, available)
         if (placed, gap) != (self._placed_columns, self._gap):
             self._placed_columns, self._gap = placed, gap
             self._strip_cache.clear()
@@ -312,13 +348,15 @@ class Grid(LineView, inherit_bindings=False):
     def on_resize(self, _: events.Resize) -> None:
         self._layout_columns()
         self._update_virtual_size()
+        if self.size.height:
+            self._move_cursor(self._cursor)  # keeps the cursor in view
 
     # -- painting
 
     def render_lines(self, crop: Region) -> list[Strip]:
         if self._layout_width != self.scrollable_content_region.width:  # Textual paints before it reports a new size
             self._layout_columns()
-        if (names := get_short_names(self)) is not self._names:
+        if (names := self._own_names or get_short_names(self)) is not self._names:
             self._names = names
             self._strip_cache.clear()
             self.refresh()
@@ -439,7 +477,14 @@ class Grid(LineView, inherit_bindings=False):
         self.post_message(self.MarksChanged(self, marks))
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
+        if action == "copy_name":
+            return self.name_column is not None
         return self.markable if action == "mark" else True
+
+    def action_copy_name(self) -> None:
+        if name := self.cursor_name:
+            get_app(self).copy_to_clipboard(name)
+            self.notify(f"Copied {name}", timeout=3, markup=False)
 
     def on_click(self, event: events.Click) -> None:
         if event.y == 0:

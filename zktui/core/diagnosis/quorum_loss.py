@@ -1,0 +1,246 @@
+"""Advice for a lost quorum: the likely cause, the members to bring back, and the members to leave alone.
+
+The advice rests only on what was observed. A member whose state is unknown is neither blamed nor counted on.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+
+from msgspec import Struct
+
+from zktui.core import command_hints
+from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
+from zktui.core.deltas import SourceKind
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive
+from zktui.core.zookeeper.quorum_verifier import is_quorum, majority_size
+from zktui.core.zookeeper.separate_data import describe_separate_data
+from zktui.core.zookeeper.types import Member, ServerMode, VoterView
+from zktui.util.text import join_names, summarize_names
+
+STARTUP_SECONDS = 60.0
+"""The age below which a container that is not Ready counts as starting rather than as hung."""
+CRASH_STATUSES = ("CrashLoopBackOff", "Error", "OOMKilled")
+
+
+class LossCause(enum.IntEnum):
+    """Why a voter is down, or why the voters have no leader. A member with a lower value is quicker to bring back."""
+
+    STARTING = enum.auto()
+    TERMINATING = enum.auto()
+    CORDONED = enum.auto()
+    UNRESPONSIVE = enum.auto()
+    CRASHED = enum.auto()
+    NOT_RUNNING = enum.auto()
+    UNSCHEDULED = enum.auto()
+    NODE_DOWN = enum.auto()
+    NO_POD = enum.auto()
+    NO_LEADER = enum.auto()
+    """Enough voters respond, but they have not elected a leader."""
+    NO_CONTACT = enum.auto()
+    """No voter responds although all pods are Ready, so the fault may lie between zktui and the pods."""
+
+
+class QuorumAdvice(Struct, frozen=True):
+    """What to do about a lost quorum. Names are given in full."""
+
+    code: LossCause
+    cause: str
+    """A phrase with the likely cause."""
+    action: str
+    """Sentences with the next action."""
+    command: str = ""
+    """A read-only kubectl command that shows more."""
+    down: tuple[str, ...] = ()
+    to_restore: tuple[str, ...] = ()
+    """The fewest members whose return restores the quorum, the quickest first."""
+    survivors: tuple[str, ...] = ()
+
+    @property
+    def sentences(self) -> tuple[str, ...]:
+        """The cause, the next action, and the warning that protects the members that still run."""
+        warning = f"Do not restart {join_names(self.survivors)}: that delays recovery." if self.survivors else ""
+        return f"Likely cause: {self.cause}.", f"Next: {self.action}", *([warning] if warning else [])
+
+
+class _DownVoter(Struct, frozen=True):
+    cause: LossCause
+    name: str
+    myid: int | None = None
+    pod: Pod | None = None
+
+
+def advise_on_quorum_loss(
+    ensemble: EnsembleView, view: ClusterView, causes: Mapping[str, str] | None = None
+) -> QuorumAdvice | None:
+    """Return the advice, or None unless the quorum is known to be lost and the pods are current.
+
+    `causes` holds what `CauseFinder` has found in the logs and Events, by member name. Standalone servers get no advice
+    here, because they have their own warning.
+    """
+    if ensemble.quorum.health is not QuorumHealth.NO_QUORUM or not _is_live(view, SourceKind.PODS):
+        return None
+    if describe_separate_data(ensemble.members):
+        return None
+    voters = _list_voters(ensemble)
+    down = [_DownVoter(cause, m.pod.name, m.myid, m.pod) for m in voters if (cause := _find_cause(m, ensemble, view))]
+    down = sorted([*down, *_iter_missing_voters(ensemble)], key=lambda voter: voter.cause)
+    names = tuple(voter.name for voter in down)
+    others = [member for member in voters if member.pod.name not in names]
+    running = [member for member in others if is_conclusive(member.report, view.at)]
+    survivors = tuple(member.pod.name for member in running)
+    if not others and down and all(v.cause is LossCause.UNRESPONSIVE and v.pod and v.pod.ready for v in down):
+        cause = "a network problem or hung servers. No member responds, but every pod is Ready"
+        action = "check from a client whether ZooKeeper responds, before you restart any member."
+        return QuorumAdvice(LossCause.NO_CONTACT, cause, action, _format_command(down[0], ensemble), names)
+    if _would_form_quorum(ensemble, [m.myid for m in running], len(others) + len(down)):
+        cause = "an election is in progress, or the members cannot reach each other"
+        action = "wait for the election. If it takes over 30s, check DNS and the quorum ports between the members."
+        command = _format_command(_DownVoter(LossCause.NO_LEADER, survivors[0], pod=running[0].pod), ensemble)
+        return QuorumAdvice(LossCause.NO_LEADER, cause, action, command, names, survivors=survivors)
+    if not down:
+        return None
+    ids = [member.myid for member in running]
+    sufficient = (
+        count
+        for count in range(1, len(down))
+        if _would_form_quorum(ensemble, [*ids, *(v.myid for v in down[:count])], len(others) + len(down))
+    )
+    to_restore, first = names[: next(sufficient, len(down))], down[0]
+    cause = "; ".join(_describe_group([*group], view) for _, group in groupby(down, _get_group_key))
+    if detail := (causes or {}).get(first.name, ""):
+        cause += "" if first.cause is LossCause.NODE_DOWN else f" ({first.name}: {detail})"
+    action = f"bring back {join_names(to_restore)}. {_describe_remedy(first, ensemble, view)}"
+    return QuorumAdvice(first.cause, cause, action, _format_command(first, ensemble), names, to_restore, survivors)
+
+
+def _is_live(view: ClusterView, kind: SourceKind) -> bool:
+    return kind in view.sources and view.sources[kind].state is SourceState.LIVE
+
+
+def _list_voters(ensemble: EnsembleView) -> list[Member]:
+    """Return the members that vote or may vote, including those in other namespaces."""
+    remote = (voter.member for voter in ensemble.remote_voters if voter.member is not None)
+    members = [m for m in (*ensemble.members, *remote) if not m.replaced and m.role is not ServerMode.OBSERVER]
+    if ensemble.config is None:
+        return members
+    ids = {server.myid for server in ensemble.config.voters}
+    return [member for member in members if member.myid is None or member.myid in ids]
+
+
+def _iter_missing_voters(ensemble: EnsembleView) -> Iterator[_DownVoter]:
+    """Yield the voters without a pod: by the running configuration, or else by the StatefulSet's replicas."""
+    if ensemble.config is not None:
+        remote_ids = {voter.server.myid for voter in ensemble.remote_voters}
+        for server in find_voters_without_pod(ensemble.members, ensemble.config):
+            if server.myid not in remote_ids:
+                is_address = ":" in server.host or server.host.replace(".", "").isdecimal()
+                name = f"server {server.myid}" if is_address else server.host.partition(".")[0]
+                yield _DownVoter(LossCause.NO_POD, name, server.myid)
+        return
+    present = {member.pod.name for member in ensemble.members}
+    for owner in (group.statefulset for group in ensemble.ensemble.parts if group.is_statefulset):
+        names = (f"{owner.name}-{owner.first_ordinal + n}" for n in range(owner.replicas))
+        yield from (_DownVoter(LossCause.NO_POD, name) for name in names if name not in present)
+
+
+def _find_cause(member: Member, ensemble: EnsembleView, view: ClusterView) -> LossCause | None:
+    """Return why the member is down, or None if it responds or nothing shows that it is down."""
+    pod, is_unreachable = member.pod, member.role is ServerMode.UNREACHABLE
+    if is_conclusive(member.report, view.at) and not is_unreachable:
+        return None
+    if not pod.node:
+        is_cordon = "were unschedulable" in pod.message and _list_cordoned_nodes(view)  # the scheduler's own words
+        return LossCause.CORDONED if is_cordon else LossCause.UNSCHEDULED
+    node = view.get_node(pod.node) if _is_live(view, SourceKind.NODES) else None
+    if node is not None and not node.ready:
+        return LossCause.NODE_DOWN
+    if pod.is_terminating:
+        return LossCause.TERMINATING
+    if pod.status != "Running":
+        return LossCause.CRASHED if pod.status in CRASH_STATUSES else LossCause.NOT_RUNNING
+    if not is_unreachable:
+        return None
+    started_at = pod.get_start_time(ensemble.ensemble.get_owner_group(pod).container)
+    if started_at is not None and view.timestamp - started_at < STARTUP_SECONDS and not pod.ready:
+        return LossCause.STARTING
+    return LossCause.UNRESPONSIVE
+
+
+def _list_cordoned_nodes(view: ClusterView) -> list[str]:
+    return [node.name for node in view.nodes if node.unschedulable] if _is_live(view, SourceKind.NODES) else []
+
+
+def _would_form_quorum(ensemble: EnsembleView, ids: Sequence[int | None], voter_count: int) -> bool:
+    """Return whether these servers are a quorum. Without the configuration or an id, all voters weigh the same."""
+    if ensemble.config is None or None in ids:
+        return len(ids) >= majority_size(ensemble.quorum.voters or voter_count)
+    return is_quorum(VoterView(ensemble.config.servers), {myid for myid in ids if myid is not None})
+
+
+def _get_group_key(voter: _DownVoter) -> tuple[LossCause, str]:
+    has_status = voter.pod is not None and voter.cause in (LossCause.CRASHED, LossCause.NOT_RUNNING)
+    return voter.cause, voter.pod.status if has_status and voter.pod is not None else ""
+
+
+def _describe_group(voters: Sequence[_DownVoter], view: ClusterView) -> str:
+    """Describe voters that are down for the same reason."""
+    (cause, status), names = _get_group_key(voters[0]), join_names(voter.name for voter in voters)
+    subject = _join_with_verb([voter.name for voter in voters])
+    match cause:
+        case LossCause.NODE_DOWN:
+            return f"{_join_with_verb([*dict.fromkeys(v.pod.node for v in voters if v.pod is not None)])} NotReady"
+        case LossCause.CORDONED:
+            return f"{subject} Pending while {_join_with_verb(_list_cordoned_nodes(view))} cordoned"
+        case LossCause.UNSCHEDULED:
+            return f"{subject} Pending and not scheduled"
+        case LossCause.CRASHED | LossCause.NOT_RUNNING:
+            return f"{subject} not running ({status})"
+        case LossCause.UNRESPONSIVE:
+            return f"{subject} running but not responding"
+        case LossCause.NO_POD:
+            return f"no pod exists for {names}"
+        case _:
+            return f"{subject} {cause.name.lower()}"
+
+
+def _join_with_verb(names: Sequence[str]) -> str:
+    return f"{summarize_names(names)} {'is' if len(names) == 1 else 'are'}"
+
+
+def _describe_remedy(voter: _DownVoter, ensemble: EnsembleView, view: ClusterView) -> str:
+    name = voter.name
+    match voter.cause:
+        case LossCause.STARTING:
+            return f"Wait for {name} to start, and watch its log."
+        case LossCause.TERMINATING:
+            return f"Wait for the replacement pod of {name}."
+        case LossCause.CORDONED:
+            cordoned = _list_cordoned_nodes(view)
+            return f"Uncordon {'a node' if cordoned[1:] else cordoned[0]} if its maintenance is finished."
+        case LossCause.UNRESPONSIVE:
+            return f"Check the log and the network of {name}. If it is hung, restart only that member."
+        case LossCause.CRASHED:
+            return f"Read the previous log of {name} for the error."
+        case LossCause.NODE_DOWN if voter.pod is not None:
+            return f"Restore node {voter.pod.node}."
+        case LossCause.NO_POD:
+            return f"Check the replicas and events of {join_names(ensemble.ensemble.owner_names)}."
+        case _:
+            return f"Check the events of pod {name}."
+
+
+def _format_command(voter: _DownVoter, ensemble: EnsembleView) -> str:
+    pod, kubectl = voter.pod, command_hints.format_kubectl
+    if pod is None:
+        return kubectl("describe", ensemble.ensemble.owner_names[0], namespace=ensemble.ensemble.namespace)
+    if voter.cause is LossCause.NODE_DOWN:
+        return kubectl("describe", "node", pod.node)
+    if voter.cause not in (LossCause.STARTING, LossCause.UNRESPONSIVE, LossCause.CRASHED, LossCause.NO_LEADER):
+        return kubectl("describe", "pod", pod.name, namespace=pod.namespace)
+    previous = ["--previous"] if voter.cause is LossCause.CRASHED and pod.restarts else []
+    container = ensemble.ensemble.get_owner_group(pod).container
+    return kubectl("logs", pod.name, "-c", container, "--tail=100", *previous, namespace=pod.namespace)
