@@ -16,13 +16,13 @@ async def test_statefulset_name_does_not_confirm_data_loss(session: Session) -> 
     operation = make_update(session, world, UpdateAction.RESTART)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await open_operation(pilot, operation)
-        assert "✗ zk-0 runs in standalone mode" in read_screen(pilot)
+        assert "standalone" in read_screen(pilot)
         await open_confirmation(pilot)
         await pilot.press(*"zk", "enter")
-        assert "type zk-0 to accept it" in read_screen(pilot)
+        assert pilot.app.screen.confirmation == "zk-0"
         await pilot.press(*"-0", "enter")
-        await wait_until(pilot, lambda: "type zk to restart" in read_screen(pilot))
+        await wait_until(pilot, lambda: getattr(pilot.app.screen, "confirmation", "") == "zk")
         assert world.patches == []
         await pilot.press(*"zk", "enter")
-        await wait_until(pilot, lambda: "3 members were replaced" in read_screen(pilot))
+        await wait_until(pilot, lambda: len(world.recreated) == 3 and pilot.app.operation_runner.active_run is None)
     assert world.evicted[0] == "zk-0"

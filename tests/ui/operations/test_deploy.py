@@ -11,12 +11,14 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.operations.test_operation_screen import list_codes
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.operations.rollout.manifest import DeploySpec
+from zktui.operations.rollout.preconditions import ObstacleCode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.deploy import DeployOperation
@@ -74,7 +76,7 @@ async def test_preview_applies_nothing_and_execute_applies_all_objects(session: 
     assert result.succeeded, result
     assert api.applied == ["zk-hs", "zk-cs", "zk-pdb", "zk-scripts", "zk"]
     assert lines[0] == "service/zk-hs created"
-    assert result.text.startswith("zk is in quorum: 3 members, leader zk-2")
+    assert "3/3" in result.text and "zk-2" in result.text
 
 
 async def test_field_manager_conflict_blocks_deploy(session: Session) -> None:
@@ -82,37 +84,36 @@ async def test_field_manager_conflict_blocks_deploy(session: Session) -> None:
     api = FakeObjects(Rejection(409, "Conflict", "Apply failed", 0.0, causes))
     preview = await make_operation(with_simulator(session, api)).prepare()
     assert not preview.can_start
-    assert preview.obstacles == (
-        'poddisruptionbudget.policy/zk-pdb: .spec.maxUnavailable is set otherwise by "somebody"',
-    )
+    assert list_codes(preview) == [ObstacleCode.CONFLICT]
+    assert all(part in preview.problems[0].text for part in ("zk-pdb", ".spec.maxUnavailable", "somebody"))
 
 
 async def test_size_mismatch_and_read_only_mode_block_deploy(session: Session, tmp_path: Path) -> None:
     preview = await make_operation(with_simulator(session, FakeObjects()), replace(SPEC, members=5)).prepare()
     assert not preview.can_start
-    assert "has 3 members, not 5" in preview.obstacles[0]
+    assert list_codes(preview) == [ObstacleCode.CONFLICT] and "5" in preview.problems[0].text
     read_only_session = FakeWorld().make_session(tmp_path / "closed", read_only=True)
     preview = await make_operation(with_simulator(read_only_session, FakeObjects())).prepare()
-    reason = read_only_session.settings.read_only_reason.removesuffix(".")
-    assert (preview.can_start, preview.obstacles) == (False, (reason,))
+    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.READ_ONLY])
 
 
 @pytest.mark.parametrize(
     ("field", "value", "expected"),
     [
-        ("name", "Zoo!", "small letters"),
-        ("members", "4", "is odd"),
-        ("members", "x", "is odd"),
-        ("size", "big", "big"),
-        ("size", "10", "too small for a volume"),
-        ("class", "fast disk", "no name of a storage class"),
-        ("image", "zookeeper 3.9", "no image"),
+        ("name", "Zoo!", "'Zoo!'"),
+        ("members", "4", "odd"),
+        ("members", "x", "odd"),
+        ("size", "big", "'big'"),
+        ("size", "10", "64 MiB"),
+        ("class", "fast disk", "storageclass"),
+        ("image", "zookeeper 3.9", "REGISTRY"),
     ],
 )
 def test_deploy_form_rejects_invalid_values(field: str, value: str, expected: str) -> None:
     defaults = {"name": "", "members": "", "size": "", "class": "", "image": ""}
     assert parse_deploy_form("default", defaults) == DeploySpec("default", "zk", 3)
-    assert expected in str(parse_deploy_form("default", {**defaults, field: value}))
+    error = parse_deploy_form("default", {**defaults, field: value})
+    assert isinstance(error, str) and expected in error
 
 
 async def test_non_zookeeper_statefulset_blocks_deploy(session: Session) -> None:
@@ -127,10 +128,7 @@ async def test_non_zookeeper_statefulset_blocks_deploy(session: Session) -> None
         with_simulator(session, FakeObjects()), cluster=cast(Any, FakePostgresCluster())
     )
     preview = await make_operation(postgres_session).prepare()
-    assert (preview.can_start, preview.obstacles) == (
-        False,
-        ("StatefulSet zk exists and does not run ZooKeeper: choose another name",),
-    )
+    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.CONFLICT])
 
 
 async def test_palette_opens_deploy_form_then_preview(session: Session) -> None:
@@ -141,7 +139,7 @@ async def test_palette_opens_deploy_form_then_preview(session: Session) -> None:
         commands["Deploy an ensemble"].callback()
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, DeployFormScreen))
         await pilot.press("tab", "4", "enter")
-        await wait_until(pilot, lambda: "✗ the number of members is odd" in read_screen(pilot))
+        await wait_until(pilot, lambda: "odd" in read_screen(pilot))
         await pilot.press("backspace", "3", "enter")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
         await wait_until(pilot, lambda: "+ statefulset.apps/zk" in read_screen(pilot))

@@ -15,16 +15,16 @@ from tests.ui.fakes import TIMESTAMP
 from tests.ui.helpers import (
     get_app,
     get_main_screen,
-    join_rows,
     list_notifications,
     read_screen,
     wait_for_paint,
     wait_until,
 )
+from tests.ui.operations.test_operation_screen import list_codes
 from tests.unit.core.builders import make_statefulset
+from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
 from zktui.operations.drills.model import (
     DrillEventCallback,
@@ -60,7 +60,6 @@ class FakeDrillService:
             OUTCOME, stopped=0.4, elected=1.2, restarted=2.0, ready=9.0, rejoined=6.1, outage_seconds=0.8
         )
         self.storage_outcome = StorageOutcome("zk", Path("/state/drills/s"), 0.5, 0.9, 4.0, ("zk-0", "zk-1", "zk-2"))
-        self.reject_start = False
         self.confirmations: list[str] = []
         self.accept_outage_flags: list[bool] = []
 
@@ -71,8 +70,6 @@ class FakeDrillService:
         self, review: ProcessReview, confirmation: str, on_event: DrillEventCallback, *, acknowledged: frozenset[str]
     ) -> ProcessOutcome:
         self.confirmations.append(confirmation)
-        if self.reject_start:
-            raise RunStartError("ann@desk holds the lease.", "zktui where")
         on_event(JournalEvent(1, TIMESTAMP, "restarted", "zk-0 was started again", data={"seconds": 2.04}))
         return self.process_outcome
 
@@ -100,8 +97,6 @@ class FakeDrillService:
 
     async def finish(self, recovery: DrillRecovery, on_event: DrillEventCallback) -> StorageOutcome:
         self.confirmations.append(recovery.name)
-        if self.reject_start:
-            raise RunStartError("The drill is under way on this machine.", "Wait for its end.")
         on_event(JournalEvent(1, TIMESTAMP, "applied", "zk is there again", data={"seconds": 0.5}))
         return self.storage_outcome
 
@@ -118,38 +113,32 @@ async def test_process_drill_shows_preview_progress_and_result() -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = make_process_drill(drills)
     preview = await operation.prepare()
-    assert (preview.confirmation, preview.can_start, preview.obstacles) == ("zk-0", True, ())
-    assert "It leads: an election follows." in join_rows(preview.rows)
-    assert "✓ quorum  2 of 3 serve without zk-0" in join_rows(preview.rows)
+    assert (preview.confirmation, preview.can_start, preview.problems) == ("zk-0", True, ())
+    assert OPEN_GATE.evidence in format_document(preview.document)
     assert not operation.can_stop
     result = await operation.execute("zk-0", lambda timestamp, text: lines.append(text))
     assert drills.confirmations == ["zk-0"]
-    assert lines == ["zk-0 was started again   +2.0 s"]
+    assert lines == ["zk-0 was started again (+2s)"]
     assert result.succeeded
-    assert result.text == (
-        "zk-0: silent after 0.4 s, elected after 1.2 s, restarted after 2.0 s, rejoined after 6.1 s; "
-        "below majority 0.8 s."
-    )
+    assert "6.1s" in result.text
 
 
 async def test_blocked_gate_prevents_process_drill() -> None:
     drills = FakeDrillService()
     drills.gates = (BLOCKED_GATE,)
     preview = await make_process_drill(drills).prepare()
-    assert (preview.can_start, preview.obstacles) == (False, ("budget: zk-pdb allows 0",))
+    assert (preview.can_start, list_codes(preview)) == (False, [GateName.BUDGET])
 
 
-async def test_failure_names_journal_and_rejection_gives_hint() -> None:
+async def test_failure_names_error_and_journal() -> None:
     drills = FakeDrillService()
     drills.process_outcome = replace(OUTCOME, error="zk-0 did not rejoin within 300 s")
     operation = make_process_drill(drills)
     await operation.prepare()
     result = await operation.execute("zk-0", lambda timestamp, text: None)
     assert not result.succeeded
-    assert result.text == "zk-0 did not rejoin within 300 s. Journal: /state/drills/p.jsonl"
-    drills.reject_start = True
-    result = await operation.execute("zk-0", lambda timestamp, text: None)
-    assert (result.succeeded, result.text) == (False, "ann@desk holds the lease. zktui where")
+    assert drills.process_outcome.error in result.text
+    assert str(OUTCOME.journal) in format_document(result.document)
 
 
 async def test_read_only_mode_prevents_both_drills() -> None:
@@ -158,7 +147,7 @@ async def test_read_only_mode_prevents_both_drills() -> None:
     for operation in (make_process_drill(drills), make_storage_drill(drills)):
         preview = await operation.prepare()
         assert not preview.can_start
-        assert preview.obstacles == ("zktui is read-only here",)
+        assert list_codes(preview) == ["read-only"]
 
 
 @pytest.mark.parametrize("orphan", [True, False])
@@ -167,16 +156,16 @@ async def test_storage_drill_with_and_without_orphaning_pods(orphan: bool) -> No
     operation = make_storage_drill(drills, orphan=orphan)
     preview = await operation.prepare()
     assert preview.confirmation == "zk"
-    assert ("no ZooKeeper until they are back" in join_rows(preview.rows)) is not orphan
-    assert "its volumes are Retain" in join_rows(preview.rows)
+    assert ("outage" in preview.summary) is not orphan
+    assert "its volumes are Retain" in format_document(preview.document)
     result = await operation.execute("zk", lambda timestamp, text: None)
     assert result.succeeded
-    assert result.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
+    assert result.succeeded and "zk-2" in format_document(result.document)
     assert drills.accept_outage_flags == [not orphan, not orphan]
     drills.storage_outcome = replace(drills.storage_outcome, missing=("zk-2: no node /zktui",))
     result = await operation.execute("zk", lambda timestamp, text: None)
     assert not result.succeeded
-    assert "zk-2: no node /zktui The way back: /state/drills/s" in result.text
+    assert all(text in format_document(result.document) for text in ("zk-2: no node /zktui", "/s/BY-HAND.txt"))
 
 
 async def test_drill_from_palette_requires_typed_member_name(session: Session) -> None:
@@ -190,14 +179,14 @@ async def test_drill_from_palette_requires_typed_member_name(session: Session) -
         await wait_for_paint(pilot)
         commands = {c.title: c for c in get_main_screen(pilot).get_palette_commands()}
         assert len([title for title in commands if title.startswith("Drill: ")]) == 5
-        commands["Drill: end the server of zk-0"].callback()
-        await wait_until(pilot, lambda: is_on_screen(pilot, OperationScreen) and "Gates" in read_screen(pilot))
+        next(c for title, c in commands.items() if title.startswith("Drill: ") and "zk-0" in title).callback()
+        await wait_until(pilot, lambda: is_on_screen(pilot, OperationScreen) and "SIGTERM" in read_screen(pilot))
         await pilot.press("s")
         await wait_until(pilot, lambda: is_on_screen(pilot, ConfirmScreen))
         await pilot.press("y", "enter")
         assert drills.confirmations == []
         await pilot.press("backspace", *"zk-0", "enter")
-        await wait_until(pilot, lambda: "✓ zk-0: silent after" in read_screen(pilot))
+        await wait_until(pilot, lambda: "6.1s" in read_screen(pilot))
         assert drills.confirmations == ["zk-0"]
 
 
@@ -221,19 +210,15 @@ async def test_interrupted_drill_can_be_finished(tmp_path: Path) -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = FinishDrillOperation(cast(DrillService, drills), make_recovery(tmp_path))
     preview = await operation.prepare()
-    assert (preview.confirmation, preview.can_start, preview.obstacles) == ("", True, ())
-    assert "StatefulSet default/zk is not there it is created again" in join_rows(preview.rows)
-    assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in join_rows(preview.rows)
+    assert (preview.confirmation, preview.can_start, preview.problems) == ("", True, ())
+    assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in format_document(preview.document)
     result = await operation.execute("", lambda timestamp, text: lines.append(text))
-    assert (drills.confirmations, lines) == (["zk"], ["zk is there again   +0.5 s"])
-    assert result.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
+    assert (drills.confirmations, lines) == (["zk"], ["zk is there again (+0.5s)"])
+    assert result.succeeded and "zk-2" in format_document(result.document)
     drills.storage_outcome = replace(drills.storage_outcome, data_checked=False)
     result = await operation.execute("", lambda timestamp, text: None)
     assert result.succeeded
-    assert result.text.startswith("Nothing was left to find")
-    drills.reject_start = True
-    result = await operation.execute("", lambda timestamp, text: None)
-    assert (result.succeeded, result.text) == (False, "The drill is under way on this machine. Wait for its end.")
+    assert "zk-2" not in format_document(result.document), "nothing was verified"
     drills.read_only = True
     assert not (await operation.prepare()).can_start
 
@@ -245,11 +230,11 @@ async def test_palette_offers_to_finish_drill_without_ensemble(
     drills.unfinished = (make_recovery(tmp_path),)
     monkeypatch.setattr("zktui.operations.drills.storage_recovery.list_unfinished_drills", lambda *_: drills.unfinished)
     session = dataclasses.replace(session, make_drills=lambda: cast(DrillService, drills))
-    title = "Drill: finish the one of default/zk that was cut off"
+    title = "Drill: finish the interrupted storage drill on default/zk"
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await wait_for_paint(pilot)
         notifications = list_notifications(pilot)
-        assert notifications == ["A storage drill of default/zk was cut off. : offers its end."]
+        assert ["default/zk" in text for text in notifications] == [True]
         assert title in [command.title for command in get_main_screen(pilot).get_palette_commands()]
         app = get_app(pilot)
         commands_without_ensemble = iter_operation_commands(
@@ -257,8 +242,8 @@ async def test_palette_offers_to_finish_drill_without_ensemble(
         )
         commands = {command.title: command for command in commands_without_ensemble}
         commands[title].callback()
-        await wait_until(pilot, lambda: "is read through every member" in read_screen(pilot))
+        await wait_until(pilot, lambda: "/zktui-drill-1" in read_screen(pilot))
         await pilot.press("s")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
-        await wait_until(pilot, lambda: "✓ zk-0, zk-1, zk-2 have what was written before" in read_screen(pilot))
+        await wait_until(pilot, lambda: "/state/drills/s" in read_screen(pilot))

@@ -8,25 +8,28 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
-from tests.ui.helpers import get_app, get_main_screen, join_rows, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.znodes.driver import send_burst
 from tests.unit.operations.rollout import simulator
+from zktui.cli.handlers.document import format_document
 from zktui.core.interfaces import Rejection
+from zktui.maintenance.model.errors import RunStartError
+from zktui.operations.rollout.preconditions import ObstacleCode
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction
+from zktui.operations.summary import OperationPreview, OperationResult, Problem
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.operations.operation import OperationPreview, OperationResult, ProgressCallback
+from zktui.tui.operations.operation import ProgressCallback
 from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.operations.resources_form import ResourcesFormScreen
-from zktui.tui.operations.rollout import HistoryOperation, UpdateOperation
+from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
-from zktui.tui.widgets.page import build_row
 from zktui.util.crash_report import CrashReporter
 
 WIDE, NARROW = (120, 36), (80, 24)
@@ -40,9 +43,9 @@ class FakeOperation:
     can_stop = True
 
     def __init__(self, *obstacles: str, can_start: bool = True) -> None:
-        self.preview = OperationPreview(
-            (build_row(" ", "zk-2 goes first"),), obstacles, "zk" if obstacles else "", can_start
-        )
+        problems = tuple(Problem("members", text) for text in obstacles)
+        self.preview = OperationPreview("zk-2 goes first", (), problems, (), "zk" if obstacles else "", can_start)
+        self.result = OperationResult(True, "3 members were replaced.")
         self.prepare_count = 0
         self.confirmations: list[str] = []
         self.gate = asyncio.Event()
@@ -58,7 +61,7 @@ class FakeOperation:
         self.on_progress = on_progress
         on_progress(TIMESTAMP, "zk-2 goes.")
         await self.gate.wait()
-        return OperationResult(not self.stopped, "stopped on request." if self.stopped else "3 members were replaced.")
+        return OperationResult(False, "stopped on request.") if self.stopped else self.result
 
     def stop(self) -> None:
         self.stopped = True
@@ -84,9 +87,7 @@ async def test_operation_shows_preview_asks_and_reports_progress(session: Sessio
     operation = FakeOperation()
     async with ZktuiApp(session).run_test(size=size) as pilot:
         screen = await open_operation(pilot, operation)
-        assert "nothing blocks it now" in read_screen(pilot)
-        assert "✓ s starts it" in read_screen(pilot)
-        assert "● quorum 3/3" in read_screen(pilot).splitlines()[0]
+        assert "3/3" in read_screen(pilot).splitlines()[0]
         assert operation.confirmations == []
         await open_confirmation(pilot)
         await pilot.press("n")
@@ -95,7 +96,6 @@ async def test_operation_shows_preview_asks_and_reports_progress(session: Sessio
         await open_confirmation(pilot)
         await pilot.press("y")
         await wait_until(pilot, lambda: "zk-2 goes." in read_screen(pilot))
-        assert "▸ under way" in read_screen(pilot)
         assert "␛[2J" in read_screen(pilot)
         operation.on_progress(TIMESTAMP + 1, "zk-2  Running, [b]Ready")
         await wait_until(pilot, lambda: "zk-2  Running, [b]Ready" in read_screen(pilot))
@@ -109,7 +109,7 @@ async def test_obstacle_requires_typed_confirmation(session: Session) -> None:
     operation = FakeOperation("2 of 3 voters serve")
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await open_operation(pilot, operation)
-        assert "! 2 of 3 voters serve" in read_screen(pilot)
+        assert "2 of 3 voters serve" in read_screen(pilot)
         await open_confirmation(pilot)
         await pilot.press("y", "enter")
         assert isinstance(pilot.app.screen, ConfirmScreen), "a single key does not confirm"
@@ -118,13 +118,47 @@ async def test_obstacle_requires_typed_confirmation(session: Session) -> None:
         operation.gate.set()
 
 
+@pytest.mark.parametrize("keys", ["s", "\n"])
+async def test_keys_typed_ahead_do_not_confirm(session: Session, keys: str) -> None:
+    operation = FakeOperation()
+    async with ZktuiApp(session).run_test(size=NARROW) as pilot:
+        await open_operation(pilot, operation)
+        await pilot.pause()
+        send_burst(pilot, f"{keys}y")
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
+        await pilot.pause()
+        assert isinstance(pilot.app.screen, ConfirmScreen) and operation.confirmations == []
+
+
+async def test_held_enter_does_not_open_confirmation(session: Session) -> None:
+    operation = FakeOperation()
+    async with ZktuiApp(session).run_test(size=NARROW) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("enter")
+        screen = await open_operation(pilot, operation)
+        await pilot.press("enter")
+        assert pilot.app.screen is screen
+
+
+async def test_error_at_start_is_shown_with_its_hint(session: Session) -> None:
+    class FakeRejectedOperation(FakeOperation):
+        async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
+            raise RunStartError("Locked by ann@desk.", "zktui where")
+
+    async with ZktuiApp(session).run_test(size=WIDE) as pilot:
+        await open_operation(pilot, FakeRejectedOperation())
+        await open_confirmation(pilot)
+        await pilot.press("y")
+        await wait_until(pilot, lambda: "✗ Locked by ann@desk. zktui where" in read_screen(pilot))
+
+
 async def test_start_is_disabled_when_operation_cannot_start(session: Session) -> None:
     operation = FakeOperation("no update is open", can_start=False)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = await open_operation(pilot, operation)
         await pilot.press("s")
         assert pilot.app.screen is screen
-        assert "✗ nothing to start" in read_screen(pilot)
+        assert "✗ no update is open" in read_screen(pilot)
 
 
 async def test_operation_continues_after_screen_closes_and_can_be_reopened(session: Session) -> None:
@@ -136,9 +170,9 @@ async def test_operation_continues_after_screen_closes_and_can_be_reopened(sessi
         await wait_until(pilot, lambda: operation.confirmations == [""])
         await pilot.press("escape")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
-        assert any(c.title.startswith("Under way: ") for c in get_main_screen(pilot).get_palette_commands())
+        assert any(operation.title in c.title for c in get_main_screen(pilot).get_palette_commands())
         await open_operation(pilot, other)
-        assert "▸ under way" in read_screen(pilot), "the running operation is shown instead of the new one"
+        assert "zk-2 goes." in read_screen(pilot), "the running operation is shown instead of the new one"
         await pilot.press("s")
         assert other.confirmations == []
         await pilot.press("x")
@@ -192,6 +226,10 @@ def make_update(
     return UpdateOperation(make_rollout_service(session, world), world.make_ensemble(), action, resources)
 
 
+def list_codes(preview: OperationPreview) -> list[str]:
+    return [problem.code for problem in preview.problems]
+
+
 async def execute_operation(operation: UpdateOperation) -> tuple[OperationResult, list[str]]:
     lines: list[str] = []
     return await operation.execute("", lambda timestamp, text: lines.append(text)), lines
@@ -201,21 +239,22 @@ async def test_restart_previews_then_replaces_all_members(session: Session) -> N
     world = simulator.RolloutSimulator()
     operation = make_update(session, world, UpdateAction.RESTART)
     preview = await operation.prepare()
-    assert (preview.obstacles, preview.confirmation, preview.can_start) == ((), "", True)
+    assert (preview.problems, preview.confirmation, preview.can_start) == ((), "", True)
     assert world.patches == [], "the preview changes nothing"
-    text = join_rows(preview.rows)
-    for expected in (
-        "3 of 3 on zk-old",
-        "zk-2  Running, Ready, leader",
-        "From the highest ordinal down: zk-2, zk-1, zk-0",
-    ):
-        assert expected in text
-    assert "zookeeper:3.8 -> zookeeper:3.9" in text
     result, lines = await execute_operation(operation)
     assert result.succeeded
-    assert result.text.startswith("3 members were replaced.")
     assert world.recreated == ["zk-2", "zk-1", "zk-0"]
-    assert "zk-2 is being replaced." in lines
+    assert any("zk-2" in line for line in lines)
+
+
+async def test_stopped_update_can_be_started_again(session: Session) -> None:
+    world = simulator.RolloutSimulator()
+    operation = make_update(session, world, UpdateAction.RESTART)
+    await operation.prepare()
+    operation.stop()
+    assert not (await execute_operation(operation))[0].succeeded
+    await operation.prepare()
+    assert (await execute_operation(operation))[0].succeeded
 
 
 async def test_member_down_is_obstacle_to_restart(session: Session) -> None:
@@ -223,21 +262,17 @@ async def test_member_down_is_obstacle_to_restart(session: Session) -> None:
     world.servers["zk-0"].broken = True
     preview = await make_update(session, world, UpdateAction.RESTART).prepare()
     assert preview.confirmation == "zk"
-    assert any("2 of 3 voters serve" in obstacle for obstacle in preview.obstacles)
+    assert ObstacleCode.MEMBERS in list_codes(preview)
 
 
 async def test_update_history_is_view_only(session: Session) -> None:
     world = simulator.RolloutSimulator()
     preview = await HistoryOperation(make_rollout_service(session, world), world.make_ensemble()).prepare()
-    assert (preview.view_only, preview.can_start, preview.obstacles) == (True, False, ())
-    assert "3 of 3 on zk-old" in join_rows(preview.rows)
-    assert "zookeeper:3.8 -> zookeeper:3.9" in join_rows(preview.rows)
+    assert preview.is_view_only
+    assert "zookeeper:3.8 -> zookeeper:3.9" in format_document(preview.document)
     view_only = FakeOperation(can_start=False)
-    view_only.preview = replace(view_only.preview, view_only=True)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = await open_operation(pilot, view_only)
-        assert "· read-only" in read_screen(pilot)
-        assert "stands in its way" not in read_screen(pilot)
         await pilot.press("s")
         assert pilot.app.screen is screen
 
@@ -246,8 +281,8 @@ async def test_undo_previews_reverted_changes(session: Session) -> None:
     world = simulator.RolloutSimulator()
     operation = make_update(session, world, UpdateAction.UNDO)
     preview = await operation.prepare()
-    text = join_rows(preview.rows)
-    assert "Back to revision 1" in text
+    text = format_document(preview.document)
+    assert "revision 1" in text
     assert "zookeeper:3.9 -> zookeeper:3.8" in text
     result, _ = await execute_operation(operation)
     assert result.succeeded
@@ -256,14 +291,14 @@ async def test_undo_previews_reverted_changes(session: Session) -> None:
 async def test_resume_needs_open_update_and_pause_sets_partition(session: Session) -> None:
     world = simulator.RolloutSimulator()
     preview = await make_update(session, world, UpdateAction.RESUME).prepare()
-    assert (preview.can_start, preview.obstacles) == (False, ("No update is open",))
+    assert preview.is_view_only
     pause = make_update(session, world, UpdateAction.PAUSE)
     assert (await pause.prepare()).can_start
     result, _ = await execute_operation(pause)
     assert result.succeeded
     assert world.partition == 3
     preview = await make_update(session, world, UpdateAction.PAUSE).prepare()
-    assert preview.obstacles == ("It is held already, at partition 3",)
+    assert preview.is_view_only
 
 
 async def test_rejected_pause_reports_error(session: Session) -> None:
@@ -280,14 +315,13 @@ async def test_set_resources_is_blocked_without_matching_container(session: Sess
     resources = ResourceRequirements({"cpu": "300m"})
     preview = await make_update(session, simulator.RolloutSimulator(), UpdateAction.SET_RESOURCES, resources).prepare()
     assert not preview.can_start  # the simulated StatefulSet's document has no container
-    assert preview.obstacles == ("There is no container zookeeper",)
+    assert list_codes(preview) == [ObstacleCode.INVALID_REQUEST]
 
 
 async def test_read_only_mode_prevents_restart(world: FakeWorld, tmp_path: Path) -> None:
     read_only_session = world.make_session(tmp_path, read_only=True)
     preview = await make_update(read_only_session, simulator.RolloutSimulator(), UpdateAction.RESTART).prepare()
-    reason = read_only_session.settings.read_only_reason.removesuffix(".")
-    assert (preview.can_start, preview.obstacles) == (False, (reason,))
+    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.READ_ONLY])
 
 
 async def test_palette_lists_updates_and_validates_resources_form(session: Session) -> None:
@@ -296,21 +330,16 @@ async def test_palette_lists_updates_and_validates_resources_form(session: Sessi
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         commands = {c.title: c for c in get_main_screen(pilot).get_palette_commands()}
-        assert {
-            "Updates and their history",
-            "Restart every member",
-            "Undo the last update",
-            "Pause an update",
-        } <= commands.keys()
-        commands["Change CPU or memory"].callback()
+        assert {HISTORY_TITLE, *ACTION_TITLES.values()} <= commands.keys()
+        commands[ACTION_TITLES[UpdateAction.SET_RESOURCES]].callback()
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, ResourcesFormScreen))
         await pilot.press("enter")
-        await wait_until(pilot, lambda: "✗ nothing was asked for" in read_screen(pilot))
+        await wait_until(pilot, lambda: "✗ " in read_screen(pilot))
         await pilot.press(*"cpu=many", "enter")
-        await wait_until(pilot, lambda: "is not an amount" in read_screen(pilot))
+        await wait_until(pilot, lambda: "'many'" in read_screen(pilot))
         await pilot.press(*(["backspace"] * 4), *"300m", "enter")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
-        await wait_until(pilot, lambda: "Change CPU or memory of zk" in read_screen(pilot))
+        await wait_until(pilot, lambda: ACTION_TITLES[UpdateAction.SET_RESOURCES] in read_screen(pilot))
 
 
 async def test_unexpected_error_ends_operation_and_warns_of_unknown_outcome(session: Session) -> None:
@@ -324,8 +353,8 @@ async def test_unexpected_error_ends_operation_and_warns_of_unknown_outcome(sess
         await open_operation(pilot, FakeFailingOperation())
         await open_confirmation(pilot)
         await pilot.press("y")
-        await wait_until(pilot, lambda: "zktui failed while doing this (LookupError)" in read_screen(pilot))
+        await wait_until(pilot, lambda: "LookupError" in read_screen(pilot))
         assert get_app(pilot).operation_runner.active_run is None
-        assert "may have been carried out" in " ".join(read_screen(pilot).split())
+        assert get_app(pilot).operation_runner.latest.result.is_unknown
         assert "hunter2" not in read_screen(pilot)
     assert len(list(session.settings.state_dir.glob("fault-*.txt"))) == 1

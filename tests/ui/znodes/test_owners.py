@@ -20,7 +20,7 @@ from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence
         ("/brokers/ids/1", {"endpoints": ["PLAINTEXT://k-1:9092"]}, "Kafka broker 1 at PLAINTEXT://k-1:9092"),
         ("/prod/brokers/ids/1", {"host": "k-1", "port": 9092}, "Kafka broker 1 at k-1:9092"),
         ("/brokers/ids/1", None, "Kafka broker 1"),
-        ("/controller", {"version": 1, "brokerid": 2}, "The Kafka controller is broker 2"),
+        ("/controller", {"version": 1, "brokerid": 2}, "Kafka controller: broker 2"),
         (
             "/brokers/topics/t",
             {"partitions": {"0": [1, 2], "1": [2, 1]}},
@@ -81,8 +81,8 @@ async def test_lock_names_holder_and_waiters_in_order(
     paths = ("/locks/a-lock-0000000003", "/locks/b-lock-0000000001=me", "/locks/c-lock-0000000002=[red]worker")
     async with open_znode_pane(world, session, *paths, size=(160, 20)) as (driver, pilot):
         await driver.press(pilot, "down", "right")
-        assert "Lock held by 10.9.9.9:7; 2 wait: [red]worker, pod default/zk-0" in driver.read_screen()
+        assert "10.9.9.9:7; 2 waiting: [red]worker, pod default/zk-0" in driver.read_screen()
         await driver.press(pilot, "right")
         assert driver.tree.cursor == "/locks/a-lock-0000000003"
         assert "Ephemeral: session 0xa of pod default/zk-0" in driver.read_screen()
-        assert "2 before it: lock held by 10.9.9.9:7; 2 wait: " in driver.read_screen()
+        assert "behind 2: lock held by 10.9.9.9:7" in driver.read_screen()

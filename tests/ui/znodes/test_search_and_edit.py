@@ -52,7 +52,7 @@ async def test_find_streams_matches_and_enter_goes_to_znode(
         await pilot.press("F")
         await type_text(pilot, "red")
         await pilot.press("enter")
-        await wait_for_texts(driver, "/app/one", "/app/two/deep", "…Red wine…", "2 found in", "all read")
+        await wait_for_texts(driver, "/app/one", "/app/two/deep", "…Red wine…", "2 found", "complete")
         await pilot.press("down", "enter")
         await wait_until(lambda: driver.tree.cursor == "/app/two/deep", "the cursor to reach the match")
 
@@ -60,7 +60,7 @@ async def test_find_streams_matches_and_enter_goes_to_znode(
 async def test_subtree_sizes_are_listed(world: FakeWorld, memory: FakeSharedClient, tmp_path: Path) -> None:
     async with open_znode_pane(world, make_shared_session(world, memory, tmp_path)) as (driver, pilot):
         await pilot.press("T")
-        await wait_for_texts(driver, "/other", "500 B", "/app", "15 B", "all read")
+        await wait_for_texts(driver, "/other", "500 B", "/app", "15 B", "complete")
         await pilot.press("escape")
 
 
@@ -74,12 +74,12 @@ async def test_edit_shows_diff_and_undo_restores_value(
         await wait_for_texts(driver, "-red", "+redder", "/app/one · v0")
         assert memory.nodes["/app/one"].data == b"red", "nothing is written before the confirmation"
         await pilot.press("y")
-        await wait_for_texts(driver, "Wrote /app/one. U undoes it.")
+        await wait_for_texts(driver, "version 1", "Press U")
         assert memory.nodes["/app/one"].data == b"redder", "the editor's trailing newline is stripped"
         assert editor_inputs == ["red"]
         await wait_until(lambda: read_lines(driver.data_view)[0][1:] == "redder", "the new value")
         await pilot.press("U")
-        await wait_for_texts(driver, "Undo the last change?", "set /app/one")
+        await wait_for_texts(driver, "Undo 'set /app/one'")
         await pilot.press("y")
         await wait_until(lambda: memory.nodes["/app/one"].data == b"red", "the old value")
 
@@ -97,7 +97,7 @@ async def test_concurrent_change_is_merged_and_never_overwritten(
         await wait_until(lambda: len(editor_inputs) == 2, "the editor to reopen")
         assert editor_inputs[1] == merge_with_markers("mine", "theirs")
         assert has_conflict_markers(editor_inputs[1])
-        await wait_for_texts(driver, "-theirs", "+both", "Another client changed it meanwhile")
+        await wait_for_texts(driver, "-theirs", "+both", "Another client")
         assert memory.nodes["/app/one"].data == b"theirs"
         await pilot.press("y")
         await wait_until(lambda: memory.nodes["/app/one"].data == b"both", "the merged value")
@@ -123,7 +123,7 @@ async def test_delete_counts_znodes_and_requires_full_path(
     async with open_znode_pane(world, make_shared_session(world, memory, tmp_path)) as (driver, pilot):
         await driver.press(pilot, "down")
         await pilot.press("D")
-        await wait_for_texts(driver, "Delete /app?", "5 znodes", "1 live ephemeral znode of session", "10.0.0.7")
+        await wait_for_texts(driver, "Delete /app?", "5 znodes", "/app/live", "10.0.0.7")
         await type_text(pilot, "/ap")
         await pilot.press("enter")
         assert "/app" in memory.nodes
@@ -132,7 +132,7 @@ async def test_delete_counts_znodes_and_requires_full_path(
         await wait_until(lambda: "/app" not in memory.nodes, "the deletion")
         await wait_for_texts(driver, "Deleted 5 znodes.", "app  deleted")
         await pilot.press("U")
-        await wait_for_texts(driver, "Undo the last change?")
+        await wait_for_texts(driver, "Undo 'rm -r /app'")
         await pilot.press("y")
         await wait_until(lambda: "/app/two/deep" in memory.nodes, "the restored znodes")
         assert "/app/live" not in memory.nodes, "an ephemeral znode is not restored"
@@ -166,7 +166,7 @@ async def test_create_adds_znode_and_selects_it(world: FakeWorld, memory: FakeSh
 async def test_read_only_mode_disables_edit_keys(world: FakeWorld, memory: FakeSharedClient, tmp_path: Path) -> None:
     session = make_shared_session(world, memory, tmp_path, read_only=True)
     async with open_znode_pane(world, session, size=(250, 20)) as (driver, pilot):
-        assert "find below" in driver.list_footer_hints()
+        assert "search subtree" in driver.list_footer_hints()
         assert not {"edit", "create", "delete", "undo"} & set(driver.list_footer_hints())
         await driver.press(pilot, "down", "E", "C", "D", "delete", "U")
         assert not driver.app.query_one(Input).has_focus

@@ -14,7 +14,16 @@ from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from tests.ui.znodes.test_search_and_edit import stub_editor, wait_for_texts
 from tests.unit.znodes.editing import apply_edit
 from tests.unit.znodes.fake_client import FakeZnodeClient
-from zktui.core.interfaces.znodes import AclEntry, ConnectionLostError, CreateMode, CreateOp, DeleteOp, Login, SetDataOp
+from zktui.core.interfaces.znodes import (
+    AclEntry,
+    ConnectionLostError,
+    CreateMode,
+    CreateOp,
+    DeleteOp,
+    Login,
+    SetDataOp,
+    ZnodeErrorReason,
+)
 from zktui.tui.znodes import pipe
 from zktui.znodes.acl import OPEN_ACL, parse_acl
 from zktui.znodes.edit.apply_diff import build_diff_edit, find_selection_error, gather_differences
@@ -90,21 +99,21 @@ async def test_recursive_acl_change_can_be_undone(browser_factory, memory):
     before = memory.dump()
     async with browser_factory("/app/two") as type_keys:
         await type_keys("A", "ACL of /app/two", "world:anyone:cdrwa")
-        await type_keys("^uworld:anyone:ra\tyes\n", "Change the ACL of 2 znodes", "world:anyone:ra")
+        await type_keys("^uworld:anyone:ra\tyes\n", "2 znodes", "world:anyone:ra")
         await type_keys("/app/two\n", "Changed the ACL of 2 znodes")
         assert memory.nodes["/app/two/deep"].acl == (AclEntry(17, "world", "anyone"),)
-        await type_keys("U", "Undo the last change?")
+        await type_keys("U", "Undo 'acl")
         await type_keys("y", "Undone")
     assert memory.dump() == before
 
 
 async def test_copy_and_move_never_overwrite_existing_znodes(browser_factory, memory):
     async with browser_factory("/app") as type_keys:
-        await type_keys("c2\n", "Copy /app?", "4 znodes")
+        await type_keys("c2\n", "Copy /app to /app2?", "4 znodes")
         await type_keys("y", "Copied 4 znodes to /app2", "Znodes  /app2")
         await type_keys("M")
         await type_keys("^u/app\n", "/app already exists")
-        await type_keys("M3\n", "Move /app2?")
+        await type_keys("M3\n", "Move /app2 to /app23?")
         await type_keys("/app2\n", "Moved 4 znodes")
     assert memory.children["/"] == {"app", "app23"}
     assert memory.nodes["/app23/two/deep"].data == b"\xff\x00"
@@ -124,8 +133,8 @@ async def test_import_restores_only_selected_differences(browser_factory, memory
         await type_keys(f"^u{file}\n", "Exported 4 znodes")
         memory.commit_as_other_client(SetDataOp("/app/one", b"green", 0), SetDataOp("/app/two", b"black", 0))
         await type_keys(f"I{file}\n", "2 differ, 2 same", "conflict: data", "-green", "+red")
-        await type_keys(" \n", "Overwrite 1 znode")
-        await type_keys("/app\n", "Made 1 change")
+        await type_keys(" \n", "Overwrites 1 znode")
+        await type_keys("/app\n", "Applied 1 change")
         assert [memory.nodes[path].data for path in ("/app/one", "/app/two")] == [b"red", b"black"]
         file.write_bytes(gzip.compress(gzip.decompress(file.read_bytes()))[:-30])
         await type_keys(f"I{file}\n", "The export is damaged")
@@ -133,16 +142,16 @@ async def test_import_restores_only_selected_differences(browser_factory, memory
 
 async def test_znode_changed_since_comparison_is_not_overwritten(browser_factory, memory):
     async with browser_factory("/app") as type_keys:
-        await type_keys("=zk-2:/app\n", "3 differ", "only here")
+        await type_keys("=zk-2:/app\n", "3 differ", "deletes")
         memory.commit_as_other_client(SetDataOp("/app/one", b"newer", 0))
-        assert "Delete 2" not in await type_keys("a\n", "Overwrite 1 znode")
-        await type_keys("/app\n", "changed in the meantime")
+        assert "deletes 2" not in await type_keys("a\n", "Overwrites 1 znode")
+        await type_keys("/app\n", ZnodeErrorReason.BAD_VERSION.label)
     assert memory.nodes["/app/one"].data == b"newer"
 
 
 async def test_read_only_mode_compares_but_applies_nothing(browser_factory, memory):
     async with browser_factory("/app", read_only=True) as type_keys:
-        await type_keys("AIcM=default/zk:/app/two\n", "only there")
+        await type_keys("AIcM=default/zk:/app/two\n", "creates")
         assert "apply" not in await type_keys("a \n")
     assert not memory.commits
 
@@ -153,20 +162,20 @@ async def test_login_is_verified_first_and_password_is_never_shown(browser_facto
         await type_keys("\tdigest:ann\twrong\n", "refused the credentials", "digest:ann")
         await type_keys("\t\t")
         assert "s3cret" not in await type_keys("^us3cret")
-        await type_keys("\n", "/app/one · by zk-0 as ann", "red")
+        await type_keys("\n", "/app/one · via zk-0 as ann", "red")
     assert memory.logins[-1] == Login("digest", "ann", "s3cret")
 
 
 async def test_member_without_quorum_can_be_read_and_is_labeled(browser_factory):
     async with browser_factory("/app/one") as type_keys:
         await type_keys("L", "Connect")
-        await type_keys("zk-2\n", "/app/one · by zk-2 (no quorum", "│ old")
+        await type_keys("zk-2\n", "/app/one · via zk-2 (no quorum", "│ old")
 
 
 async def test_binary_value_is_edited_as_hex(browser_factory, memory, monkeypatch):
     stub_editor(monkeypatch, lambda text: f"{text} 1", lambda text: f"{text}b")
     async with browser_factory("/app/two/deep") as type_keys:
-        await type_keys("E", "not pairs of hex digits")
+        await type_keys("E", "Invalid hex")
         await type_keys("e", "+ff 00 1b")
         await type_keys("y", "Wrote")
     assert memory.nodes["/app/two/deep"].data == b"\xff\x00\x1b"
@@ -219,7 +228,7 @@ async def test_znode_recreated_during_confirmation_is_not_deleted(browser_factor
         await type_keys("D", "Delete /app?")
         assert not memory.is_alive, "no session stays open during the confirmation"
         memory.commit_as_other_client(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN_ACL))
-        await type_keys("/app\n", "changed in the meantime")
+        await type_keys("/app\n", ZnodeErrorReason.BAD_VERSION.label)
     assert memory.nodes["/app/one"].data == b"theirs"
 
 

@@ -117,7 +117,7 @@ def test_moved_queue_continues_its_sequence_or_plan_warns(server, top, run, high
     server.create(f"{queue}/item-{highest:010}")
     assert ("not its sequence counter" in run("rm", "-r", queue, "--plan").out) == (steps is None)
     plan = run("mv", queue, target, "--plan").out
-    assert (f"to {highest + 1} (1000 steps)" if steps else "sequence counter is not advanced") in plan
+    assert (f"to {highest + 1} (1000 steps)" if steps else "NodeExists") in plan
     assert run("mv", queue, target).code == 0
     next_item = server.create(f"{target}/item-", sequence=True)
     assert int(next_item[-10:]) == (highest + 1 if steps else 1)

@@ -18,7 +18,6 @@ from zktui.operations.rollout.manifest import to_yaml
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
 from zktui.util.document import FAILED, Paragraph, Styled, TextStyle, build_section
-from zktui.util.text import format_count
 
 STATUS_MARKS = {
     ApplyStatus.CREATED: Styled("+", TextStyle.GOOD),
@@ -96,12 +95,12 @@ def _build_partial_result(plan: DeployPlan, result: DeployResult) -> OperationRe
         text = f"Deploy failed: {failed.title} was rejected. {to_sentence(failed.error)}"
     applied = sum(outcome.status.is_accepted for outcome in result.results)
     notes = [
-        f"Applied {applied} of {format_count(len(plan.results), 'object')}. Nothing was rolled back.",
+        f"Applied {'at least ' * result.is_unknown}{applied} of {len(plan.results)} objects. They are kept.",
         "It is safe to run the same deploy again.",
     ]
     steps: list[tuple[str, str]] = []
     if plan.replaces_members:
-        notes.append("The rollout is paused. No member is restarted.")
+        notes.append("The rollout is paused. No member will be restarted.")
         steps.append(("Resume the rollout", format_rollout_command("resume", plan.spec.name, plan.spec.namespace)))
     details = (build_section("", (Paragraph(note, indent=1) for note in notes)), build_next_steps(steps))
     return OperationResult(False, text, details, result.is_unknown)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from zktui.core import command_hints
 from zktui.core.zookeeper.types import Member, ServerMode
-from zktui.operations.rollout.member_order import describe_quorum, describe_role, list_outdated, plan_order
+from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
 from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode
 from zktui.operations.rollout.revisions import Revision
 from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
@@ -39,10 +39,9 @@ MEMBER_COLUMNS = (
 )
 REVISION_COLUMNS = (
     TableColumn("REVISION", align_right=True),
-    TableColumn("NAME", drop_priority=3),
-    TableColumn("CREATED", drop_priority=2),
+    TableColumn("HASH"),
+    TableColumn("CREATED"),
     TableColumn("MEMBERS", align_right=True),
-    TableColumn("CHANGE-CAUSE", drop_priority=1),
 )
 UNPAUSED_CAUSES = (
     AbortCause.PARTITION_CHANGED,
@@ -87,18 +86,20 @@ def build_status_preview(snapshot: RolloutSnapshot) -> OperationPreview:
 
 
 def build_history_document(revisions: Sequence[Revision], snapshot: RolloutSnapshot) -> Document:
-    """List the revisions, newest last. Below the list come the members and the changes of each, newest first."""
+    """List the revisions, newest last. Below the list come the members, cause and changes of each, newest first."""
     if not revisions:
         return (build_section("", Paragraph("No revisions found.")),)
     members = {r.name: [m.pod.name for m in snapshot.members if m.pod.revision == r.name] for r in revisions}
+    prefix = f"{snapshot.ensemble.name}-"
     rows = tuple(
-        (str(r.number), r.name, r.created, "?" if snapshot.failed else str(len(members[r.name])), r.cause or "<none>")
+        (str(r.number), r.name.removeprefix(prefix), r.created, "?" if snapshot.failed else str(len(members[r.name])))
         for r in revisions
     )
     sections = (
         build_section(
-            f"Revision {revision.number}",
-            Paragraph(f"Running on {join_names(members[revision.name])}") if members[revision.name] else None,
+            f"Revision {revision.number} ({revision.name})",
+            Paragraph(f"Members: {', '.join(members[revision.name]) or ('unknown' if snapshot.failed else 'none')}"),
+            Paragraph(f"Change cause: {revision.cause}") if revision.cause else None,
             (Paragraph(line) for difference in revision.changes for line in difference.format_lines()),
         )
         for revision in reversed(revisions)
@@ -113,7 +114,7 @@ def _build_member_table(snapshot: RolloutSnapshot) -> Table:
             member.pod.name,
             member.pod.status,
             "yes" if member.pod.ready else Styled("no", TextStyle.WARNING),
-            Styled(describe_role(member), TextStyle.LEADER if member.role is ServerMode.LEADER else role_style),
+            Styled(member.role.label, TextStyle.LEADER if member.role is ServerMode.LEADER else role_style),
             Styled("no", TextStyle.WARNING) if snapshot.is_outdated(member) else "yes",
         )
 
@@ -181,7 +182,7 @@ def build_rollout_result(result: RolloutResult, name: str, namespace: str) -> Op
     if not is_done and result.outdated:
         steps += [("Resume the rollout", "resume"), *([] if result.rollback else [("Or roll back", "undo")])]
         if result.cause not in UNPAUSED_CAUSES:
-            note = Paragraph("The rollout is paused. No other member is restarted.", indent=1)
+            note = Paragraph("The rollout is paused. No more members will be restarted.", indent=1)
     details = (
         build_section("", note, Fields(tuple(_iter_statistics(result)), indent=1)),
         build_next_steps((action, format_rollout_command(verb, name, namespace)) for action, verb in steps),
@@ -198,7 +199,7 @@ def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
     if result.min_serving is not None:
         yield "Elections", str(result.elections)
         voters = format_count(result.min_serving, "voter")
-        yield "Fewest up", f"{voters} confirmed (some were unreachable)" if result.min_serving_uncertain else voters
+        yield "Minimum up", f"{voters} confirmed (some were unreachable)" if result.min_serving_uncertain else voters
 
 
 def build_next_steps(steps: Iterable[tuple[str, str]]) -> Section:

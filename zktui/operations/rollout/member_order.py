@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import Member, ServerMode, parse_ordinal
+from zktui.core.zookeeper.types import Member, parse_ordinal
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 
 
@@ -73,17 +73,13 @@ def is_pod_deleted(snapshot: RolloutSnapshot, name: str, uid: str) -> bool:
     return member is None or member.pod.is_terminating or member.pod.uid != uid
 
 
-def describe_role(member: Member) -> str:
-    return "unreachable" if member.role is ServerMode.UNREACHABLE else member.role.value
-
-
 def describe_member(snapshot: RolloutSnapshot, member: Member) -> str:
     """Return a member's state, such as `Running, Ready, follower, up to date`."""
     if member.pod.is_terminating:
         return "Terminating"
     ready = "Ready" if member.pod.ready else "not Ready"
     template = "outdated" if snapshot.is_outdated(member) else "up to date"
-    return f"{member.pod.status}, {ready}, {describe_role(member)}, {template}"
+    return f"{member.pod.status}, {ready}, {member.role.label}, {template}"
 
 
 def describe_quorum(snapshot: RolloutSnapshot) -> str:

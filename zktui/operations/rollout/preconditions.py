@@ -12,7 +12,6 @@ from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
 from zktui.maintenance.state.lease_lock import wait_until_free
-from zktui.operations.rollout.member_order import describe_role
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.util.text import format_count
 
@@ -142,7 +141,7 @@ def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bo
         yield Obstacle(ObstacleCode.MEMBERS, f"Only {quorum.serving}/{quorum.voters} voters are up")
     for member in snapshot.members:
         if not snapshot.is_serving(member):
-            reason = member.report.error or describe_role(member)
+            reason = member.report.error or member.role.label
             yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not up: {reason}")
         elif not member.pod.ready:
             yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not Ready")

@@ -28,6 +28,7 @@ from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_heading, build_row
 from zktui.tui.widgets.pane import Pane
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.document import FAILED, Document, Paragraph, Styled, TextStyle, build_section
 from zktui.util.text import format_time
 
@@ -37,11 +38,12 @@ MAX_CONFIRMED_PROBLEMS = 3
 """The number of problems that the confirmation repeats. The preview lists them all."""
 
 
-class OperationScreen(CancelOnRemoveMixin, Screen[None]):
+class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
     """Previews an operation and shows its progress. Closing the screen stops nothing, and reopening shows the run."""
 
     ERROR_SUBJECT = "The operation screen"
     ERROR_HINT = "Press r to reload. A running operation continues."
+    GUARDED_KEYS: ClassVar[frozenset[str]] = frozenset({"enter", "s", "x"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "start", "Start"),
         Binding("s", "start", "Start", show=False),
@@ -134,17 +136,16 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
             self._pane.set_title_spans(f"{self._operation.title} ", Span("… loading", Tone.WAITING))
         else:
             self._page.show(build_document_rows(self._preview.document))
-            self._pane.set_title_spans(
-                f"{self._operation.title} ", Span("· nothing changed yet" if self._preview.can_start else "", Tone.DIM)
-            )
+            note = " · nothing changed yet" if self._preview.can_start else ""
+            self._pane.set_title_spans(self._operation.title, Span(note, Tone.DIM))
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        if action == "start" and self._preview is not None and self._preview.is_view_only:
+        if action == "start" and (self._run is not None or (self._preview is not None and self._preview.is_view_only)):
             return False
         if action == "start":
-            return True if self._run is None and self._preview is not None and self._preview.can_start else None
+            return True if self._preview is not None and self._preview.can_start else None
         if action == "stop":
             return self._run is not None and self._run.result is None and self._operation.can_stop
         if action == "reload":
@@ -173,7 +174,7 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         get_app(self).push_screen(dialog, on_answered)
 
     def _confirm(self, preview: OperationPreview) -> None:
-        rows = build_document_rows(_build_confirmation(preview), full_names=True)
+        rows = build_document_rows(_build_confirmation(preview), full_names=True, margin=0)
         confirmation, title = preview.confirmation, f"{self._operation.title}?"
         dialog = ConfirmScreen(
             title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.problems or confirmation)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.tui.support.format import LEADER_MARK
 from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import PageRow, build_heading, build_row, build_table_rows
+from zktui.tui.widgets.page import PageRow, build_row, build_table_rows
 from zktui.util.document import Block, Command, Document, Fields, Hint, Paragraph, Table, Text, TextStyle, split_text
 
 STYLE_TONES = {
@@ -19,16 +19,16 @@ STYLE_TONES = {
 }
 
 
-def build_document_rows(document: Document, *, full_names: bool = False) -> list[PageRow]:
-    """Build the sections with a blank row between them. Confirmations pass `full_names`."""
+def build_document_rows(document: Document, *, full_names: bool = False, margin: int = 1) -> list[PageRow]:
+    """Build the sections with a blank row between them. Confirmations pass `full_names`, and no `margin`."""
     rows: list[PageRow] = []
     for section in document:
-        margin = 3 if section.title else 1
-        body = [row for block in section.blocks for row in _build_block(block, margin, shorten=not full_names)]
+        indent = margin + (2 if section.title else 0)
+        body = [row for block in section.blocks for row in _build_block(block, indent, shorten=not full_names)]
         if body and rows:
             rows.append(build_row())
         if body and section.title:
-            rows.append(build_heading(section.title))
+            rows.append(build_row(Span(" " * margin + section.title, Tone.STRONG)))
         rows += body
     return rows
 

@@ -52,7 +52,7 @@ class PlanDialog:
         if question.optional and not protection and not plan.has_warnings:
             return True
         title = f"{format_title(plan.edit)}?"
-        rows = build_document_rows(build_plan_document(plan, _MAX_SHOWN), full_names=True)
+        rows = build_document_rows(build_plan_document(plan, _MAX_SHOWN), full_names=True, margin=0)
         confirmation = path if question.must_type_path or protection else ""
         return self._task.ask(
             lambda: ConfirmScreen(

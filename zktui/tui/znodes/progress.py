@@ -24,6 +24,7 @@ from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import Pane
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
 from zktui.znodes.progress import Progress, StoppedError
@@ -141,11 +142,12 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
 DiffAnswer = Literal["write", "edit"]
 
 
-class DiffScreen(ErrorBoundaryMixin, Screen[DiffAnswer | None]):
+class DiffScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, Screen[DiffAnswer | None]):
     """Shows the diff of a change to a value, and asks whether to write it."""
 
     ERROR_SUBJECT = "The diff"
     ERROR_HINT = "Nothing was changed. Press esc to close it."
+    GUARDED_KEYS: ClassVar[frozenset[str]] = frozenset({"y"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "answer('write')", "Write"),
         Binding("e,E", "answer('edit')", "Edit again", key_display="e"),

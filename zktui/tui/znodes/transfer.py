@@ -20,6 +20,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.tui.znodes.confirm import EditQuestion
 from zktui.tui.znodes.edit import ZnodeEditor
 from zktui.tui.znodes.progress import build_diff_lines
@@ -103,11 +104,12 @@ class SubtreeEditor(ZnodeEditor):
         return self._report_result(execution)
 
 
-class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
+class ComparisonScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, Screen[list[Difference] | None]):
     """Shows a row for each znode that differs. The result is the differences that the user chose to apply here."""
 
     ERROR_SUBJECT = "The comparison"
     ERROR_HINT = "Nothing was changed. Press esc to close it."
+    GUARDED_KEYS: ClassVar[frozenset[str]] = frozenset({"enter"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("a", "mark_all", "Select all except deletions"),
         Binding("enter", "apply", "Apply selected"),

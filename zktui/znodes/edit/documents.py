@@ -102,8 +102,8 @@ def _format_totals(plan: EditPlan) -> str:
     return f"{text[0].upper()}{text[1:]}."
 
 
-def _format_znodes(count: int) -> str:
-    return f"{count:,} znode{'' if count == 1 else 's'}"
+def _format_znodes(count: int, noun: str = "znode") -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def _build_remainder(count: int, limit: int) -> Iterator[Paragraph]:
@@ -131,7 +131,7 @@ def _describe_sessions(plan: EditPlan, limit: int) -> Iterator[Paragraph]:
         client = f" (client {plan.clients[session]})" if session in plan.clients else ""
         example = f"{', such as' if count > 1 else ':'} {plan.session_examples[session]}"
         yield Paragraph(
-            f"Live session {session}{client} loses {format_count(count, 'ephemeral znode')}{example}", WARNING
+            f"Live session {session}{client} loses {_format_znodes(count, 'ephemeral znode')}{example}", WARNING
         )
     yield from _build_remainder(len(plan.sessions), limit)
 

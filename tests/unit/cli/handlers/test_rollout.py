@@ -2,32 +2,32 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import RolloutSimulator
+from tests.unit.operations.rollout.test_service import FakeApplyClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request
-from zktui.cli.handlers.deploy import format_preview
-from zktui.cli.handlers.rollout import format_history, format_status, is_idle
+from zktui.cli.handlers.deploy import run_deploy
+from zktui.cli.handlers.rollout import is_idle
 from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
     build_read_error,
     build_result_fields,
     check_obstacles,
     confirm_change,
-    format_result,
     get_exit_code,
 )
 from zktui.cli.parser import build_parser
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict
-from zktui.operations.rollout.diff import Difference
 from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode
-from zktui.operations.rollout.revisions import parse_revisions
 from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.util.errors import BlockedError, ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
 
@@ -53,7 +53,7 @@ def test_deploy_rejects_member_count_that_is_not_odd(argv: tuple[str, ...], caps
     with pytest.raises(SystemExit) as exc_info:
         parse_args("deploy", *argv)
     assert exc_info.value.code == 2
-    assert "is not an odd number" in capsys.readouterr().err
+    assert "odd" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("argv", [("--size", "big"), ("--cpu", "-1"), ("--memory", "0"), ("--heap", "lots")])
@@ -65,11 +65,11 @@ def test_deploy_rejects_invalid_quantities(argv: tuple[str, ...]) -> None:
 @pytest.mark.parametrize(
     ("argv", "message"),
     [
-        (("--name", "My Zoo"), "'My Zoo' is no name"),
-        (("--size", "10"), "too small for a volume"),
-        (("--heap", "2G"), "does not fit the 1Gi of memory"),
-        (("--image", "a b"), "is no image"),
-        (("--storage-class", "x y"), "no name of a storage class"),
+        (("--name", "My Zoo"), "'My Zoo'"),
+        (("--size", "10"), "64 MiB"),
+        (("--heap", "2G"), "heap"),
+        (("--image", "a b"), "'a b'"),
+        (("--storage-class", "x y"), "storageclass"),
     ],
 )
 def test_deploy_rejects_invalid_spec_with_reason(argv: tuple[str, ...], message: str) -> None:
@@ -125,47 +125,13 @@ def test_failed_read_maps_to_matching_error(reply: Any, error: type[Exception]) 
     assert isinstance(build_read_error(reply, "StatefulSet zk"), error)
 
 
-def test_rollout_result_text_and_exit_code() -> None:
-    done = RolloutResult(RolloutStatus.DONE, "3 members were replaced.", 46.4, ("zk-2", "zk-1", "zk-0"), (), 2, 2)
-    assert format_result(done, "zk") == "3 members were replaced. 46 s, 2 elections, 2 voters serving at worst."
-    assert get_exit_code(done) == 0
-    blocked = RolloutResult(
-        RolloutStatus.BLOCKED, "waited 60 s in vain for zk-2 to be back", 61.0, (), ("zk-0", "zk-1")
-    )
-    assert "On the old template still: zk-0, zk-1. The update is held" in format_result(blocked, "zk")
-    assert "zktui rollout resume zk" in format_result(blocked, "zk")
+def test_rollout_result_exit_code_and_fields() -> None:
+    assert get_exit_code(RolloutResult(RolloutStatus.DONE, "", 46.4)) == 0
+    blocked = RolloutResult(RolloutStatus.BLOCKED, "", 61.0, (), ("zk-0", "zk-1"))
     assert get_exit_code(blocked) == 3
     assert get_exit_code(RolloutResult(RolloutStatus.FAILED, "no", 0.0, forbidden=True)) == 4
     assert get_exit_code(RolloutResult(RolloutStatus.STOPPED, "stopped", 0.0)) == 130
     assert build_result_fields(blocked)["left"] == ["zk-0", "zk-1"]
-
-
-async def test_status_and_history_text_output() -> None:
-    world = RolloutSimulator(leader="zk-0", partition=3, update_revision="zk-new")
-    snapshot = await read_snapshot(world.make_ensemble(), world.make_clients())
-    lines = format_status(snapshot).splitlines()
-    assert lines[0] == "default/zk   0 of 3 on zk-new, held below ordinal 3"
-    assert lines[1] == "3 of 3 voters serve, leader zk-0"
-    assert "zk-2  Running, Ready, follower, old template" in lines[4]
-    assert lines[-1].startswith("From the highest ordinal down, which leaves the leader for the last")
-
-    def make_revision(number: int, name: str, image: str) -> dict[str, Any]:
-        template = {"spec": {"containers": [{"name": "zk", "image": image}]}}
-        owners = [{"uid": "sts-zk"}]
-        metadata = {"name": name, "ownerReferences": owners, "creationTimestamp": "2026-01-01T00:00:00Z"}
-        return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}
-
-    revisions = parse_revisions(
-        [make_revision(1, "zk-old", "a:1"), make_revision(2, "zk-new", "a:2\x1b[31m")], "sts-zk"
-    )
-    history = format_history(revisions, snapshot)
-    assert "1   zk-old   2026-01-01T00:00:00Z   zk-0, zk-1, zk-2   <none>" in history
-    assert '.spec.containers[name="zk"].image: a:1 -> a:2␛[31m' in history
-    with_cause = replace(revisions[0], cause="because\nof that")
-    lines = format_history((with_cause, *revisions[1:]), snapshot).splitlines()
-    assert [line.split()[0] for line in lines[:3]] == ["REVISION", "1", "2"], "a multiline cause takes one row"
-    assert lines[3].startswith("    .spec.containers")
-    assert format_history((), snapshot) == "There is no revision."
 
 
 @pytest.mark.parametrize(
@@ -182,29 +148,24 @@ async def test_status_is_idle_when_nothing_will_replace_pods(world: RolloutSimul
     assert is_idle(snapshot) is idle
 
 
-def test_preview_shows_each_apply_result() -> None:
-    service = {"kind": "Service", "metadata": {"name": "zk-hs"}}
-    outcomes = (
-        ApplyResult("service/zk-hs", service, ApplyStatus.CREATED, after=service),
-        ApplyResult("configmap/zk-scripts", {}, ApplyStatus.UNCHANGED),
-        ApplyResult(
-            "statefulset.apps/zk", {}, ApplyStatus.CONFIGURED, (Difference(".spec.a", "1", "2"),), replaces_members=True
-        ),
-        ApplyResult("service/zk-cs", {}, ApplyStatus.CONFLICT, conflicts=(FieldConflict('"kubectl"', ".spec.b"),)),
-        ApplyResult(
-            "service/zk-x", {}, ApplyStatus.CONFLICT, conflicts=(FieldConflict('"zktui" using v1', ".spec.c"),)
-        ),
-        ApplyResult("poddisruptionbudget.policy/zk-pdb", {}, ApplyStatus.REFUSED, error="no\x1b[31m"),
-    )
-    assert format_preview(outcomes, full=False).splitlines() == [
-        "+ service/zk-hs",
-        "= configmap/zk-scripts",
-        "~ statefulset.apps/zk   (its members are replaced)",
-        "    .spec.a: 1 -> 2",
-        "! service/zk-cs",
-        '    .spec.b is set otherwise by "kubectl"',
-        "! service/zk-x",
-        "    .spec.c is set otherwise by an earlier change of zktui",
-        "! poddisruptionbudget.policy/zk-pdb: no␛[31m",
-    ]
-    assert "    kind: Service" in format_preview(outcomes, full=True).splitlines()
+@pytest.mark.parametrize(
+    ("reply", "result", "exit_code"),
+    [
+        (NoResponse("cut", 0.0), "unknown", 1),
+        (Rejection(422, "Invalid", "no", 0.0), "refused", 1),
+        (Rejection(403, "Forbidden", "no", 0.0), "refused", 4),
+    ],
+)
+async def test_deploy_tells_lost_reply_from_rejection(reply, result, exit_code, capsys) -> None:
+    class FailingClient(FakeApplyClient):
+        async def apply(self, resource, document, *, force=False, dry_run=False):
+            return await super().apply(resource, document, force=force, dry_run=True) if dry_run else reply
+
+    world = RolloutSimulator()
+    clients = replace(world.make_clients(), objects=FailingClient(world, "statefulsets"))
+    session = Mock(rollouts=RolloutService(clients, read_only=False))
+    session.configure_mock(**{"settings.all_namespaces": False, "context.namespace": "default", "context.context": "c"})
+    assert await run_deploy(session, build_deploy_request(parse_args("deploy", "-y", "-o", "json"))) == exit_code
+    output = capsys.readouterr()
+    assert json.loads(output.out)["result"] == result
+    assert ("unknown" in output.err) is (result == "unknown")

@@ -81,7 +81,7 @@ async def test_accept_outage_does_not_accept_loss_of_standalone_data(tmp_path: P
 async def test_storage_drill_is_rejected_during_foreign_disruption(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.world.disruption_targets.add(harness.world.leader)
-    with pytest.raises(RunStartError, match=harness.world.leader):
+    with pytest.raises(RunStartError, match="EvictionByEvictionAPI"):
         await run_storage_drill(harness)
     assert harness.objects.changes == []
 

@@ -268,12 +268,9 @@ def test_undo_skips_znodes_changed_since_and_restores_rest(tmp_path):
         CreateOp("/c", b"", OPEN_ACL),
     ]
     client.reopen().commit([*concurrent_ops, CreateOp("/e/theirs", b"", OPEN_ACL)])
-    assert undo_last(client, tmp_path) == {
-        "/a": "it has been changed since",
-        "/b": "it has been recreated since",
-        "/c": "it has been changed since",
-        "/e": "it has children that stay",
-    }
+    skipped = undo_last(client, tmp_path)
+    causes = {"/a": "modified", "/b": "recreated", "/c": "modified", "/e": "children"}
+    assert skipped.keys() == causes.keys() and all(cause in skipped[path] for path, cause in causes.items())
     expected = FakeZnodeClient().populate(a=b"theirs", b=b"theirs", c=b"", d=b"3", e__theirs=b"")
     assert client.dump() == expected.dump()
 

@@ -45,7 +45,7 @@ HBASE_PROTOBUF = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x9
         (JAVA_OBJECT, "java", "Java serialization, version 5"),
         (HBASE_PROTOBUF, "HBase protobuf", "1 {"),
         (b"\x0a\x04host\x10\x05", "protobuf", '1: "host"'),
-        (b"\x28\xb5\x2f\xfd\x00\x01", "zstd, not unpacked › hex", "000000  28b52ffd 0001"),
+        (b"\x28\xb5\x2f\xfd\x00\x01", "zstd, not decompressed › hex", "000000  28b52ffd 0001"),
         # Values that only resemble an encoded format.
         (b"abcdefghijklmnopqrstuvwx", "text", "abcdefghijklmnopqrstuvwx"),
         (b"0123456789012345", "text", "0123456789012345"),
@@ -91,7 +91,7 @@ def test_decompression_bomb_is_truncated(monkeypatch: pytest.MonkeyPatch) -> Non
         assert tracemalloc.get_traced_memory()[1] < 10 << 20
     finally:
         tracemalloc.stop()
-    assert rendered.label.startswith("gzip › gzip › text, cut at ")
+    assert rendered.label.startswith("gzip › gzip › text, truncated at ")
 
 
 @pytest.mark.parametrize("seed", range(10))

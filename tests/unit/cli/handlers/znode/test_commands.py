@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.znodes.fake_client import SESSION_ID, FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.cli.commands.znode import _build_connection_flags, build_handler
 from zktui.cli.handlers.znode.auth import build_credentials
 from zktui.cli.handlers.znode.context import CommandContext, ZnodeRequest, run_in_thread
@@ -68,7 +68,7 @@ async def test_json_output_has_one_object_per_znode(run_znode: ZnodeRunner, capf
 async def test_missing_and_unreadable_znodes_have_distinct_exit_codes(
     run_znode: ZnodeRunner, tree: FakeZnodeClient
 ) -> None:
-    with pytest.raises(ZktuiError, match="/x: it does not exist") as missing:
+    with pytest.raises(ZktuiError, match=r"/x: .*not exist") as missing:
         await run_znode("get", "/x")
     assert missing.value.exit_code == EXIT_FAILED
     tree.nodes["/app/a"].acl = (AclEntry(2, "world", "anyone"),)
@@ -84,26 +84,21 @@ async def test_grep_output_and_exit_codes_match_grep(run_znode: ZnodeRunner, cap
 
 
 async def test_recursive_rm_shows_plan_and_can_be_undone(
-    run_znode: ZnodeRunner, tree: FakeZnodeClient, capfd: pytest.CaptureFixture[str]
+    run_znode: ZnodeRunner, tree: FakeZnodeClient, capfd: pytest.CaptureFixture[str], snapshot
 ) -> None:
     tree.put("/app/e", b"", CreateMode.EPHEMERAL)
     before = set(tree.nodes)
     assert await run_znode("rm", "-r", "/app", "--plan") == 0
-    assert capfd.readouterr().out == (
-        "Plan for rm -r /app:\n"
-        "  Delete 6 znodes, 14 B of data\n"
-        f"  1 live ephemeral znode of session 0x{SESSION_ID:x} (client 10.0.0.7:40000): /app/e\n"
-        "  Undo cannot restore /app/e: it is ephemeral\n"
-        "Changes:\n" + "".join(f"  delete /app{name}\n" for name in ("", "/a", "/b", "/c", "/c/d", "/e"))
-    )
-    with pytest.raises(UsageError, match="no terminal to confirm on"):
+    assert capfd.readouterr().out == snapshot
+    with pytest.raises(UsageError, match="--yes"):
         await run_znode("rm", "-r", "/app")
     assert set(tree.nodes) == before
     assert await run_znode("rm", "-r", "/app", "--yes") == 0
     assert set(tree.nodes) == {"/"}
     assert await run_znode("undo", "--yes") == EXIT_BLOCKED
     assert set(tree.nodes) == before - {"/app/e"}
-    assert "Not restored: /app/e: it was ephemeral" in capfd.readouterr().out
+    output = capfd.readouterr()
+    assert "/app/e" in output.out and "znode undo" in output.err
 
 
 async def test_recursive_rm_requires_full_path_as_confirmation(
@@ -165,7 +160,7 @@ async def test_protected_znode_rejects_overwrite_acl_change_and_move(
 async def test_read_only_rejects_every_change(
     run_znode: ZnodeRunner, tree: FakeZnodeClient, argv: tuple[str, ...]
 ) -> None:
-    with pytest.raises(UsageError, match="because of --read-only"):
+    with pytest.raises(UsageError, match="--read-only"):
         await run_znode(*argv, read_only=True)
     assert (tree.commits, tree.requests) == ([], 0)
 
@@ -174,9 +169,9 @@ async def test_read_only_rejects_every_change(
 @pytest.mark.parametrize(
     ("argv", "expected"),
     [
-        (("rm", "/app/a"), "Delete 1 znode, 7 B of data\n"),
-        (("set", "/app/a", "x"), "Overwrite 1 znode, 1 B of data\n"),
-        (("create", "/app/new", "xy"), "Create 1 znode, 2 B of data\n"),
+        (("rm", "/app/a"), "delete /app/a\n"),
+        (("set", "/app/a", "x"), "write  /app/a\n"),
+        (("create", "/app/new", "xy"), "create /app/new\n"),
     ],
 )
 async def test_plan_for_one_znode_changes_nothing(
@@ -200,7 +195,7 @@ async def test_plan_reports_protected_znode_without_changing_it(
 ) -> None:
     tree.populate(cluster__id=b"abc")
     assert await run_znode(*argv, "--plan") == 0
-    assert "  Protected: /cluster/id (the id of a Kafka cluster" in capfd.readouterr().out
+    assert "/cluster/id is protected" in capfd.readouterr().out
     assert await run_znode(*argv, "--plan", "-o", "json") == 0
     assert list(json.loads(capfd.readouterr().out)["protected"]) == ["/cluster/id"]
     with pytest.raises(ZktuiError, match="/cluster/id is protected"):
@@ -231,7 +226,7 @@ async def test_export_can_be_diffed_and_imported(
     assert await run_znode("diff", "/app", "/new/app", "-u") == 1
     assert capfd.readouterr().out.startswith("~ /a  data (7 B, 5 B)\n    --- left\n")
     for flag in ("--plan", "--yes"):
-        with pytest.raises(ZktuiError, match="1 znode would get other data") as conflict:
+        with pytest.raises(ZktuiError, match="--overwrite") as conflict:
             await run_znode("import", "/new/app", file, flag)
         assert conflict.value.exit_code == EXIT_BLOCKED
     assert await run_znode("import", "/new/app", file, "--yes", "--overwrite", "--only", "/new/app/a") == 0
@@ -250,7 +245,7 @@ async def test_import_with_delete_makes_subtree_match_export(
     await run_znode("set", "/app/a", "other")
     capfd.readouterr()
     assert await run_znode("import", "/app", file, "--delete", "--overwrite", "--plan") == 0
-    assert "Delete 3 znodes, 3 B of data\n" in capfd.readouterr().out
+    assert capfd.readouterr().out.count("  delete /app/") == 3
     assert await run_znode("import", "/app", file, "--delete", "--overwrite", "--yes") == 0
     assert await run_znode("diff", "/app", f"file:{file}") == 0
     assert await run_znode("undo", "--yes") == 0
@@ -325,7 +320,7 @@ def test_direct_connection_imports_no_kubernetes_or_tui_modules() -> None:
     argv = ["znode", "ls", "/", "--connect", f"127.0.0.1:{port}"]
     code = f"import sys; from zktui.cli.main import main; print(main({argv!r}), *sys.modules)"
     result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert result.stderr == f"zktui: no member serves (127.0.0.1:{port}: connection refused).\n"
+    assert f"127.0.0.1:{port}" in result.stderr and "refused" in result.stderr
     loaded = result.stdout.split()
     assert loaded[0] == "1" and "kazoo.client" in loaded
     unneeded = ("zktui.clients.kube", "zktui.tui", "kubernetes", "urllib3", "textual", "rich", "yaml", "aiohttp")
@@ -344,8 +339,8 @@ async def test_watch_warns_that_unreadable_znodes_are_not_reported(
         tree.nodes["/app"].acl = (AclEntry(2, "world", "anyone"),)
     assert await run_znode("watch", "/app") == EXIT_INTERRUPTED
     err = capfd.readouterr().err
-    assert "reports no changes to znodes that your login cannot read" in err
-    assert ("The ACL of /app forbids reading it" in err) != readable
+    assert "3.8.4" in err
+    assert ("--auth" in err) != readable
 
 
 async def test_stat_only_commands_fetch_no_values(run_znode: ZnodeRunner, tree: FakeZnodeClient) -> None:
@@ -358,7 +353,7 @@ async def test_du_lists_largest_subtrees_then_total(run_znode: ZnodeRunner, capf
     assert await run_znode("du", "/app", "--top", "2") == 0
     out, err = capfd.readouterr()
     assert [line.split()[::3] for line in out.splitlines()[1:]] == [["7", "/app/a"], ["7", "/app/b"], ["14", "/app"]]
-    assert err.startswith("1 smaller subtree left out")
+    assert err.startswith("1 ") and "--top" in err
 
 
 async def test_many_ephemeral_znodes_do_not_hide_another_undo_warning(
@@ -376,4 +371,4 @@ async def test_many_ephemeral_znodes_do_not_hide_another_undo_warning(
 async def test_export_reports_replaced_file(run_znode: ZnodeRunner, tmp_path: Path, capfd) -> None:
     for replaces in (False, True):
         assert await run_znode("export", "/app", "--file", str(tmp_path / "app.jsonl")) == 0
-        assert ("replaced the previous file" in capfd.readouterr().err) == replaces
+        assert ("(replaced" in capfd.readouterr().err) == replaces
