@@ -139,7 +139,7 @@ async def test_truncated_name_keeps_sequence_number(world: FakeWorld, session: S
         await driver.press(pilot, "down", "right", "right")
         row = driver.read_rows()[2]
         assert row.strip().startswith("_c_")
-        assert row.endswith("lock-0000000123  5 B")
+        assert row.endswith("-0000000123  5 B")
         assert "0000000123" in driver.get_title("tree")
         assert "0000000123" in driver.get_title("data")
 

@@ -103,7 +103,7 @@ async def test_recursive_acl_change_can_be_undone(browser_factory, memory):
         await type_keys("/app/two\n", "Changed the ACL of 2 znodes")
         assert memory.nodes["/app/two/deep"].acl == (AclEntry(17, "world", "anyone"),)
         await type_keys("U", "Undo 'acl")
-        await type_keys("y", "Undone")
+        await type_keys("y", "Undid")
     assert memory.dump() == before
 
 

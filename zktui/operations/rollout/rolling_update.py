@@ -277,7 +277,7 @@ class RollingUpdate:
         if not on_delete:
             await self._patch(build_release_patch(self._document))
         updated = format_count(len(self._replaced), "member")
-        return f"Updated {updated}." if self._replaced else "All members were already up to date."
+        return f"Updated {updated}." if self._replaced else "No member needed a restart."
 
     async def _replace_next(self) -> bool:
         """Replace the next outdated member, and wait until it has rejoined. Return False when none is left.

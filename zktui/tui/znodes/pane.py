@@ -226,7 +226,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             spans.append(Span(f" · via {member}" if member and not self._stale_since else "", Tone.DIM))
         else:
             user = f" as {route.credentials.login.user}" if route.credentials.login else ""
-            spans.insert(0, Span(f" · by {member or route.address or route.member or 'any'}{user}", Tone.WAITING))
+            spans.insert(0, Span(f" · via {member or route.address or route.member or 'any'}{user}", Tone.WAITING))
         available = self._tree_pane.size.width - 12 - sum(measure_width(span.text) for span in spans)
         cursor = elide_middle(sanitize(self._tree.cursor), max(20, available))
         self._tree_pane.set_title_spans(Span("Znodes", Tone.STRONG), Span(f"  {cursor}"), *spans)
