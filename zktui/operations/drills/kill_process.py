@@ -111,7 +111,7 @@ def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now
                 reason = describe_active_update(observation.value, pods)
         if reason:
             return Gate(GateName.RECOVERY, GateStatus.WAITING, reason, at)
-    evidence = f"No rollout in progress; {pod.node} is Ready"
+    evidence = f"none in progress; {pod.node} is Ready"
     return Gate(GateName.RECOVERY, GateStatus.OK, evidence, snapshot.at)
 
 
