@@ -81,7 +81,7 @@ def run_edit(
     except ProtectedZnodesError as error:
         flags = shlex.join(arg for path in islice(error.reasons, _MAX_SHOWN) for arg in ("--unprotect", path))
         action = "To delete it anyway" if error.deletes else "To change it anyway"
-        raise BlockedError(str(error), f"Nothing was changed. {action}, add {flags}") from None
+        raise BlockedError(str(error), f"Nothing was changed. {action}, add: {flags}") from None
     ctx.clear_progress()
     return _report_outcome(ctx, result, confirmation, presentation)
 
