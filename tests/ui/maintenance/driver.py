@@ -9,6 +9,7 @@ from textual.pilot import Pilot
 from tests.ui.helpers import wait_until
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
+from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page
 
@@ -28,6 +29,10 @@ class WizardDriver:
         await self.pilot.pause()
 
     async def press(self, *keys: str) -> None:
+        """Press the keys as a user who has read the screen."""
+        screen = self.app.screen
+        if isinstance(screen, RunScreen):
+            await wait_until(self.pilot, lambda: screen.key_guard.is_open or not screen.is_active)
         await self.pilot.press(*keys)
         await self.pilot.pause()
 
@@ -37,7 +42,10 @@ class WizardDriver:
 
     @property
     def banner_label(self) -> str:
-        return self.app.screen.query_one(StatusBanner).headline.label
+        screen = self.app.screen
+        if isinstance(screen, RunScreen):
+            return screen.view.headline.label if screen.view is not None else ""
+        return screen.query_one(StatusBanner).headline.label
 
     def read_page(self, name: str) -> str:
         return self.app.screen.query_one(f"#{name}", Page).text

@@ -13,6 +13,7 @@ from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.model.client_impact import ClientImpact
+from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.run import (
     POWERED_OFF_CONFIRMATION,
     Action,
@@ -60,6 +61,7 @@ class FakeEngine:
         self.members = members
         self.journal = MemoryJournal()
         self.probe: ProbeSummary | None = None
+        self.exec_output = ExecOutput()
         self.commands: list[RunCommand] = []
         self._subscribers: set[asyncio.Event] = set()
 
@@ -185,12 +187,12 @@ def make_gate(name: GateName, status: GateStatus = GateStatus.OK, evidence: str 
     evidence_text = (
         evidence
         or {
-            GateName.BUDGET: "zk-pdb allows 1, status current",
-            GateName.QUORUM: "2 of 3 voters remain, a majority is 2",
-            GateName.RECOVERY: "no rollout, zk-0 and zk-1 are ready, revision is current",
-            GateName.PLACEMENT: "node-4 can take it",
-            GateName.SETTLED: "no member has moved yet",
-            GateName.ALONE: "lease held, no other disruption on node-3",
+            GateName.BUDGET: "PDB allows 1 disruption (3 healthy, minimum 2)",
+            GateName.QUORUM: "2/3 up without zk-2 (quorum needs 2)",
+            GateName.RECOVERY: "No rollout in progress",
+            GateName.PLACEMENT: "Can be scheduled on node-4",
+            GateName.SETTLED: "No member has moved yet",
+            GateName.ALONE: "No other drain or eviction in progress",
         }[name]
     )
     return Gate(name, status, evidence_text, NOW - 0.4, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
@@ -224,6 +226,7 @@ def make_run_at_node_3(
         NodeStep.HOLD: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4)),
         NodeStep.UNCORDON: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4), (NodeStep.HOLD, 41.0)),
         NodeStep.REJOIN: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.HOLD, 41.0), (NodeStep.UNCORDON, 0.2)),
+        NodeStep.STOPPED: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4)),
     }.get(step, DURATIONS)
     node = NodeRun("node-3", "uid-node-3", step, pod_runs, cordoned, NOW - 9.3, durations)
     pending_nodes = (NodeRun("node-1", "uid-node-1"), NodeRun("node-2", "uid-node-2"))
@@ -253,14 +256,14 @@ def make_blocked_run(name: GateName) -> Run:
     """Return a run whose member is blocked by the named gate, with messages like the engine's."""
     details: dict[GateName, tuple[str, str, Action | None]] = {
         GateName.BUDGET: (
-            "zk-pdb allows 0: needs 2 healthy, has 2",
-            "zk-0 becomes Ready, or the budget asks for less",
-            Action(ActionKind.OVERRIDE, "zk-2", "send the eviction all the same: the server decides"),
+            "PDB allows 0 disruptions (2 healthy, minimum 2)",
+            "Waiting for zk-0 to become Ready",
+            Action(ActionKind.OVERRIDE, "zk-2", "send the eviction anyway"),
         ),
         GateName.QUORUM: (
-            "without zk-2 only zk-1 of 3 voters serves, a majority is 2; zk-0 is silent (timed out after 1.5 s)",
-            "zk-0 serves again",
-            Action(ActionKind.OVERRIDE, "zk-2", "let zk-2 go without a majority"),
+            "Evicting zk-2 would lose quorum: zk-0 is unreachable",
+            "Waiting for zk-0 to rejoin",
+            Action(ActionKind.OVERRIDE, "zk-2", "evict zk-2 anyway"),
         ),
         GateName.RECOVERY: (
             "a rolling update of zk is under way (1 of 3 updated); it deletes pods without asking any budget",
@@ -340,7 +343,7 @@ def make_waiting_run() -> Run:
     settled = make_gate(
         GateName.SETTLED,
         GateStatus.WAITING,
-        "zk-0 rejoined 4 s ago and must serve for 10 s",
+        "zk-0 is in its stabilization period",
         progress=(4.2, 10.0),
         closed_since=NOW - 4.2,
     )
@@ -354,7 +357,7 @@ def make_member_down_run(step: PodStep, **changes: object) -> Run:
     if step is PodStep.SCHEDULED:
         fields |= {"successor": PodKey("default", "zk-2", "uid-new"), "successor_node": "node-4"}
     return make_run_at_node_3(
-        NodeStep.DRAIN,
+        NodeStep.DRAINED if step.is_deleted else NodeStep.DRAIN,
         (*make_drained_pods(), make_zk2_run(step, **(fields | changes))),
         degraded_since=NOW - 7.0,
         spare=0,
@@ -420,6 +423,7 @@ def make_ended_run(status: RunStatus) -> Run:
     if status is RunStatus.ABORTED:
         return make_run_at_node_3(
             NodeStep.STOPPED,
+            (*make_drained_pods(), make_rejoined_pod()),
             status=status,
             ended_at=NOW,
             message="Aborted. Still cordoned: node-3. To undo it: kubectl uncordon node-3",
@@ -428,7 +432,7 @@ def make_ended_run(status: RunStatus) -> Run:
     pod = make_zk2_run(
         PodStep.SCHEDULED, evicted_at=NOW - 300, deleted_at=NOW - 290, note="looks for a leader since 4 min 20 s"
     )
-    reason = "zk-2 did not come back within 5 min"
+    reason = "zk-2 did not rejoin within --timeout 5m"
     return make_run_at_node_3(
         NodeStep.STOPPED, (*make_drained_pods(), pod), status=status, ended_at=NOW, message=f"{reason}.", reason=reason
     )
@@ -448,7 +452,7 @@ STATES: dict[str, Callable[[], Run]] = {
     "stuck": make_stuck_run,
     "dead-node": make_dead_node_run,
     "deleted": lambda: make_member_down_run(PodStep.DELETED),
-    "scheduled": lambda: make_member_down_run(PodStep.SCHEDULED, note="Ready, looks for a leader"),
+    "scheduled": lambda: make_member_down_run(PodStep.SCHEDULED, note="starting: no leader yet"),
     "drained": lambda: make_run_at_node_3(NodeStep.DRAINED, (*make_drained_pods(), make_rejoined_pod())),
     "hold": make_hold_run,
     "hold-unschedulable": lambda: make_hold_run(unschedulable=True),
@@ -485,14 +489,14 @@ def make_engine(run: Run) -> FakeEngine:
     engine.probe = ProbeSummary(5760, 0, 0.1, {pod.name: 0.1 for pod in ZK_PODS}, sessions)
     entries = (
         ("plan", "4 nodes: node-4, node-3, node-1, node-2"),
-        ("cordon", "cordon node-3"),
-        ("evict", "evict web-0 (uid-web-0)"),
-        ("gone", "web-0 is gone"),
+        ("cordon", "Cordoning node-3"),
+        ("evict", "Evicting web-0"),
+        ("gone", "Pod web-0 deleted"),
         (
             "reply",
-            "evict zk-2: 429, Cannot evict pod as it would violate the pod's disruption budget. [/needs] 2 healthy",
+            "Eviction of zk-2 rejected: Cannot evict pod as it would violate the pod's disruption budget. [/needs] 2 healthy",
         ),
-        ("budget", "zk-pdb allows 0 (2 healthy, 2 needed)"),
+        ("budget", "PDB allows 0 disruptions (2 healthy, minimum 2)"),
     )
     for index, (kind, text) in enumerate(entries):
         engine.journal.append(JournalEvent(0, TIMESTAMP - 180 + 20 * index, kind, text))

@@ -12,7 +12,7 @@ from textual.widgets import Static
 
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.text import Span, elide_middle, sanitize, to_content
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
@@ -20,6 +20,7 @@ from zktui.tui.widgets.footer import KeyBar
 T = TypeVar("T")
 MIN_SPLIT_WIDTH = 100
 MIN_SPLIT_HEIGHT, TALL_HEIGHT = 28, 45
+MIN_HEADING_WIDTH = 26
 STAGES = ("choose", "review", "run")
 
 
@@ -27,14 +28,14 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
     """A screen with a title line and a footer. It has the CSS class `-narrow` if panes do not fit side by side."""
 
     ERROR_SUBJECT = "This screen"
-    ERROR_HINT = "A run in progress continues. esc leaves the screen; open it again to reload."
+    ERROR_HINT = "A run in progress is not affected. Press esc, and open the screen again."
     STAGE: ClassVar[int | None] = 0
     """The screen's index in `STAGES`, or None if it is not one of the stages."""
     DEFAULT_CSS = """
     WizardScreen { background: $background; }
     WizardScreen #title { height: 1; background: $panel; }
     WizardScreen #heading { width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; }
-    WizardScreen #context { width: auto; max-width: 50%; text-wrap: nowrap; text-overflow: ellipsis; }
+    WizardScreen #context { width: auto; text-wrap: nowrap; }
     WizardScreen #body { height: 1fr; }
     WizardScreen Page, WizardScreen Grid {
         border-top: solid $border;
@@ -54,7 +55,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
         with Horizontal(id="title") as title:
             apply_context_color(title, self.session.config.resolve_context(self.session.context.context).banner)
             yield Static(id="heading")
-            yield Static(self._render_context(), id="context")
+            yield Static(id="context")
         yield from self.compose_body()
         yield KeyBar()
 
@@ -75,6 +76,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
     def fit_to_size(self) -> None:
         self.set_class(self.size.width < MIN_SPLIT_WIDTH or self.size.height < MIN_SPLIT_HEIGHT, "-narrow")
         self.set_class(self.size.height >= TALL_HEIGHT, "-tall")
+        self.query_one("#context", Static).update(self._render_context())
 
     def replace_with(self, screen: Screen[None]) -> None:
         """Replace this screen with another."""
@@ -93,8 +95,10 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
             self.query_one("#heading", Static).update(to_content(*title))
 
     def _render_context(self) -> Content:
-        context = self.session.context
-        spans = [Span(f" {context.context} ", Tone.DIM)]
+        """Show the context, which has priority over the heading. If it is still too long, its end is kept."""
+        room = get_app(self).size.width - MIN_HEADING_WIDTH
+        name = elide_middle(sanitize(self.session.context.context), max(MIN_HEADING_WIDTH, room))
+        spans = [Span(f" {name} ", Tone.DIM)]
         if self.session.maintenance.read_only:
             spans.append(Span(" READ-ONLY ", Tone.WAITING))
         return to_content(*spans)

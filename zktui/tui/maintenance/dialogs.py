@@ -13,115 +13,131 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, NodeStep, PodRun, Run
+from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, GateStatus, NodeRun, NodeStep, PodRun, Run
 from zktui.maintenance.state.exec_process import KILL_DELAY
+from zktui.tui.maintenance.panels.gates import capitalize_action
+from zktui.tui.maintenance.panels.safety import end_sentence
+from zktui.tui.support.format import STOP_MARK, WAIT_MARK
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.text import join_names
+from zktui.util.text import format_count, summarize_names
 
 
-def _build_line(text: str, tone: Tone = Tone.PLAIN) -> PageRow:
+def build_line(text: str, tone: Tone = Tone.PLAIN) -> PageRow:
     return build_row("", [Span(text, tone)])
 
 
-def _to_sentence(text: str) -> str:
-    return f"{text[:1].upper()}{text[1:]}."
+def build_warning(text: str) -> PageRow:
+    return build_row([Span("! ", Tone.WAITING)], [Span(text, Tone.WAITING)])
+
+
+def describe_next_node(run: Run) -> str:
+    remaining = run.nodes[run.current + 1 :]
+    return f"The run continues with {remaining[0].name}." if remaining else "This is the last node, so the run ends."
 
 
 def build_uncordon_dialog(action: Action, run: Run) -> ConfirmScreen:
     """Confirm uncordoning a node other than the current one. Unless it was cordoned ahead, its name must be typed."""
-    lines = [_build_line(_to_sentence(action.text), Tone.STRONG)]
-    title = f"Uncordon {action.target}?"
+    lines = [build_line(end_sentence(capitalize_action(action)), Tone.STRONG)]
+    title = "Uncordon this node?"
     if any(node.name == action.target and node.step is NodeStep.LEFT_CORDONED for node in run.nodes):
-        warning = f"! {action.target} was left cordoned because its work is incomplete. It may still go down."
+        warning = "The node was left cordoned because its maintenance is incomplete. It may still go down."
     elif action.target in run.cordoned:
-        lines.append(_build_line("This run has cordoned it ahead. Members may land there, and be moved once more."))
-        return ConfirmScreen(title, lines, "uncordon")
+        lines.append(build_line("This run cordoned the node early. A member that is scheduled there must move twice."))
+        return ConfirmScreen(title, lines, "uncordon", "cancel")
     else:
-        warning = f"! {action.target} was not cordoned by this run: someone may be working on it."
-    return ConfirmScreen(
-        title, [*lines, _build_line(warning, Tone.WAITING)], "uncordon", confirmation=action.target, danger=True
-    )
+        warning = "This run did not cordon the node. Someone may be working on it."
+    lines.append(build_warning(warning))
+    return ConfirmScreen(title, lines, "uncordon", "cancel", confirmation=action.target, danger=True)
 
 
 def build_forced_uncordon_dialog(node: str, run: Run) -> ConfirmScreen:
     """Confirm skipping the heartbeat check of the node that was held."""
     lines = [
-        _build_line(f"{run.awaiting_node}.", Tone.STRONG),
-        _build_line(f"! If {node} is down, the next member may be scheduled there and never start.", Tone.WAITING),
+        build_line(f"Uncordon {node} without waiting for it.", Tone.STRONG),
+        build_line(end_sentence(run.awaiting_node)),
+        build_warning("If the node is down, the next member may be scheduled there and never start."),
     ]
-    return ConfirmScreen(f"Uncordon {node} anyway?", lines, "uncordon", confirmation=node, danger=True)
+    return ConfirmScreen("Uncordon anyway?", lines, "uncordon", "cancel", confirmation=node, danger=True)
 
 
 def build_abort_dialog(run: Run) -> ConfirmScreen:
-    lines = [_build_line("No other change is sent. The request already sent will finish and be reported.")]
+    lines = [build_line("No further changes are made. A request that was already sent still finishes.", Tone.STRONG)]
     if run.node is not None and run.has_running_command:
-        stop = f"The command for {run.node.name} gets SIGTERM, and SIGKILL after {KILL_DELAY:.0f} s."
-        lines.append(_build_line(f"! {stop} Remote work that it started may continue.", Tone.WAITING))
+        stop = f"The command for {run.node.name} gets SIGTERM, and SIGKILL after {KILL_DELAY:.0f}s."
+        lines.append(build_warning(f"{stop} Remote work that it started may continue."))
     if run.cordoned:
-        verb, pronoun = ("stay", "them") if run.cordoned[1:] else ("stays", "it")
-        names = join_names(run.cordoned)
-        warning = f"{names} {verb} cordoned until you uncordon {pronoun}: nothing is uncordoned automatically."
-        lines.append(_build_line(f"! {warning}", Tone.WAITING))
-    return ConfirmScreen("Stop this run?", lines, "stop the run", "keep it running", danger=True, unguarded=True)
+        lines.append(
+            build_warning(f"{summarize_names(run.cordoned)} {'stay' if run.cordoned[1:] else 'stays'} cordoned.")
+        )
+        lines.append(build_line("Press u after the abort to uncordon."))
+    return ConfirmScreen("Abort this run?", lines, "abort", "cancel", danger=True, unguarded=True)
 
 
 OVERRIDE_RISKS = {
-    GateName.BUDGET: "The API server judges the budget itself, and may refuse.",
-    GateName.QUORUM: "The ensemble may lose its quorum.",
-    GateName.RECOVERY: "It may not come back, or not as it was.",
-    GateName.PLACEMENT: "It may have nowhere to run until the node is uncordoned, or come back without its data.",
-    GateName.SETTLED: "The member moved before may not serve yet: the ensemble may lose its quorum.",
-    GateName.ALONE: "Someone else may take another member down at the same time.",
+    GateName.BUDGET: "The API server enforces the PDB too, and may reject the eviction.",
+    GateName.QUORUM: "The ensemble may lose quorum.",
+    GateName.RECOVERY: "The pod may not be recreated, or may restart with a different spec.",
+    GateName.PLACEMENT: "The pod may stay Pending until the node is uncordoned, or restart without its data.",
+    GateName.SETTLED: "The previous member may not be in sync. The ensemble may lose quorum.",
+    GateName.ALONE: "Other maintenance may take a second member down at the same time.",
 }
 """The possible consequence of overriding each gate."""
 
 
 def build_override_dialog(gate: Gate, pod: PodRun) -> ConfirmScreen:
-    """Confirm overriding one gate for one step. The pod's name must be typed."""
-    lines = [
-        _build_line(f"{gate.name.value}: {gate.evidence}", Tone.STRONG),
-        _build_line("This gate alone, for this one step. It is written to the journal."),
-        _build_line(f"! {OVERRIDE_RISKS[gate.name]}", Tone.WAITING),
-    ]
+    """Confirm overriding one gate for one step, and list every gate that is failing. The pod's name must be typed."""
     name = pod.pod.name
-    return ConfirmScreen(f"Evict {name} anyway?", lines, "override", confirmation=name, danger=True)
+    others = [other for other in pod.gates if other.name is not gate.name and other.status is not GateStatus.OK]
+    lines = [
+        build_line(f"Override the {gate.name.label} check for {name}.", Tone.STRONG),
+        _build_gate_line(gate),
+        build_warning(OVERRIDE_RISKS[gate.name]),
+        build_line("Skips only this check, once. The override is recorded in the journal."),
+    ]
+    if others:
+        is_last = all(other.overridden for other in others)
+        lines += [build_line(""), build_line("Also failing:" if is_last else "Also failing, and still enforced:")]
+        lines += map(_build_gate_line, sorted(others, key=lambda other: other.overridden))
+    count = format_count(1 + len(others), "check")
+    return ConfirmScreen(f"{count} failing. Override?", lines, "override", "cancel", confirmation=name, danger=True)
 
 
-def build_skip_dialog(run: Run) -> ConfirmScreen:
+def _build_gate_line(gate: Gate) -> PageRow:
+    suffix = " (already overridden)" if gate.overridden else " (cannot be overridden)" if gate.final else ""
+    is_blocked = gate.status is GateStatus.BLOCKED
+    mark, tone = (STOP_MARK, Tone.BLOCKED) if is_blocked else (WAIT_MARK, Tone.WAITING)
+    return build_row([Span(f"{mark} ", tone)], [Span(f"{gate.name.label}{suffix}: ", tone), Span(gate.evidence)])
+
+
+def build_skip_dialog(run: Run, node: NodeRun) -> ConfirmScreen:
     """Confirm skipping the rest of the current node."""
-    node = run.node
-    name = node.name if node is not None else ""
-    lines: list[PageRow] = []
-    if node is not None and (node.cordoned_by_us or node.step is NodeStep.CORDON):
-        lines.append(_build_line(f"Nothing more is evicted from {name}, and it is uncordoned.", Tone.STRONG))
-        if any(pod.member and pod.evicted_at is not None and pod.rejoined_at is None for pod in node.pods):
-            lines.append(_build_line("Members that are on their way are awaited first."))
+    if node.cordoned_by_us or node.step is NodeStep.CORDON:
+        lines = [build_line(f"Stop draining {node.name} and uncordon it.", Tone.STRONG)]
+        if any(pod.member and pod.step.is_possibly_down for pod in node.pods):
+            lines.append(build_line("The run still waits for evicted members to rejoin."))
     else:
-        lines.append(_build_line(f"{name} stays as it is.", Tone.STRONG))
-    remaining = run.nodes[run.current + 1 :]
-    lines.append(
-        _build_line(f"Then {remaining[0].name} is next." if remaining else "It is the last node: the run ends then.")
-    )
-    return ConfirmScreen(f"Skip {name}?", lines, f"skip {name}", "continue", unguarded=True)
+        lines = [build_line(f"Leave {node.name} unchanged.", Tone.STRONG)]
+    lines.append(build_line(describe_next_node(run)))
+    return ConfirmScreen("Skip this node?", lines, "skip", "cancel", unguarded=True)
 
 
 ACTION_RISKS = {
-    ActionKind.OUT_OF_SERVICE: "Volumes are detached by force: data is damaged if that machine still runs.",
-    ActionKind.DISCARD_MEMBER: "The member's data on that node is lost. It is copied from the other members.",
+    ActionKind.OUT_OF_SERVICE: "Volumes are force-detached. If the machine is still running, data can be corrupted.",
+    ActionKind.DISCARD_MEMBER: "The member's data on that node is lost. The member syncs it again from the leader.",
 }
 
 
 def build_action_dialog(action: Action) -> ConfirmScreen:
     """Confirm an action that zktui can take to open a gate. Its confirmation word, if any, must be typed."""
-    lines = [_build_line(_to_sentence(action.text), Tone.STRONG)]
+    lines = [build_line(end_sentence(capitalize_action(action)), Tone.STRONG)]
     if risk := ACTION_RISKS.get(action.kind):
-        lines.append(_build_line(f"! {risk}", Tone.WAITING))
+        lines.append(build_warning(risk))
     return ConfirmScreen(
-        "Shall zktui do it?", lines, "do it", confirmation=action.confirmation, danger=bool(action.confirmation)
+        "Apply this fix?", lines, "apply", "cancel", confirmation=action.confirmation, danger=bool(action.confirmation)
     )
 
 
@@ -132,9 +148,9 @@ MAX_NOTE_LENGTH = 200
 class NoteScreen(ErrorBoundaryMixin, ModalScreen[str | None]):
     """Edits a run's note. It returns the text, "" to remove the note, or None if the user cancels."""
 
-    ERROR_SUBJECT = "This question"
-    ERROR_HINT = "esc leaves it."
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "cancel", "leave it", show=False)]
+    ERROR_SUBJECT = "This dialog"
+    ERROR_HINT = "Press esc to close it."
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "cancel", "Cancel", show=False)]
     DEFAULT_CSS = """
     NoteScreen { align: center middle; background: $background 60%; }
     NoteScreen > Vertical {
@@ -151,12 +167,12 @@ class NoteScreen(ErrorBoundaryMixin, ModalScreen[str | None]):
     def compose(self) -> ComposeResult:
         with Vertical() as box:
             box.border_title = "Note"
-            yield Static("Shown in the journal, the report, and wherever this run is listed.", markup=False)
-            placeholder = "swapping the disk, ann, back at 15:00"
+            yield Static("Shown in the journal and the report, and to anyone who lists this run.", markup=False)
+            placeholder = "Disk replacement until 15:00 (Ann)"
             yield Input(
                 self._note, placeholder=placeholder, max_length=MAX_NOTE_LENGTH, select_on_focus=False, compact=True
             )
-            keys = (("enter ", "keep it   "), ("esc ", "leave it as it was"))
+            keys = (("enter ", "save   "), ("esc ", "cancel"))
             hints = [span for key, description in keys for span in (Span(key, Tone.KEY), Span(description))]
             yield Static(to_content(*hints))
 

@@ -14,10 +14,14 @@ def describe_work(work: NodeWork, options: Options) -> str:
     if work.problem:
         return "decision needed"
     if work.is_running:
-        return "running the command"
+        return "running --exec"
     if options.exec is not None and work.is_start_due:
-        return "command pending"
-    waits = {Until.REBOOTED: "waiting for reboot", Until.REPLACED: "waiting for replacement", None: "command ended"}
+        return "starting --exec"
+    waits = {
+        Until.REBOOTED: "waiting for reboot",
+        Until.REPLACED: "waiting for node replacement",
+        None: "--exec finished",
+    }
     return waits[options.until]
 
 

@@ -1,1 +1,1 @@
-"""The panels of the maintenance run screen."""
+"""The parts of the run screen. `run_view` derives one state from the run and the cluster, and the panels render it."""

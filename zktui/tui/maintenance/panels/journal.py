@@ -34,8 +34,9 @@ HIDDEN_KINDS = ("renew", "poll")
 def build_rows(events: Sequence[JournalEvent]) -> list[PageRow]:
     return [
         build_row(
-            [Span(f" {format_time(event.timestamp)}  ", Tone.DIM), Span(f"{event.kind:<9} ", Tone.DIM)],
+            [Span(f" {format_time(event.timestamp)} ", Tone.DIM)],
             [Span(event.text, EVENT_TONES.get(event.kind, Tone.PLAIN))],
+            shorten=True,
         )
         for event in events
         if event.kind not in HIDDEN_KINDS

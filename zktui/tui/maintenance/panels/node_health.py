@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from zktui.maintenance.model.node_work import NodeHealth
+from zktui.maintenance.model.run import NodeRun
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -10,32 +11,32 @@ from zktui.util.text import format_duration
 
 LATE_HEARTBEAT_AGE = 20.0
 """The age in seconds from which a heartbeat is highlighted. A kubelet sends one every 10 s."""
+FIRST_READ_SECONDS = 10.0
+"""The seconds at the start of a step in which an unread heartbeat is omitted, because its read is still to come."""
 SEPARATOR = Span(" · ", Tone.DIM)
 
 
 def build_field(name: str, *body: Span) -> PageRow:
-    return build_row([Span(f" {name:<10}", Tone.DIM)], body)
+    return build_row([Span(f" {name:<10}", Tone.DIM)], body, shorten=True)
 
 
-def build_rows(health: NodeHealth | None, now: float) -> list[PageRow]:
+def build_rows(node: NodeRun, now: float) -> list[PageRow]:
     """Build the rows for the node. Values that can no longer be read are not presented as current."""
+    health = node.health
     if health is None:
-        return [build_field("Node", Span("not read yet", Tone.STALE))]
-    before, after = health.before, health.after
-    versions = (
-        ("Kernel", before.kernel_version, after.kernel_version),
-        ("Kubelet", before.kubelet_version, after.kubelet_version),
-    )
+        return []
     if health.gone:
-        rows = [build_field(name, Span(f"was {old or 'not reported'}", Tone.DIM)) for name, old, _ in versions]
-        return [build_field("Node", Span("deleted", Tone.WAITING)), *rows]
-    state = [_format_ready(health), SEPARATOR, _format_heartbeat(health, now), SEPARATOR, _format_boot_id(health)]
-    fields = [("Node", state), *((name, format_version_change(old, new)) for name, old, new in versions)]
+        return [build_field("Node", Span("deleted", Tone.WAITING))]
+    is_new = node.since is not None and now - node.since < FIRST_READ_SECONDS
+    heartbeat = [] if is_new and health.heartbeat_at is None else [SEPARATOR, _format_heartbeat(health, now)]
+    state = [_format_ready(health), *heartbeat, SEPARATOR, _format_boot_id(health)]
+    versions = format_versions(health)
     if not health.read_error:
-        return [build_field(name, *spans) for name, spans in fields]
-    fields[0] = ("Last read", state)
-    error = build_field("Node", Span(f"unreadable: {health.read_error}", Tone.BLOCKED))
-    return [error, *(build_field(name, *(Span(s.text, Tone.STALE) for s in spans)) for name, spans in fields)]
+        return [build_field("Node", *state), build_field("Versions", *versions)]
+    return [
+        build_field("Node", Span(f"cannot be read: {health.read_error}", Tone.BLOCKED)),
+        build_field("Last read", *(Span(span.text, Tone.STALE) for span in (*state, SEPARATOR, *versions))),
+    ]
 
 
 def _format_ready(health: NodeHealth) -> Span:
@@ -48,7 +49,7 @@ def _format_heartbeat(health: NodeHealth, now: float) -> Span:
     if health.heartbeat_at is None:
         return Span("heartbeat unknown", Tone.STALE)
     age = max(0.0, now - health.heartbeat_at)
-    text = f"{age:.0f} s" if age < 10 else format_duration(age)
+    text = f"{age:.0f}s" if age < 10 else format_duration(age)
     return Span(f"heartbeat {text} ago", Tone.WAITING if age >= LATE_HEARTBEAT_AGE else Tone.PLAIN)
 
 
@@ -60,7 +61,14 @@ def _format_boot_id(health: NodeHealth) -> Span:
     return Span("boot ID not reported", Tone.STALE)
 
 
-def format_version_change(before: str, after: str) -> list[Span]:
+def format_versions(health: NodeHealth) -> list[Span]:
+    """Format the kernel and kubelet versions, with the previous ones if they have changed."""
+    before, after = health.before, health.after
+    kernel = _format_version("kernel", before.kernel_version, after.kernel_version)
+    return [*kernel, SEPARATOR, *_format_version("kubelet", before.kubelet_version, after.kubelet_version)]
+
+
+def _format_version(name: str, before: str, after: str) -> list[Span]:
     if before != after:
-        return [Span(f"{before or 'not reported'} → "), Span(after or "not reported", Tone.STRONG)]
-    return [Span(after), Span(" (unchanged)", Tone.DIM)] if after else [Span("not reported", Tone.STALE)]
+        return [Span(f"{name} {before or 'unknown'} → "), Span(after or "unknown", Tone.STRONG)]
+    return [Span(f"{name} {after or 'unknown'}")]

@@ -1,4 +1,4 @@
-"""The at-a-glance status of a run: a safety indicator for the ensemble, and a headline for the run."""
+"""The at-a-glance status of a run: a rating of the ensemble's safety, and a headline for the run."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_work import NodeWork
-from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.node_work import NodeWork, WorkOutcome
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
-from zktui.tui.maintenance.panels.work import describe_wait, is_unverified
-from zktui.util.text import format_duration, join_names
+from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
+from zktui.util.text import format_count, join_names, summarize_names
 
 
 class Severity(enum.StrEnum):
@@ -34,172 +34,178 @@ class Headline(Struct, frozen=True):
     message: str
 
 
-TOLERANCE_CAPTION = ("more may", "be lost")
-
-
 class SafetyIndicator(Struct, frozen=True):
-    """How many more voters can be lost, and whether that is expected. A two-line caption explains the number."""
+    """Whether the ensemble tolerates another failure, and if not, whether that is expected."""
 
     severity: Severity
     sign: str
     label: str
-    big_text: str = ""
-    """The text that is drawn large: a number, or `x` or `?` if no number applies."""
-    caption: tuple[str, str] = TOLERANCE_CAPTION
 
 
-MAX_CAPTION_WIDTH = 11
-UNKNOWN_CAPTION = ("unknown is", "not safe")
-NO_ENSEMBLE_INDICATOR = SafetyIndicator(Severity.IDLE, "–", "NO MEMBERS", "", ("no ensemble", "to judge"))
-
-
-def build_safety_indicator(run: Run, key: EnsembleKey | None, quorum: QuorumStatus | None) -> SafetyIndicator:
+def rate_quorum(quorum: QuorumStatus, *, has_unplanned_loss: bool) -> SafetyIndicator:
     """Rate the ensemble's safety. With no voter to spare, it is amber if the run alone is the cause, and else red."""
-    if quorum is None or key is None:
-        return NO_ENSEMBLE_INDICATOR
     if quorum.health is QuorumHealth.NO_QUORUM:
-        return SafetyIndicator(Severity.BLOCKED, "✖", "NO QUORUM", "x", ("nothing can", "be written"))
+        return SafetyIndicator(Severity.BLOCKED, "✖", "NO QUORUM")
     if quorum.health is QuorumHealth.UNKNOWN:
-        return SafetyIndicator(Severity.WAITING, "?", "UNKNOWN", "?", UNKNOWN_CAPTION)
-    tolerance = str(quorum.failure_tolerance)
+        return SafetyIndicator(Severity.WAITING, "?", "UNKNOWN")
     if quorum.failure_tolerance:
-        return SafetyIndicator(Severity.SAFE, "●", "SAFE", tolerance)
-    if has_unplanned_loss(run, key, quorum):
-        return SafetyIndicator(Severity.BLOCKED, "✖", "DANGER", tolerance)
-    removable = quorum.weighted.removable_ids if quorum.weighted is not None else ()
-    caption = _build_weighted_caption(removable) if removable else TOLERANCE_CAPTION
-    return SafetyIndicator(Severity.WAITING, "▲", "EXPOSED", tolerance, caption)
+        return SafetyIndicator(Severity.SAFE, "●", "SAFE")
+    if has_unplanned_loss:
+        return SafetyIndicator(Severity.BLOCKED, "✖", "DANGER")
+    return SafetyIndicator(Severity.WAITING, "▲", "AT RISK")
 
 
-def _build_weighted_caption(servers: Sequence[int]) -> tuple[str, str]:
-    """Name the servers that can be removed, for a weighted quorum in which not all can."""
-    names = join_names(str(myid) for myid in servers)
-    subject = names if len(names) <= MAX_CAPTION_WIDTH else f"{len(servers)} servers"
-    return subject, "may each go" if servers[1:] else "may go"
+def build_safety_indicator(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> SafetyIndicator:
+    """Rate the ensemble's safety from its counts, for a screen that does not show its members."""
+    return rate_quorum(quorum, has_unplanned_loss=has_unplanned_loss(run, key, quorum))
 
 
-def list_members_down(run: Run) -> tuple[PodRun, ...]:
-    """Return the members that this run has evicted and that are not serving again yet."""
-    return tuple(pod for node in run.nodes for pod in node.pods if pod.member and pod.step.is_down)
+def end_sentence(text: str) -> str:
+    """Add a period if the text lacks one. The first word stays as it is, because it may be a name."""
+    return text if not text or text.endswith((".", "…", "?", "!")) else f"{text}."
 
 
-def build_run_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
-    """Summarize the run. `quorum` is the ensemble's latest status, or None if there is no ensemble."""
-    match run.status:
-        case RunStatus.DONE:
-            return _build_done_headline(run)
-        case RunStatus.FAILED:
-            return Headline(Severity.BLOCKED, "✖", "FAILED", _describe_ending(run, run.reason))
-        case RunStatus.ABORTED:
-            return Headline(
-                Severity.BLOCKED, "✖", "ABORTED", _describe_ending(run, run.reason or "You stopped this run")
-            )
-        case _:
-            return _build_active_headline(run, quorum, now)
+def describe_wait(name: str, work: NodeWork) -> str:
+    """Return a sentence on the work's problem, or on what it is waiting for."""
+    return end_sentence(work.problem or work.waiting_for or f"Checking {name}")
 
 
-def _build_done_headline(run: Run) -> Headline:
-    """Summarize a completed run. It names skipped and unverified nodes, which must not appear maintained."""
+def is_unverified(node: NodeRun) -> bool:
+    """Return whether the node's work ended without proof that it is complete."""
+    return node.work is not None and node.work.outcome not in (None, WorkOutcome.COMPLETED)
+
+
+def count_done_nodes(run: Run) -> int:
+    return sum(node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED) for node in run.nodes)
+
+
+def find_gated_pod(run: Run) -> PodRun | None:
+    """Return the pod that `run.gates` applies to, if any."""
+    gates = run.gates
+    return next((pod for pod in run.node.pods if pod.gates is gates), None) if gates and run.node else None
+
+
+class ClusterFacts(Struct, frozen=True):
+    """What the headline takes from the cluster instead of the run's record."""
+
+    moves: tuple[Move, ...]
+    cordoned: tuple[str, ...]
+    quorum_advice: str = ""
+    """What to do about a lost quorum."""
+    foreign_cordons: tuple[str, ...] = ()
+    """The run's nodes that someone else has cordoned."""
+
+
+def build_run_headline(
+    run: Run, quorum: QuorumStatus | None, now: float, facts: ClusterFacts | None = None
+) -> Headline:
+    """Say what the run is doing or waiting for. `quorum` is that of its least healthy ensemble, if it has one."""
+    facts = facts or ClusterFacts(list_moves(run, {}, now), run.cordoned)
+    if run.status.has_ended:
+        return _build_final_headline(run, facts)
+    if run.aborting:
+        return Headline(Severity.WAITING, "■", "ABORTING", _describe_abort(run))
+    health = quorum.health if quorum is not None else QuorumHealth.QUORUM
+    if health is QuorumHealth.NO_QUORUM:
+        return Headline(Severity.BLOCKED, "✖", "NO QUORUM", facts.quorum_advice or "Evictions paused.")
+    if run.status is RunStatus.PAUSED:
+        return Headline(Severity.WAITING, "‖", "PAUSED", end_sentence(run.reason) or "Press space to resume.")
+    if run.pausing:
+        return Headline(Severity.WAITING, "‖", "PAUSING", "Waiting for the last request to finish.")
+    headline = _build_step_headline(run, facts.moves)
+    is_degraded = health is QuorumHealth.UNKNOWN or any(move.is_missing for move in facts.moves)
+    if is_degraded and headline.severity is Severity.SAFE:
+        return Headline(Severity.WAITING, headline.sign, headline.label, headline.message)
+    return headline
+
+
+def _describe_abort(run: Run) -> str:
+    if run.stopping_command:
+        return "Sent SIGTERM to the command. Waiting for it to exit. Remote work may continue."
+    return "Waiting for the last request to finish."
+
+
+def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
+    """Summarize an ended run. Skipped and unverified nodes are named, so that they do not appear maintained."""
+    counts = f"{count_done_nodes(run)}/{len(run.nodes)} {'node' if len(run.nodes) == 1 else 'nodes'}"
+    cordoned = _describe_nodes(facts.cordoned, "still cordoned")
+    if run.status is RunStatus.FAILED:
+        return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordoned}")
+    if run.status is RunStatus.ABORTED:
+        return Headline(Severity.BLOCKED, "✖", "ABORTED", f"{counts} done.{cordoned}")
     unverified = [node.name for node in run.nodes if is_unverified(node)]
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and node.name not in unverified]
-    if unverified:
-        reason = f"Work not verified on {join_names(unverified)}" + (
-            f". Skipped: {join_names(skipped)}" if skipped else ""
-        )
-        return Headline(Severity.WAITING, "!", "DONE", _describe_ending(run, reason))
-    if not skipped:
-        return Headline(Severity.SAFE, "✔", "DONE", _describe_ending(run, "Every node of the plan is done"))
-    verb = "was" if len(skipped) == 1 else "were"
-    return Headline(
-        Severity.WAITING, "✔", "DONE", _describe_ending(run, f"All but {join_names(skipped)}, which {verb} skipped")
-    )
+    problems = f" Maintenance not verified on {summarize_names(unverified, 2)}." if unverified else ""
+    problems += f" Skipped {summarize_names(skipped, 2)}." if skipped else ""
+    cordoned += _describe_nodes(facts.foreign_cordons, "cordoned, but not by this run")
+    if problems or cordoned:
+        severity = Severity.WAITING if problems else Severity.SAFE
+        return Headline(severity, "!" if problems else "✔", "DONE", f"{counts}.{problems}{cordoned}")
+    return Headline(Severity.SAFE, "✔", "DONE", f"{counts}, all uncordoned.")
 
 
-def _describe_ending(run: Run, reason: str) -> str:
-    """State why the run ended and which nodes remain cordoned. The summary pane has the details."""
-    first = f"{reason}."
-    if not run.cordoned:
-        return f"{first} No node is left cordoned by this run."
-    verb = "is" if len(run.cordoned) == 1 else "are"
-    return f"{first} {join_names(run.cordoned)} {verb} still cordoned."
+def _describe_nodes(names: Sequence[str], state: str) -> str:
+    """Return a sentence with a leading space, or "" if there are no names."""
+    subject = format_count(len(names), "node") if names[2:] else join_names(names)
+    return f" {subject} {'are' if names[1:] else 'is'} {state}." if names else ""
 
 
-def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
-    if quorum is not None and quorum.health is QuorumHealth.NO_QUORUM:
-        message = f"{quorum.describe().capitalize()}. Nothing is evicted until it is back."
-        return Headline(Severity.BLOCKED, "✖", "NO QUORUM", message)
-    if run.stopping_command:
-        return Headline(Severity.WAITING, "■", "STOPPING", "The command received SIGTERM. Remote work may continue.")
-    if run.aborting:
-        return Headline(Severity.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
-    if run.status is RunStatus.PAUSED:
-        reason = f"{run.reason[:1].upper()}{run.reason[1:]}. " if run.reason else ""
-        message = f"{reason}{_describe_members_down(run, now)}" or "Nothing is sent until you resume."
-        return Headline(Severity.WAITING, "‖", "PAUSED", message)
-    if run.pausing:
-        return Headline(Severity.WAITING, "‖", "PAUSING", run.in_flight or "The run pauses after the change under way.")
-    if run.blocked_gates:
-        gate = run.blocked_gates[0]
-        return Headline(Severity.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
-    if run.node is not None and run.node.active_work is not None:
-        return _build_work_headline(run, run.node.name, run.node.active_work)
-    if run.node is not None and run.node.is_held:
-        return _build_hold_headline(run, quorum, now)
-    if run.awaiting_node:
-        return Headline(Severity.WAITING, "…", "WAITING", f"{run.awaiting_node}.")
-    if missing := _describe_members_down(run, now):
-        return Headline(Severity.WAITING, "…", "WAITING", missing)
-    evicting = [pod.pod.name for pod in (run.node.pods if run.node else ()) if pod.member and pod.step is PodStep.EVICT]
-    if evicting:
-        return Headline(Severity.WAITING, "…", "WAITING", f"Asking the server to evict {join_names(evicting)}.")
-    waiting = [gate for gate in run.gates if not gate.is_open]
-    if waiting:
-        return Headline(
-            Severity.WAITING, "…", "WAITING", f"{waiting[0].name.value.capitalize()}: {waiting[0].evidence}"
-        )
-    if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
-        return Headline(
-            Severity.WAITING, "?", "UNKNOWN", f"Quorum is {quorum.describe()}. Nothing is evicted until it is known."
-        )
-    return Headline(Severity.SAFE, "▸", "WORKING", run.message or "Every member serves.")
-
-
-def _build_work_headline(run: Run, name: str, work: NodeWork) -> Headline:
-    message = describe_wait(name, work)
-    if work.problem:
-        return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
-    if work.is_running:
-        return Headline(Severity.WAITING if list_members_down(run) else Severity.SAFE, "▸", "WORKING", message)
+def _build_waiting_headline(message: str) -> Headline:
     return Headline(Severity.WAITING, "…", "WAITING", message)
 
 
-def _build_hold_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
-    name = run.node.name if run.node else ""
-    if run.release_locked:
-        return Headline(Severity.WAITING, "…", "DRAINED", f"{name} is drained. It can be uncordoned in a few seconds.")
-    message = f"{name} is drained and yours: press u when you are done with it."
-    down = list_members_down(run)
-    if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
-        return Headline(Severity.WAITING, "?", "YOURS", f"{message} Quorum is {quorum.describe()}.")
-    if not down:
-        return Headline(Severity.SAFE, "●", "YOURS", message)
-    names, downtime = join_names(pod.pod.name for pod in down), _format_downtime(down, now)
-    away_for = f": away for {downtime}" if downtime else ""
-    return Headline(Severity.WAITING, "…", "YOURS", f"{message} {names} can't come back before{away_for}.")
+def _build_step_headline(run: Run, moves: Sequence[Move]) -> Headline:
+    node, gated = run.node, find_gated_pod(run)
+    if node is None:
+        return _build_waiting_headline("All nodes are done. Checking the quorum one last time.")
+    if gated is not None and run.blocked_gates:
+        return Headline(Severity.BLOCKED, "■", "BLOCKED", _describe_block(run, gated))
+    if (work := node.active_work) is not None:
+        message = describe_wait(node.name, work)
+        if work.problem:
+            return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
+        return Headline(Severity.SAFE, "▸", "RUNNING", message) if work.is_running else _build_waiting_headline(message)
+    if node.is_held:
+        return _build_hold_headline(run, node)
+    if run.awaiting_node:
+        return _build_waiting_headline(end_sentence(run.awaiting_node))
+    moving = [move for move in moves if move.node == node.name and move.status is not MoveStatus.REJOINED]
+    if moving and node.step is not NodeStep.UNCORDON:
+        return _build_waiting_headline(_describe_move(moving[0]))
+    if gated is not None and any(not gate.is_open for gate in run.gates):
+        return _build_waiting_headline(f"Waiting to evict {gated.pod.name}.")
+    activities = {
+        NodeStep.CORDON: f"Cordoning {node.name}…",
+        NodeStep.DRAIN: f"Draining {node.name}…",
+        NodeStep.UNCORDON: f"Uncordoning {node.name}…",
+    }
+    return Headline(Severity.SAFE, "▸", "RUNNING", activities.get(node.step, f"Checking {node.name}…"))
 
 
-def _describe_members_down(run: Run, now: float) -> str:
-    """Name the members that have not rejoined, with the time since the first eviction. Return "" if there are none."""
-    down = list_members_down(run)
-    if not down:
-        return ""
-    note = f": {down[0].note}" if len(down) == 1 and down[0].note else ""
-    names, downtime = join_names(pod.pod.name for pod in down), _format_downtime(down, now)
-    verb = "are" if down[1:] else "is"
-    return f"{names} evicted {downtime} ago{note}." if downtime else f"{names} {verb} not back yet{note}."
+def _describe_block(run: Run, pod: PodRun) -> str:
+    if pod.step is PodStep.TERMINATING:
+        return f"{pod.pod.name} is stuck in Terminating."
+    if pod.step is PodStep.UNSCHEDULABLE:
+        return f"The replacement pod for {pod.pod.name} cannot be scheduled."
+    return f"Cannot evict {pod.pod.name}: {format_count(len(run.blocked_gates), 'check')} failed."
 
 
-def _format_downtime(down: Sequence[PodRun], now: float) -> str:
-    """Format the time since the first of these pods was evicted, or "" if the run was resumed without the times."""
-    first_evicted_at = min((pod.evicted_at for pod in down if pod.evicted_at is not None), default=None)
-    return "" if first_evicted_at is None else format_duration(now - first_evicted_at)
+def _build_hold_headline(run: Run, node: NodeRun) -> Headline:
+    if node.health is not None and node.health.gone:
+        return Headline(Severity.WAITING, "!", "DRAINED", f"{node.name} was deleted. Press u to continue.")
+    action = "It can be uncordoned in a few seconds." if run.release_locked else "Press u to uncordon."
+    return Headline(Severity.SAFE, "●", "DRAINED", f"{node.name} is ready for maintenance. {action}")
+
+
+def _describe_move(move: Move) -> str:
+    if move.status is MoveStatus.EVICTING:
+        return f"Evicting {move.name}…"
+    if move.status is MoveStatus.UP:
+        return f"{move.name} is up. Confirming that it stays in sync."
+    if move.problem:
+        return end_sentence(f"{move.name} is {move.problem}")
+    if move.destination:
+        return f"Waiting for {move.name} to rejoin."
+    if not move.is_deleted:
+        return f"Waiting for {move.name} to terminate."
+    return "Waiting for the replacement pod to be scheduled."

@@ -1,102 +1,82 @@
-"""The summary of an ended run: what was done, how long it took, and how to uncordon any remaining nodes."""
+"""The summary of an ended run: what is left to do, and what became of each member and node."""
 
 from __future__ import annotations
 
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from collections.abc import Iterator
+
+from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.run import PodRun, Run
 from zktui.maintenance.state.node_annotations import format_uncordon_commands
-from zktui.tui.maintenance.panels.node_health import format_version_change
-from zktui.tui.maintenance.panels.safety import list_members_down
-from zktui.tui.maintenance.panels.work import format_outcome, is_unverified
-from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, CellContent, format_table
+from zktui.tui.maintenance.panels.gates import build_key_row
+from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
+from zktui.tui.maintenance.panels.node_health import SEPARATOR, format_versions
+from zktui.tui.maintenance.panels.node_state import NodeState
+from zktui.tui.maintenance.panels.run_view import RunView
+from zktui.tui.maintenance.panels.work import format_outcome
+from zktui.tui.support.format import OK_MARK, STOP_MARK
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_count, format_duration
 
-BLANK_ROW = build_row()
-NODE_OUTCOMES = {
-    NodeStep.VERIFIED: (OK_MARK, Tone.SAFE, "done"),
-    NodeStep.LEFT_CORDONED: (OK_MARK, Tone.WAITING, "left cordoned"),
-    NodeStep.SKIPPED: ("–", Tone.DIM, "skipped"),
-    NodeStep.PENDING: ("–", Tone.DIM, "not begun"),
-}
 
-
-def format_title(run: Run) -> str:
-    match run.status:
-        case RunStatus.DONE:
-            return "Done"
-        case RunStatus.ABORTED:
-            return "Stopped by you"
-        case _:
-            return "Failed"
-
-
-def build_rows(run: Run) -> list[PageRow]:
-    """Build rows for every node and member with their durations, and then for what remains to be done."""
+def build_final_rows(view: RunView) -> list[PageRow]:
+    """Build the rows for an ended run, with what needs the user first."""
+    run, names = view.run, [node.name for node in view.cordoned]
     rows: list[PageRow] = []
-    if run.message:
-        tone = Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.STRONG
-        rows += [build_row(" ", [Span(run.message, tone)]), BLANK_ROW]
-    if run.note:
-        rows += [build_row([Span(" note  ", Tone.DIM)], [Span(run.note, Tone.STRONG)]), BLANK_ROW]
-    rows += [build_row(line) for line in format_table([_build_node_cells(node) for node in run.nodes])]
-    rows += [BLANK_ROW, *_build_work_rows(run), *_build_member_rows(run), *_build_total_rows(run)]
-    return [*rows, *_build_cordoned_rows(run), *_build_missing_member_rows(run)]
+    if "uncordon" in view.offers.actions:
+        rows.append(build_key_row("u", f"Uncordon {format_count(len(names), 'node') if names[1:] else names[0]}"))
+    rows += _iter_command_rows(run)
+    rows += [build_move_row(move) for move in sorted(view.moves, key=lambda move: not move.is_missing)]
+    rows += [row for node in view.nodes for row in build_outcome_rows(node, run)]
+    rows += build_rows(run)
+    if commands := format_uncordon_commands(names, keep_node=run.plan.options.keep_node):
+        rows.append(build_row(" ", [Span("To uncordon with kubectl:", Tone.DIM)]))
+        rows += [build_row("   ", [Span(command, Tone.DIM)]) for command in commands]
+    return rows
 
 
-def _build_node_cells(node: NodeRun) -> list[CellContent]:
-    sign, tone, label = NODE_OUTCOMES.get(node.step, (STOP_MARK, Tone.BLOCKED, f"stopped in {node.step.value}"))
-    if node.step is NodeStep.STOPPED:
-        label = "stopped"
-    if is_unverified(node) and sign == OK_MARK:
-        sign, tone = "!", Tone.WAITING
-    duration = sum(seconds for _, seconds in node.durations)
-    note = f"  {node.note}" if node.note else ""
-    time = f"{format_duration(duration) if duration else '':>12}"
-    return [[Span(f" {sign} ", tone), Span(node.name)], Span(label, tone), Span(f"{time}{note}", Tone.DIM)]
+def _iter_command_rows(run: Run) -> Iterator[PageRow]:
+    node = run.node
+    work = node.work if node is not None else None
+    if node is None or work is None or work.outcome is not None:
+        return
+    if work.result.status in (ExecStatus.RUNNING, ExecStatus.UNKNOWN):
+        text = f"The outcome of the command for {node.name} is unknown. Remote work may continue."
+        yield build_row([Span(" ! ", Tone.WAITING)], text, shorten=True)
 
 
-def _build_work_rows(run: Run) -> list[PageRow]:
-    """Build a row for each node with --exec or --until: how its work ended, and the versions that changed."""
-    cells: list[list[CellContent]] = []
-    for node in run.nodes:
-        if (outcome := format_outcome(node, run.plan.options)) is None:
-            continue
-        spans = [outcome]
-        if node.health is not None and not node.health.gone:
-            before, after = node.health.before, node.health.after
-            versions = (
-                ("kernel", before.kernel_version, after.kernel_version),
-                ("kubelet", before.kubelet_version, after.kubelet_version),
-            )
-            for name, old, new in versions:
-                spans += [Span(f" · {name} ", Tone.DIM), *format_version_change(old, new)] if old != new else []
-        cells.append([Span(f"   {node.name}"), spans])
-    # The first three spans are the padded name, beside which the rest wraps.
-    return [*(build_row(line[:3], line[3:]) for line in format_table(cells)), BLANK_ROW] if cells else []
+def build_move_row(move: Move) -> PageRow:
+    """Build a row on where an evicted member stands now."""
+    pod, location = move.pod, f" on {move.destination}" if move.destination else ""
+    match move.status:
+        case MoveStatus.REJOINED:
+            times = (pod.evicted_at, pod.rejoined_at)
+            took = f" ({format_duration(times[1] - times[0])})" if times[0] is not None and times[1] is not None else ""
+            mark, tone, text = OK_MARK, Tone.SAFE, f"{move.name} rejoined{location}, in sync{took}"
+        case MoveStatus.UP:
+            mark, tone, text = "●", Tone.SAFE, f"{move.name} is up{location}. The run ended before it was verified."
+        case MoveStatus.DOWN:
+            cause = f": {pod.cause}" if pod.cause else ""
+            mark, tone, text = STOP_MARK, Tone.BLOCKED, f"{move.name} was evicted and has not rejoined{cause}"
+        case MoveStatus.UNKNOWN:
+            mark, tone, text = "?", Tone.WAITING, f"{move.name} was evicted. Its current state is unknown."
+        case MoveStatus.EVICTING:
+            mark, tone, text = "?", Tone.WAITING, f"The eviction of {move.name} was sent. Its outcome is unknown."
+    return build_row([Span(f" {mark} ", tone)], text, shorten=True)
 
 
-def _build_member_rows(run: Run) -> list[PageRow]:
-    table_rows: list[list[Span]] = []
-    for node in run.nodes:
-        for pod in node.pods:
-            if not pod.member or not _was_evicted(pod):
-                continue
-            rejoined = pod.step is PodStep.REJOINED
-            route = f"{node.name} → {pod.successor_node}" if pod.successor_node else node.name
-            outcome = "back" if rejoined else "not back"
-            if pod.evicted_at is not None and pod.rejoined_at is not None:
-                outcome = f"away for {format_duration(pod.rejoined_at - pod.evicted_at)}"
-            table_rows.append(
-                [
-                    Span("   "),
-                    Span(pod.pod.name),
-                    Span(route, Tone.DIM),
-                    Span(outcome, Tone.PLAIN if rejoined else Tone.BLOCKED),
-                ]
-            )
-    return [build_row(line) for line in format_table(table_rows)]
+def build_outcome_rows(state: NodeState, run: Run) -> list[PageRow]:
+    """Build a row on how the node's --exec or --until ended, with its versions if they have changed."""
+    outcome, health = format_outcome(state.node, run.plan.options), state.node.health
+    if outcome is None:
+        return []
+    spans = [Span(f"{state.name}: "), outcome]
+    if health is not None and not health.gone:
+        before, after = health.before, health.after
+        if (before.kernel_version, before.kubelet_version) != (after.kernel_version, after.kubelet_version):
+            spans += [SEPARATOR, *format_versions(health)]
+    return [build_row([Span(f" {OK_MARK if outcome.tone is Tone.SAFE else '!'} ", outcome.tone)], spans, shorten=True)]
 
 
 def _was_evicted(pod: PodRun) -> bool:
@@ -104,33 +84,10 @@ def _was_evicted(pod: PodRun) -> bool:
     return pod.evicted_at is not None or (pod.attempts > 0 and pod.step.is_deleted)
 
 
-def _build_total_rows(run: Run) -> list[PageRow]:
+def build_rows(run: Run) -> list[PageRow]:
+    """Build the row that counts the run's evictions."""
     evicted = [pod for node in run.nodes for pod in node.pods if _was_evicted(pod)]
     members = sum(pod.member for pod in evicted)
-    others = len(evicted) - members
-    text = (
-        format_count(members, "member") + (f" and {format_count(others, 'other pod')}" if others else "") + " evicted"
-    )
-    if run.started_at is not None and run.ended_at is not None:
-        text += f" in {format_duration(run.ended_at - run.started_at)}"
-    return [BLANK_ROW, build_row(" ", [Span(f"{text[:1].upper()}{text[1:]}.")])]
-
-
-def _build_cordoned_rows(run: Run) -> list[PageRow]:
-    if not run.cordoned:
-        return [build_row(" ", [Span("No node is left cordoned by this run.", Tone.SAFE)])]
-    commands = format_uncordon_commands(run.cordoned, keep_node=run.plan.options.keep_node)
-    rows = [
-        build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span("Still cordoned. To finish by hand:", Tone.STRONG)])
-    ]
-    return [*rows, *(build_row("     ", [Span(line, Tone.KEY)]) for line in commands)]
-
-
-def _build_missing_member_rows(run: Run) -> list[PageRow]:
-    return [
-        build_row(
-            [Span(f" {STOP_MARK} ", Tone.BLOCKED)],
-            [Span(f"{pod.pod.name} was not back when the run ended: {pod.note or pod.step.value}.")],
-        )
-        for pod in list_members_down(run)
-    ]
+    counts = ((members, "member"), (len(evicted) - members, "other pod"))
+    subject = " and ".join(format_count(count, noun) for count, noun in counts if count) or "No pods"
+    return [build_row(" ", [Span(f"{subject} evicted.", Tone.DIM)])]

@@ -1,0 +1,183 @@
+"""The state of an ensemble during a run: one chip for each member, and one sentence on the quorum."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.zookeeper.quorum import (
+    QuorumHealth,
+    QuorumStatus,
+    assemble_members,
+    evaluate_quorum,
+    find_voters_without_pod,
+)
+from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
+from zktui.maintenance.model.run import Run
+from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, is_down, is_up
+from zktui.tui.maintenance.panels.safety import Severity, rate_quorum
+from zktui.util.text import format_count, format_duration, join_names, summarize_names
+
+LAG_WARNING_THRESHOLD = 1000
+"""In transactions. Members are queried one after another, so a busy ensemble always shows a small lag."""
+
+
+class ChipState(enum.Enum):
+    LEADER = enum.auto()
+    UP = enum.auto()
+    ELECTING = enum.auto()
+    """Running, but without a leader."""
+    DOWN = enum.auto()
+    UNKNOWN = enum.auto()
+
+
+class Chip(Struct, frozen=True):
+    name: str
+    state: ChipState
+    label: str = ""
+    """A word or two on anything but a healthy voter."""
+    is_voter: bool = True
+    is_moving: bool = False
+    """Whether this run has evicted the member and has not seen it rejoin."""
+
+    @property
+    def is_up(self) -> bool:
+        return self.state in (ChipState.LEADER, ChipState.UP)
+
+
+class EnsembleState(Struct, frozen=True):
+    key: EnsembleKey
+    quorum: QuorumStatus | None
+    """None if the ensemble is not watched."""
+    severity: Severity
+    sentence: str
+    chips: tuple[Chip, ...] = ()
+    cause: str = ""
+    """Why members are missing, or for how long."""
+    advice: str = ""
+    """What to do about a lost quorum."""
+
+
+def merge_member_reports(view: EnsembleView, engine_members: Sequence[Member], now: float) -> EnsembleView:
+    """Return the ensemble at `now`, with the newer of the poller's and the engine's report for each member."""
+    if view.remote_voters:  # only the store can count the voters in other namespaces
+        return view
+    reports = {member.pod.uid: member.report for member in view.members}
+    for member in engine_members:
+        polled = reports.get(member.pod.uid)
+        if polled is not None and member.report.at > polled.at:
+            reports[member.pod.uid] = member.report
+    # Join again, because the engine does not read the configuration each time, and without it no member is a voter.
+    members = assemble_members([member.pod for member in view.members], reports, view.config)
+    return replace(view, members=members, quorum=evaluate_quorum(members, view.config, now))
+
+
+def build_ensemble_state(
+    key: EnsembleKey, view: EnsembleView | None, run: Run, moves: Sequence[Move], cluster: ClusterView, now: float
+) -> EnsembleState:
+    """Describe one ensemble. `view` must come from `merge_member_reports`."""
+    if view is None:
+        return EnsembleState(key, None, Severity.IDLE, "Not watched here. Its quorum is checked before each eviction.")
+    own_moves = [move for move in moves if move.pod.ensemble == key and move.status is not MoveStatus.REJOINED]
+    chips, quorum = tuple(_iter_chips(view, own_moves, cluster, now)), view.quorum
+    unplanned = [chip for chip in chips if not chip.is_up and not chip.is_moving]
+    severity = rate_quorum(quorum, has_unplanned_loss=any(chip.is_voter for chip in unplanned)).severity
+    if severity is Severity.SAFE and not all(chip.is_up for chip in chips):
+        severity = Severity.WAITING
+    advice = _advise_on_lost_quorum(chips) if quorum.health is QuorumHealth.NO_QUORUM else ""
+    sentence = _describe_quorum(quorum, is_active=not run.status.has_ended)
+    return EnsembleState(key, quorum, severity, sentence, chips, _describe_cause(run, quorum, chips, now), advice)
+
+
+def _iter_chips(view: EnsembleView, moves: Sequence[Move], cluster: ClusterView, now: float) -> Iterator[Chip]:
+    moving_uids = {move.member.pod.uid for move in moves if move.member is not None}
+    voter_ids = {server.myid for server in view.config.voters} if view.config is not None else None
+    remote = {voter.server.myid: voter for voter in view.remote_voters}
+    chips: list[Chip] = []
+    for member in (*view.members, *(voter.member for voter in remote.values() if voter.member is not None)):
+        is_voter = member.role is not ServerMode.OBSERVER and (voter_ids is None or member.myid in voter_ids)
+        is_moving = member.pod.uid in moving_uids or member.replaced
+        state, label = _classify_member(member, cluster, now, is_moving=is_moving)
+        if state is ChipState.UP and not label and not is_voter:
+            label = "observer" if member.role is ServerMode.OBSERVER else "non-voter"
+        chips.append(Chip(member.pod.name, state, label, is_voter, is_moving))
+    deleted = [move.name for move in moves if move.member is None]
+    hosts = [
+        s.host.partition(".")[0] for s in find_voters_without_pod(view.members, view.config) if s.myid not in remote
+    ]
+    # The pods of a Deployment are not named after their hosts.
+    renamed = [name for name in deleted if name not in hosts]
+    for host in hosts:
+        name = host if host in deleted or not renamed else renamed.pop(0)
+        chips.append(Chip(name, ChipState.DOWN, "deleted" if name in deleted else "no pod", is_moving=name in deleted))
+    chips += [Chip(name, ChipState.DOWN, "deleted", is_voter=False, is_moving=True) for name in renamed]
+    unwatched = (voter.server.host.partition(".")[0] for voter in remote.values() if voter.member is None)
+    chips += [Chip(name, ChipState.UNKNOWN, "unknown") for name in unwatched]
+    yield from sorted(chips, key=lambda chip: (len(chip.name), chip.name))
+
+
+def _classify_member(member: Member, cluster: ClusterView, now: float, *, is_moving: bool) -> tuple[ChipState, str]:
+    pod = member.pod
+    if is_up(member, now):
+        state = ChipState.LEADER if member.role in (ServerMode.LEADER, ServerMode.STANDALONE) else ChipState.UP
+        is_lagging = member.lag is not None and member.lag >= LAG_WARNING_THRESHOLD
+        return state, "terminating" if pod.is_terminating else f"{member.lag} behind" if is_lagging else ""
+    if not is_down(member, now):
+        return ChipState.UNKNOWN, "unknown"
+    if pod.is_terminating:
+        return ChipState.DOWN, "terminating"
+    if member.role in (ServerMode.LOOKING, ServerMode.READ_ONLY):
+        return ChipState.ELECTING, "no leader" if member.role is ServerMode.LOOKING else "read-only"
+    if not pod.node:
+        return ChipState.DOWN, "Pending"
+    if (node := cluster.get_node(pod.node)) is not None and node.ready is not True:
+        return ChipState.DOWN, "node NotReady"
+    if pod.status not in ("Running", "Pending", "ContainerCreating", "PodInitializing"):
+        return ChipState.DOWN, pod.status
+    return ChipState.DOWN, "starting" if is_moving or pod.phase == "Pending" else "unreachable"
+
+
+def _describe_quorum(quorum: QuorumStatus, *, is_active: bool) -> str:
+    if quorum.health is QuorumHealth.UNKNOWN:
+        # Voters that did not respond may be up, so a count of the others would mislead.
+        return "Quorum unknown. Evictions paused." if is_active else "Quorum unknown."
+    count = f"{quorum.serving}/{quorum.voters} up"
+    if quorum.health is QuorumHealth.NO_QUORUM:
+        if not quorum.voters:
+            return "NO QUORUM: no leader; voter count unknown."
+        reason = "no leader" if quorum.has_enough_voters else f"quorum needs {quorum.majority}"
+        return f"NO QUORUM: {count}, {reason}."
+    if quorum.failure_tolerance:
+        return f"{count}. Tolerates {format_count(quorum.failure_tolerance, 'failure')}."
+    if quorum.weighted is not None and (ids := quorum.weighted.removable_ids):
+        return f"{count}. Tolerates the loss of only one of server {join_names(map(str, ids))}."
+    return f"{count}. One more failure loses quorum."
+
+
+def _describe_cause(run: Run, quorum: QuorumStatus, chips: Sequence[Chip], now: float) -> str:
+    # Without a quorum, members that are electing a leader are a symptom.
+    states = (ChipState.DOWN,) if quorum.health is not QuorumHealth.QUORUM else (ChipState.DOWN, ChipState.ELECTING)
+    if down := [chip.name for chip in chips if chip.state in states and not chip.is_moving]:
+        return f"{summarize_names(down, 2)} down, not caused by this run"
+    if quorum.health is QuorumHealth.UNKNOWN:
+        return quorum.reason
+    if unknown := [chip.name for chip in chips if chip.state is ChipState.UNKNOWN and not chip.is_moving]:
+        return f"No recent response from {summarize_names(unknown, 2)}"
+    if run.degraded_since is not None and any(chip.is_moving and not chip.is_up for chip in chips):
+        return f"Degraded for {format_duration(now - run.degraded_since)}"
+    return ""
+
+
+def _advise_on_lost_quorum(chips: Sequence[Chip]) -> str:
+    down = [chip for chip in chips if chip.is_voter and chip.state is ChipState.DOWN]
+    has_survivors = any(chip.state is not ChipState.DOWN for chip in chips)
+    if unplanned := [chip.name for chip in down if not chip.is_moving]:
+        warning = " Do not restart the running members." if has_survivors else ""
+        return f"Evictions paused. Bring back {summarize_names(unplanned, 2)}.{warning}"
+    if 2 * len(down) >= sum(chip.is_voter for chip in chips) and down:
+        return f"Evictions paused. Waiting for {summarize_names([chip.name for chip in down], 2)} to rejoin."
+    return "Evictions paused. Waiting for a leader to be elected."

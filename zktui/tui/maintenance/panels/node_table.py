@@ -1,0 +1,97 @@
+"""The run screen's table of nodes, and the line of steps for one node."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar
+
+from textual.binding import Binding, BindingType
+
+from zktui.tui.maintenance.panels.node_state import NodeState, Status, Step, StepKind
+from zktui.tui.support.format import CURRENT_MARK, LEADER_MARK, OK_MARK, PENDING_MARK, STOP_MARK, measure_cell
+from zktui.tui.support.text import Span
+from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.columns import Column
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
+from zktui.util.short_names import COMPACT_WIDTH
+from zktui.util.text import format_duration
+
+STATUS_MARKS = {
+    Status.PENDING: (PENDING_MARK, Tone.DIM),
+    Status.ACTIVE: (CURRENT_MARK, Tone.KEY),
+    Status.DONE: (OK_MARK, Tone.SAFE),
+    Status.SKIPPED: ("–", Tone.DIM),
+    Status.WARNING: ("!", Tone.WAITING),
+    Status.STOPPED: (STOP_MARK, Tone.BLOCKED),
+}
+
+
+def _build_phase_cell(node: NodeState) -> TableCell:
+    mark, tone = STATUS_MARKS[node.status]
+    return build_cell(f"{'●' if node.status is Status.ACTIVE else mark} {node.phase}", tone)
+
+
+def _build_member_cell(node: NodeState) -> TableCell:
+    if not node.members:
+        return build_cell("–", Tone.DIM)
+    more = [Span(f" +{len(node.members) - 1}", Tone.DIM)] if node.members[1:] else []
+    star = [Span(f" {LEADER_MARK}", Tone.LEADER)] if node.has_leader else []
+    return TableCell((Span(node.members[0]), *more, *star))
+
+
+def _build_destination_cell(node: NodeState) -> TableCell:
+    return build_cell(", ".join(dict.fromkeys(m.destination for m in node.moves if m.destination)), Tone.DIM)
+
+
+def _build_elapsed_cell(node: NodeState) -> TableCell:
+    return build_cell("" if node.elapsed is None else format_elapsed(node.elapsed), Tone.DIM)
+
+
+def format_elapsed(seconds: float) -> str:
+    """Format a running time in whole seconds, so that it does not change with every paint."""
+    return f"{int(seconds)}s" if seconds < 60 else format_duration(seconds)
+
+
+NODE_TABLE = TableLayout[NodeState](
+    (Column("NODE", 6, COMPACT_WIDTH), lambda node: build_cell(node.name)),
+    (Column("PHASE", 12, COMPACT_WIDTH), _build_phase_cell),
+    (Column("MEMBER", 6, COMPACT_WIDTH), _build_member_cell),
+    (Column("MOVED TO", 12, COMPACT_WIDTH, drop_priority=1), _build_destination_cell),
+    (Column("TIME", 5, 6, "right"), _build_elapsed_cell),
+)
+
+
+class NodeTable(Grid, inherit_bindings=False):
+    """Lists the nodes in the order of the run. It cannot be sorted, and leaves `s` and Space to the screen."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [
+        binding
+        for binding in Grid.BINDINGS
+        if isinstance(binding, Binding) and binding.action.startswith(("move", "page", "jump"))
+    ]
+
+    def __init__(self) -> None:
+        super().__init__(NODE_TABLE.columns, id="steps")
+
+    def show(self, nodes: Sequence[NodeState]) -> None:
+        self.set_rows([NODE_TABLE.build_row(node.name, node) for node in nodes])
+
+    def sort(self, column: int | None, reverse: bool = False) -> None:
+        """Ignore a click on the header."""
+
+
+def format_steps(steps: Sequence[Step], width: int) -> list[Span]:
+    """Format a node's steps as one line, with durations and then full labels if they fit into `width` cells."""
+    line: list[Span] = []
+    for has_times, is_short in ((True, False), (False, False), (False, True)):
+        line = []
+        for step in steps:
+            mark, tone = STATUS_MARKS[step.status]
+            label = "In sync" if is_short and step.kind is StepKind.SYNC else step.label
+            line += [Span("   " if has_times else "  ")] if line else []
+            line += [Span(f"{mark} ", tone), Span(label, Tone.PLAIN if step.status is Status.DONE else tone)]
+            if has_times and step.seconds is not None and step.seconds >= 1:
+                line.append(Span(f" {format_elapsed(step.seconds)}", Tone.DIM))
+        if measure_cell(line) <= width:
+            break
+    return line

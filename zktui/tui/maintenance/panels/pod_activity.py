@@ -1,0 +1,134 @@
+"""The Kubernetes Events and the end of the log of the member that is moving. They are only displayed."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
+from typing import cast
+
+from msgspec import Struct
+
+from zktui.core.interfaces import ApiResource, DynamicClient, LogBatch, LogRange, LogSource, Rejection, Success
+from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
+from zktui.core.log_buffer import LogLine
+from zktui.logs.parser import LogLevel, parse_log_line
+from zktui.tui.support.text import Span, fit_spans
+from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.page import PageRow, build_row
+from zktui.util.short_names import ShortNames
+from zktui.util.text import format_time, parse_timestamp
+
+EVENTS = ApiResource("/api/v1", "events")
+READ_TIMEOUT = 5.0
+LOG_LINES = 40
+MAX_LINE_LENGTH = 1000
+"""A longer line is cut before it is parsed and laid out."""
+LEVEL_TONES = {LogLevel.WARN: Tone.WAITING, LogLevel.ERROR: Tone.BLOCKED, LogLevel.FATAL: Tone.BLOCKED}
+
+
+class Entry(Struct, frozen=True):
+    """One Event with its reason, or one log line with its level."""
+
+    timestamp: float | None
+    label: str
+    text: str
+    tone: Tone = Tone.DIM
+
+
+class Feed(Struct, frozen=True):
+    """The result of one read, oldest entry first."""
+
+    entries: tuple[Entry, ...] = ()
+    error: str = ""
+    is_denied: bool = False
+
+
+class PodActivity(Struct, frozen=True):
+    pod: PodKey
+    events: Feed = Feed()
+    log: Feed = Feed()
+
+
+async def read_activity(
+    objects: DynamicClient | None, logs: LogSource, pod: Pod, container: str, previous: PodActivity | None
+) -> PodActivity:
+    """Read the pod's Events and log. A read that was forbidden for this pod is not repeated."""
+    old = previous if previous is not None and previous.pod == pod.key else PodActivity(pod.key)
+    events, log = await asyncio.gather(_read_events(objects, pod, old.events), _read_log(logs, pod, container, old.log))
+    return PodActivity(pod.key, events, log)
+
+
+async def _read_events(objects: DynamicClient | None, pod: Pod, old: Feed) -> Feed:
+    if objects is None or old.is_denied:
+        return old
+    try:
+        async with asyncio.timeout(READ_TIMEOUT):
+            reply = await objects.list(EVENTS, pod.namespace, fields=f"involvedObject.uid={pod.uid}")
+    except TimeoutError:
+        return Feed(old.entries, "timed out")
+    if isinstance(reply, Success):
+        return Feed(tuple(sorted(map(_convert_event, reply.value), key=lambda entry: entry.timestamp or 0.0)))
+    if isinstance(reply, Rejection):
+        return Feed(old.entries, reply.message, reply.is_forbidden)
+    return Feed(old.entries, reply.error)
+
+
+def _convert_event(event: Document) -> Entry:
+    paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
+    count = get_int(event, "series", "count") or get_int(event, "count") or 1
+    text = " ".join(get_text(event, "message")[:MAX_LINE_LENGTH].split()) + (f" (x{count})" if count > 1 else "")
+    tone = Tone.WAITING if get_text(event, "type") == "Warning" else Tone.KEY
+    return Entry(find_timestamp(event, *paths), get_text(event, "reason"), text, tone)
+
+
+async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Feed:
+    if old.is_denied or not pod.node or pod.phase == "Pending":
+        return old
+    lines: list[LogLine] = []
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=LOG_LINES)))
+    try:
+        async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
+            async for batch in stream:
+                lines = [*lines, *batch.lines][-LOG_LINES:]
+                if batch.end_reason and not batch.complete and not lines:
+                    return Feed(old.entries, batch.end_reason, batch.denied)
+    except TimeoutError:
+        return Feed(old.entries, "timed out")
+    return Feed(tuple(map(_convert_line, lines)))
+
+
+def _convert_line(line: LogLine) -> Entry:
+    parsed = parse_log_line(line.text[:MAX_LINE_LENGTH])
+    tone = LEVEL_TONES.get(parsed.level, Tone.DIM)
+    return Entry(parse_timestamp(line.stamp), parsed.level.value, parsed.message, tone)
+
+
+def build_rows(activity: PodActivity | None, width: int, height: int, names: ShortNames) -> list[PageRow]:
+    """Build at most `height` lines: the latest Events, and below them the end of the log."""
+    if activity is None:
+        return [build_row(" ", [Span("Loading…", Tone.DIM)])]
+    events, log = _format_feed(activity.events, "Events"), _format_feed(activity.log, "Log")
+    event_count = min(len(events), max(height - len(log), (height + 1) // 2))
+    lines = [*_take_last(events, event_count), *_take_last(log, height - event_count)]
+    if not lines:
+        return [build_row(" ", [Span("No events or log lines yet.", Tone.DIM)])]
+    return [build_row(fit_spans(line, width, names)) for line in lines]
+
+
+def _take_last(lines: Sequence[list[Span]], count: int) -> Sequence[list[Span]]:
+    return lines[-count:] if count > 0 else ()
+
+
+def _format_feed(feed: Feed, name: str) -> list[list[Span]]:
+    label_width = max((len(entry.label) for entry in feed.entries), default=0)
+    lines = [
+        [
+            Span(f" {format_time(entry.timestamp) if entry.timestamp is not None else '':<8} ", Tone.DIM),
+            Span(f"{entry.label:<{label_width}} ", entry.tone),
+            Span(entry.text),
+        ]
+        for entry in feed.entries
+    ]
+    return [*lines, [Span(f" {name} unavailable: {feed.error}", Tone.STALE)]] if feed.error else lines
