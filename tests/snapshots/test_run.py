@@ -102,7 +102,9 @@ def make_aborted_run_with_many_cordons():
 
 
 @pytest.mark.parametrize(
-    ("make_run", "key"), [(make_blocked_run, "o"), (make_aborted_run_with_many_cordons, "u")], ids=["override", "uncordon"]
+    ("make_run", "key"),
+    [(make_blocked_run, "o"), (make_aborted_run_with_many_cordons, "u")],
+    ids=["override", "uncordon"],
 )
 async def test_dialog(tmp_path, snapshot, make_run, key):
     async with open_scene(tmp_path, make_run(), GKE, SIZES[0]) as wizard:

@@ -13,8 +13,8 @@ from tests.real_names import ENSEMBLE
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, FakeServiceWizardDriver
-from zktui.core.deltas import PollResult, SourceKind
-from zktui.core.zookeeper.types import MemberReport, ServerMode
+from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
+from zktui.core.zookeeper.types import MemberReport, ServerMode, ServerRole
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodePlan, NodeRun, PodStep
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
@@ -50,7 +50,13 @@ def make_world(run, names=None, members=3, modes=None):
     world.set_ensemble(members, nodes=max(members, len(run.nodes), 4))
     for node in run.nodes:
         if node.cordoned_by_us:
-            world.upsert(SourceKind.NODES, make_node(node.name, unschedulable=True, annotations={RUN_ANNOTATION: run.id}))
+            world.upsert(
+                SourceKind.NODES, make_node(node.name, unschedulable=True, annotations={RUN_ANNOTATION: run.id})
+            )
+    config = world.store.get_view().ensembles[0].config
+    observers = {ordinal + 1 for ordinal, mode in (modes or {}).items() if mode is ServerMode.OBSERVER}
+    servers = tuple(replace(s, role=ServerRole.OBSERVER) if s.myid in observers else s for s in config.servers)
+    world.store.apply((ConfigUpdate(world.key, replace(config, servers=servers), "", NOW),))
     replies = {}
     for pod in (pod for node in run.nodes for pod in node.pods if pod.member):
         ordinal = int(pod.pod.name.rpartition("-")[2])

@@ -15,9 +15,8 @@ from textual.widgets import Input, Static
 
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, GateStatus, NodeRun, NodeStep, PodRun, Run
 from zktui.maintenance.state.exec_process import KILL_DELAY
-from zktui.tui.maintenance.panels.gates import capitalize_action
-from zktui.tui.maintenance.panels.safety import end_sentence
-from zktui.tui.support.format import STOP_MARK, WAIT_MARK
+from zktui.tui.maintenance.panels.wording import WAIT_MARK, capitalize_action, end_sentence
+from zktui.tui.support.format import STOP_MARK
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen

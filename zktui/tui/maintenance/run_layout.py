@@ -39,7 +39,7 @@ class RunLayout(Vertical):
 
     DEFAULT_CSS = """
     RunLayout #members, RunLayout #progress { height: auto; padding: 0 1; text-wrap: nowrap; }
-    RunLayout #members { background: $panel; }
+    RunLayout #members { background: $panel; content-align: left middle; }
     RunLayout #members.safe { background: $success 14%; }
     RunLayout #members.waiting { background: $warning 14%; }
     RunLayout #members.blocked { background: $error 22%; }
@@ -130,11 +130,12 @@ class RunLayout(Vertical):
         set_severity_class(members, header.get_severity(view))
         if self._has_changed("members", tuple(map(tuple, lines))):
             members.update(Content("\n").join([to_content(*line) for line in lines]), layout=False)
-        self._place(members, height=len(lines))
+        members_height = len(lines) if compact else max(3, len(lines))
+        self._place(members, height=members_height)
         if self._has_changed("progress", progress := tuple(header.build_progress_line(view, width - 2))):
             self.query_one("#progress", Static).update(to_content(*progress), layout=False)
         self._place(self.query_one("#progress"), height=1)
-        return len(lines) + 1
+        return members_height + 1
 
     def _show_nodes(self, view: RunView) -> None:
         """Update the table. Its cursor returns to the current node whenever there is something new to see there."""
@@ -151,7 +152,7 @@ class RunLayout(Vertical):
         page = self._pages["budget"]
         self._place(page, width=width)
         if width and height:
-            self._set_title(page, pdb.format_title(view), width, names)
+            self._set_title(page, pdb.format_title(view, width - 8), width, names)
             page.show(pdb.build_rows(view, width - FRAME, height - FRAME))
 
     def _show_details(self, view: RunView, width: int, room: int, names: ShortNames, *, compact: bool) -> int:

@@ -6,7 +6,7 @@ from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, N
 from zktui.maintenance.model.options import ExecCommand, Options
 from zktui.maintenance.model.run import NodeRun, Run
 from zktui.tui.maintenance.dialogs import build_line, build_warning, describe_next_node
-from zktui.tui.maintenance.panels.safety import describe_wait
+from zktui.tui.maintenance.panels.wording import describe_wait
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen

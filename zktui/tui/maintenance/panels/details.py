@@ -10,10 +10,12 @@ from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, RunStatus
 from zktui.tui.maintenance.panels import gates, node_health, summary, work
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.node_state import NodeState
-from zktui.tui.maintenance.panels.node_table import format_elapsed, format_steps
+from zktui.tui.maintenance.panels.node_table import format_steps
 from zktui.tui.maintenance.panels.run_view import RunView
-from zktui.tui.maintenance.panels.safety import Headline, Severity
-from zktui.tui.support.format import OK_MARK, WAIT_MARK, format_progress_bar
+from zktui.tui.maintenance.panels.safety import Headline
+from zktui.tui.maintenance.panels.status_banner import build_badge
+from zktui.tui.maintenance.panels.wording import WAIT_MARK, format_elapsed
+from zktui.tui.support.format import OK_MARK, format_progress_bar
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -22,12 +24,6 @@ from zktui.util.text import format_count
 MAX_OTHER_PODS = 3
 """The number of pods that are listed while they leave the node. Any more are only counted."""
 SLOW_STEP_SECONDS = 3.0
-BADGE_COLORS = {
-    Severity.SAFE: "$text-success",
-    Severity.WAITING: "$text-warning",
-    Severity.BLOCKED: "$text-error",
-    Severity.IDLE: "$foreground",
-}
 WAIT_HEAD = (Span(f" {WAIT_MARK} ", Tone.WAITING),)
 
 
@@ -50,7 +46,7 @@ def build_rows(view: RunView, selected: NodeState | None, width: int, *, compact
 
 
 def _build_headline_row(headline: Headline) -> PageRow:
-    badge = Content.styled(f" {headline.label} ", f"bold reverse {BADGE_COLORS[headline.severity]}")
+    badge = build_badge(headline.label, headline.severity)
     message = (Span(headline.message, Tone.STRONG),)
     return PageRow(Content(" ") + badge + Content(" "), to_content(*message), source=message)
 
@@ -68,7 +64,7 @@ def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Ite
     run, node = view.run, state.node
     yield from gates.build_gate_rows(view, compact=compact)
     if node.active_work is not None:
-        yield from work.build_rows(view, node, node.active_work)
+        yield from work.build_rows(view, node, node.active_work, compact=compact)
     elif node.is_held:
         yield from _iter_hold_rows(view, node)
     elif run.awaiting_node:
@@ -76,7 +72,8 @@ def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Ite
             yield gates.build_key_row("o", "Uncordon without waiting")
         yield from node_health.build_rows(node, view.now)
     for move in state.moves:
-        yield from _iter_move_rows(move, node, view.headline, view.now)
+        if not (compact and view.shows_output and move.status is MoveStatus.REJOINED):  # the output needs the line
+            yield from _iter_move_rows(move, node, view.headline, view.now)
     if node.step is NodeStep.DRAIN:
         yield from _iter_other_pod_rows(node)
     if node.is_held and not run.plan.options.keep_node and not (node.health is not None and node.health.gone):

@@ -20,7 +20,8 @@ from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.model.run import Run
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, is_down, is_up
 from zktui.tui.maintenance.panels.safety import Severity, rate_quorum
-from zktui.util.text import format_count, format_duration, join_names, summarize_names
+from zktui.tui.maintenance.panels.wording import format_elapsed
+from zktui.util.text import format_count, join_names, summarize_names
 
 LAG_WARNING_THRESHOLD = 1000
 """In transactions. Members are queried one after another, so a busy ensemble always shows a small lag."""
@@ -58,6 +59,8 @@ class EnsembleState(Struct, frozen=True):
     chips: tuple[Chip, ...] = ()
     cause: str = ""
     """Why members are missing, or for how long."""
+    short_cause: str = ""
+    """`cause` with a count in place of names, for a narrow screen."""
     advice: str = ""
     """What to do about a lost quorum."""
 
@@ -90,7 +93,7 @@ def build_ensemble_state(
         severity = Severity.WAITING
     advice = _advise_on_lost_quorum(chips) if quorum.health is QuorumHealth.NO_QUORUM else ""
     sentence = _describe_quorum(quorum, is_active=not run.status.has_ended)
-    return EnsembleState(key, quorum, severity, sentence, chips, _describe_cause(run, quorum, chips, now), advice)
+    return EnsembleState(key, quorum, severity, sentence, chips, *_describe_cause(run, quorum, chips, now), advice)
 
 
 def _iter_chips(view: EnsembleView, moves: Sequence[Move], cluster: ClusterView, now: float) -> Iterator[Chip]:
@@ -158,18 +161,20 @@ def _describe_quorum(quorum: QuorumStatus, *, is_active: bool) -> str:
     return f"{count}. One more failure loses quorum."
 
 
-def _describe_cause(run: Run, quorum: QuorumStatus, chips: Sequence[Chip], now: float) -> str:
+def _describe_cause(run: Run, quorum: QuorumStatus, chips: Sequence[Chip], now: float) -> tuple[str, str]:
+    """Return the cause with names, and without them."""
     # Without a quorum, members that are electing a leader are a symptom.
     states = (ChipState.DOWN,) if quorum.health is not QuorumHealth.QUORUM else (ChipState.DOWN, ChipState.ELECTING)
     if down := [chip.name for chip in chips if chip.state in states and not chip.is_moving]:
-        return f"{summarize_names(down, 2)} down, not caused by this run"
+        return f"{summarize_names(down, 2)} down, not caused by this run", f"{len(down)} down, not caused by this run"
     if quorum.health is QuorumHealth.UNKNOWN:
-        return quorum.reason
+        return quorum.reason, quorum.reason
     if unknown := [chip.name for chip in chips if chip.state is ChipState.UNKNOWN and not chip.is_moving]:
-        return f"No recent response from {summarize_names(unknown, 2)}"
+        return f"No recent response from {summarize_names(unknown, 2)}", f"{len(unknown)} unknown"
     if run.degraded_since is not None and any(chip.is_moving and not chip.is_up for chip in chips):
-        return f"Degraded for {format_duration(now - run.degraded_since)}"
-    return ""
+        degraded = f"Degraded for {format_elapsed(now - run.degraded_since)}"
+        return degraded, degraded
+    return "", ""
 
 
 def _advise_on_lost_quorum(chips: Sequence[Chip]) -> str:

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, PodRun, PodStep, RunStatus
-from zktui.tui.maintenance.panels.node_table import format_elapsed
 from zktui.tui.maintenance.panels.offers import ACTION_KEYS, REMEDIATE_KEY
 from zktui.tui.maintenance.panels.run_view import RunView
 from zktui.tui.maintenance.panels.safety import find_gated_pod
-from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, format_progress_bar
+from zktui.tui.maintenance.panels.wording import WAIT_MARK, capitalize_action, format_elapsed
+from zktui.tui.support.format import OK_MARK, STOP_MARK, format_progress_bar
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -29,12 +29,6 @@ def build_note_row(note: str) -> PageRow:
 
 def build_key_row(key: str, text: str, indent: str = " ") -> PageRow:
     return build_row([Span(f"{indent}{key}  ", Tone.KEY)], [Span(text, Tone.STRONG)], shorten=True)
-
-
-def capitalize_action(action: Action) -> str:
-    """Return the action's text with a capital letter, unless it starts with a name."""
-    is_verb = action.text.partition(" ")[0].isalpha() and not action.text.startswith(f"{action.target} ")
-    return action.text[:1].upper() + action.text[1:] if is_verb else action.text
 
 
 def build_gate_rows(view: RunView, *, compact: bool) -> list[PageRow]:

@@ -9,6 +9,7 @@ from zktui.tui.maintenance.panels.ensemble_state import Chip, ChipState, Ensembl
 from zktui.tui.maintenance.panels.run_view import RunView, rank_ensemble
 from zktui.tui.maintenance.panels.safety import Severity, count_done_nodes
 from zktui.tui.maintenance.panels.status_banner import SEVERITY_TONES
+from zktui.tui.maintenance.panels.wording import format_elapsed
 from zktui.tui.support.format import LEADER_MARK, measure_cell
 from zktui.tui.support.text import Span, fit_spans, shorten_names
 from zktui.tui.support.theme import Tone
@@ -66,7 +67,10 @@ def _build_lines(state: EnsembleState, prefix: Line, width: int, names: ShortNam
         line += shorten_names(cause, width - measure_cell(line), names, can_wrap=True)
         if measure_cell(line) <= width:
             return [line]
-    return [*_wrap_chips(state.chips, prefix, width, names), fit_spans([*sentence, *cause], width, names)]
+    summary = shorten_names([*sentence, *cause], width, names, can_wrap=True)
+    if measure_cell(summary) > width:
+        summary = fit_spans([*sentence, PART_GAP, Span(state.short_cause, Tone.WAITING)], width, names)
+    return [*_wrap_chips(state.chips, prefix, width, names), summary]
 
 
 def _wrap_chips(chips: Sequence[Chip], prefix: Line, width: int, names: ShortNames) -> list[Line]:
@@ -111,17 +115,17 @@ def build_progress_line(view: RunView, width: int) -> Line:
     counts = [
         Span(f"  {count_done_nodes(run)}/{total} {'node' if total == 1 else 'nodes'}", Tone.STRONG),
         SEPARATOR,
-        Span(format_duration(view.elapsed) if view.elapsed >= 10 else f"{int(view.elapsed)}s"),
+        Span(format_elapsed(view.elapsed)),
     ]
     impact = format_client_impact(view.probe)
     # The counts get a fixed share, so that the bar keeps its width as they grow.
     room = width - max(24, measure_cell(counts) + 1)
     if room - measure_cell(impact) < MIN_BAR_WIDTH:
         impact = []
-    bar_width = min(MAX_BAR_WIDTH, max(MIN_BAR_WIDTH, room - max(40, measure_cell(impact)) if impact else room))
-    filled = int(view.progress * bar_width)
+    bar_width = min(MAX_BAR_WIDTH, max(MIN_BAR_WIDTH, room - max(38, measure_cell(impact)) if impact else room))
+    filled = max(int(view.progress * bar_width), int(view.progress > 0))
     tone = SEVERITY_TONES[view.headline.severity] if run.status.has_ended else Tone.KEY
-    line = [Span("█" * filled, tone), Span("░" * (bar_width - filled), Tone.DIM), *counts]
+    line = [Span("━" * filled, tone), Span("─" * (bar_width - filled), Tone.DIM), *counts]
     return [*line, Span(" " * (width - measure_cell(line) - measure_cell(impact))), *impact] if impact else line
 
 
@@ -135,4 +139,4 @@ def format_client_impact(probe: ProbeSummary | None) -> Line:
     else:
         losses = Span(f"Failed reads: {probe.failures}", Tone.WAITING if probe.failures else Tone.DIM)
     gap_tone = Tone.WAITING if probe.longest_gap >= LONG_GAP_SECONDS else Tone.DIM
-    return [losses, SEPARATOR, Span(f"Max stall: {format_duration(probe.longest_gap)}", gap_tone)]
+    return [losses, SEPARATOR, Span(f"Longest gap: {format_duration(probe.longest_gap)}", gap_tone)]

@@ -20,8 +20,11 @@ def build_field(name: str, *body: Span) -> PageRow:
     return build_row([Span(f" {name:<10}", Tone.DIM)], body, shorten=True)
 
 
-def build_rows(node: NodeRun, now: float) -> list[PageRow]:
-    """Build the rows for the node. Values that can no longer be read are not presented as current."""
+def build_rows(node: NodeRun, now: float, *, compact: bool = False) -> list[PageRow]:
+    """Build the rows for the node. Values that can no longer be read are not presented as current.
+
+    With `compact`, the versions are shown only once they have changed.
+    """
     health = node.health
     if health is None:
         return []
@@ -31,6 +34,8 @@ def build_rows(node: NodeRun, now: float) -> list[PageRow]:
     heartbeat = [] if is_new and health.heartbeat_at is None else [SEPARATOR, _format_heartbeat(health, now)]
     state = [_format_ready(health), *heartbeat, SEPARATOR, _format_boot_id(health)]
     versions = format_versions(health)
+    if not health.read_error and compact and not has_new_versions(health):
+        return [build_field("Node", *state)]
     if not health.read_error:
         return [build_field("Node", *state), build_field("Versions", *versions)]
     return [
@@ -59,6 +64,11 @@ def _format_boot_id(health: NodeHealth) -> Span:
     if health.before.boot_id and health.after.boot_id:
         return Span("boot ID unchanged")
     return Span("boot ID not reported", Tone.STALE)
+
+
+def has_new_versions(health: NodeHealth) -> bool:
+    before, after = health.before, health.after
+    return (before.kernel_version, before.kubelet_version) != (after.kernel_version, after.kubelet_version)
 
 
 def format_versions(health: NodeHealth) -> list[Span]:

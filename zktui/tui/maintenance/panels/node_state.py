@@ -125,6 +125,12 @@ def build_node_states(
     return tuple(states)
 
 
+def _is_held_by_checks(node: NodeRun) -> bool:
+    """Return whether a member's checks are failing. They run before the cordon, and again before each eviction."""
+    gated = (pod for pod in node.pods if pod.member and pod.step is PodStep.GATE)
+    return any(not gate.is_open for pod in gated for gate in pod.gates)
+
+
 def _describe_current(run: Run, node: NodeRun) -> tuple[Status, str]:
     work = node.active_work
     if run.aborting or run.status is RunStatus.PAUSED:
@@ -132,22 +138,23 @@ def _describe_current(run: Run, node: NodeRun) -> tuple[Status, str]:
     if run.blocked_gates:
         return Status.STOPPED, "blocked"
     if work is not None and work.problem:
-        return Status.STOPPED, "needs decision"
+        return Status.STOPPED, "needs input"
     if work is not None:
         waits = {None: "--exec", Until.REBOOTED: "rebooting", Until.REPLACED: "replacing"}
-        return Status.ACTIVE, "running --exec" if work.is_running else waits[run.plan.options.until]
+        return Status.ACTIVE, "--exec" if work.is_running else waits[run.plan.options.until]
     if run.awaiting_node:
-        return Status.ACTIVE, "awaiting node"
+        return Status.ACTIVE, "waiting"
+    if _is_held_by_checks(node):
+        return Status.ACTIVE, PHASES[NodeStep.ACQUIRE]
     return Status.ACTIVE, PHASES[node.step]
 
 
 def _describe_other(run: Run, node: NodeRun, *, is_cordoned: bool) -> tuple[Status, str]:
     if is_cordoned:
-        if node.step is NodeStep.PENDING and not run.status.has_ended:
-            return Status.PENDING, "cordoned early"
-        return Status.WARNING, "left cordoned" if node.step.is_finished else "still cordoned"
+        is_queued = node.step is NodeStep.PENDING and not run.status.has_ended
+        return Status.PENDING if is_queued else Status.WARNING, "cordoned"
     if is_unverified(node) and node.step.is_finished:
-        return Status.WARNING, "not verified"
+        return Status.WARNING, "unverified"
     match node.step:
         case NodeStep.VERIFIED | NodeStep.LEFT_CORDONED:
             return Status.DONE, "done"
@@ -175,14 +182,16 @@ class _StepBuilder(Struct, frozen=True):
         node, hold = self.node, self.options.hold
         has_own_cordon = not self.plan.was_cordoned or node.cordoned_by_us
         is_late = self._is_sync_after_uncordon()
+        is_checking = _is_held_by_checks(node) and self._position is NodeStep.DRAIN
         if has_members:
-            yield self._build_step(StepKind.CHECKS, "Checks", NodeStep.ACQUIRE)
+            yield self._build_step(StepKind.CHECKS, "Checks", NodeStep.DRAIN if is_checking else NodeStep.ACQUIRE)
         if has_own_cordon:
             yield self._build_step(StepKind.CORDON, "Cordon", NodeStep.CORDON)
         others = [pod.step is not PodStep.IGNORED for pod in node.pods]
         if has_members or any(others or [other.action is not DrainAction.SKIP for other in self.plan.others]):
             is_skipped = any(pod.step is PodStep.SKIPPED for pod in node.pods)
-            yield self._build_step(StepKind.DRAIN, "Drain", NodeStep.DRAIN, is_skipped=is_skipped)
+            drain = self._build_step(StepKind.DRAIN, "Drain", NodeStep.DRAIN, is_skipped=is_skipped)
+            yield Step(drain.kind, drain.label, Status.PENDING, None) if is_checking else drain
         if has_members and not is_late:
             yield self._build_sync_step(NodeStep.DRAINED)
         if self.options.has_work:

@@ -8,13 +8,13 @@ from typing import ClassVar
 from textual.binding import Binding, BindingType
 
 from zktui.tui.maintenance.panels.node_state import NodeState, Status, Step, StepKind
+from zktui.tui.maintenance.panels.wording import format_elapsed
 from zktui.tui.support.format import CURRENT_MARK, LEADER_MARK, OK_MARK, PENDING_MARK, STOP_MARK, measure_cell
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 from zktui.util.short_names import COMPACT_WIDTH
-from zktui.util.text import format_duration
 
 STATUS_MARKS = {
     Status.PENDING: (PENDING_MARK, Tone.DIM),
@@ -33,10 +33,10 @@ def _build_phase_cell(node: NodeState) -> TableCell:
 
 def _build_member_cell(node: NodeState) -> TableCell:
     if not node.members:
-        return build_cell("–", Tone.DIM)
+        return build_cell("  –", Tone.DIM)
     more = [Span(f" +{len(node.members) - 1}", Tone.DIM)] if node.members[1:] else []
-    star = [Span(f" {LEADER_MARK}", Tone.LEADER)] if node.has_leader else []
-    return TableCell((Span(node.members[0]), *more, *star))
+    star = Span(f"{LEADER_MARK} " if node.has_leader else "  ", Tone.LEADER)
+    return TableCell((star, Span(node.members[0]), *more))
 
 
 def _build_destination_cell(node: NodeState) -> TableCell:
@@ -47,15 +47,10 @@ def _build_elapsed_cell(node: NodeState) -> TableCell:
     return build_cell("" if node.elapsed is None else format_elapsed(node.elapsed), Tone.DIM)
 
 
-def format_elapsed(seconds: float) -> str:
-    """Format a running time in whole seconds, so that it does not change with every paint."""
-    return f"{int(seconds)}s" if seconds < 60 else format_duration(seconds)
-
-
 NODE_TABLE = TableLayout[NodeState](
     (Column("NODE", 6, COMPACT_WIDTH), lambda node: build_cell(node.name)),
-    (Column("PHASE", 12, COMPACT_WIDTH), _build_phase_cell),
-    (Column("MEMBER", 6, COMPACT_WIDTH), _build_member_cell),
+    (Column("PHASE", 13), _build_phase_cell),
+    (Column("  MEMBER", 8, COMPACT_WIDTH), _build_member_cell),
     (Column("MOVED TO", 12, COMPACT_WIDTH, drop_priority=1), _build_destination_cell),
     (Column("TIME", 5, 6, "right"), _build_elapsed_cell),
 )
@@ -81,7 +76,10 @@ class NodeTable(Grid, inherit_bindings=False):
 
 
 def format_steps(steps: Sequence[Step], width: int) -> list[Span]:
-    """Format a node's steps as one line, with durations and then full labels if they fit into `width` cells."""
+    """Format a node's steps as one line, with durations and then full labels if they fit into `width` cells.
+
+    If even the short form does not fit, the first steps are dropped once they are done.
+    """
     line: list[Span] = []
     for has_times, is_short in ((True, False), (False, False), (False, True)):
         line = []
@@ -93,5 +91,5 @@ def format_steps(steps: Sequence[Step], width: int) -> list[Span]:
             if has_times and step.seconds is not None and step.seconds >= 1:
                 line.append(Span(f" {format_elapsed(step.seconds)}", Tone.DIM))
         if measure_cell(line) <= width:
-            break
-    return line
+            return line
+    return format_steps(steps[1:], width) if steps[1:] and steps[0].status is Status.DONE else line

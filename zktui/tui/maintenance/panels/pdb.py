@@ -6,7 +6,9 @@ from collections.abc import Sequence
 
 from zktui.maintenance.model.run import BudgetSample
 from zktui.tui.maintenance.panels.run_view import RunView
-from zktui.tui.support.text import Span, fit_spans
+from zktui.tui.maintenance.panels.safety import Severity
+from zktui.tui.maintenance.panels.status_banner import build_badge
+from zktui.tui.support.text import Span, fit_spans, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.short_names import ShortNames
@@ -122,9 +124,11 @@ def list_chart_marks(view: RunView) -> list[tuple[float, str]]:
     return [(at, sign) for at, sign in marks if at is not None]
 
 
-def format_title(view: RunView) -> str:
+def format_title(view: RunView, width: int) -> str:
+    """Return the title, with the PDB's name if it fits into `width` cells."""
     status = view.budget.status
-    return f"PDB {status.budget.rpartition('/')[2]}" if status is not None else "PDB"
+    title = f"PDB {status.budget.rpartition('/')[2]}" if status is not None else "PDB"
+    return title if len(title) <= width else "PDB"
 
 
 def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
@@ -133,10 +137,12 @@ def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
     if status is None:
         return [build_row(" ", [Span(_explain_missing_budget(view), Tone.WAITING if view.ensembles else Tone.DIM)])]
     noun = "disruption" if status.allowed == 1 else "disruptions"
-    allowed = [Span(f" {status.allowed} ", Tone.SAFE if status.allowed else Tone.WAITING)]
-    allowed.append(Span(f"{noun} allowed" if width > 22 else "allowed", Tone.STRONG))
-    healthy = f" {status.current}/{status.expected} healthy, {'minimum' if width > 24 else 'min'} {status.desired}"
-    rows = [build_row(allowed), build_row(fit_spans([Span(healthy, Tone.DIM)], width, ShortNames()))]
+    badge = build_badge(str(status.allowed), Severity.SAFE if status.allowed else Severity.WAITING)
+    caption = f" {noun} allowed" if badge.cell_length + len(f" {noun} allowed") <= width else " allowed"
+    margin = to_content(" " if badge.cell_length + len(caption) < width else "")
+    minimum = f", {'minimum' if width > 24 else 'min'} {status.desired}" if width > 20 else ""
+    healthy = f" {status.current}/{status.expected} healthy{minimum}"
+    rows = [PageRow(margin + badge + to_content(Span(caption, Tone.STRONG))), build_row(fit_spans([Span(healthy, Tone.DIM)], width, ShortNames()))]
     if (start := view.run.started_at) is not None:
         rows += build_chart_rows(
             view.budget.samples,

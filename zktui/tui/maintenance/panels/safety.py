@@ -9,10 +9,11 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_work import NodeWork, WorkOutcome
+from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
+from zktui.tui.maintenance.panels.wording import describe_wait, end_sentence
 from zktui.util.text import format_count, join_names, summarize_names
 
 
@@ -58,16 +59,6 @@ def rate_quorum(quorum: QuorumStatus, *, has_unplanned_loss: bool) -> SafetyIndi
 def build_safety_indicator(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> SafetyIndicator:
     """Rate the ensemble's safety from its counts, for a screen that does not show its members."""
     return rate_quorum(quorum, has_unplanned_loss=has_unplanned_loss(run, key, quorum))
-
-
-def end_sentence(text: str) -> str:
-    """Add a period if the text lacks one. The first word stays as it is, because it may be a name."""
-    return text if not text or text.endswith((".", "…", "?", "!")) else f"{text}."
-
-
-def describe_wait(name: str, work: NodeWork) -> str:
-    """Return a sentence on the work's problem, or on what it is waiting for."""
-    return end_sentence(work.problem or work.waiting_for or f"Checking {name}")
 
 
 def is_unverified(node: NodeRun) -> bool:

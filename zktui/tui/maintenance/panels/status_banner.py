@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal
+from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import Static
 
@@ -17,6 +18,11 @@ SEVERITY_TONES = {
     Severity.BLOCKED: Tone.BLOCKED,
     Severity.IDLE: Tone.STRONG,
 }
+
+
+def build_badge(text: str, severity: Severity) -> Content:
+    """Build a label in reverse video. `text` must not come from the cluster."""
+    return Content.styled(f" {text} ", f"bold reverse {SEVERITY_TONES[severity].value}")
 
 
 class StatusBanner(Horizontal):

@@ -9,7 +9,7 @@ from zktui.maintenance.model.run import PodRun, Run
 from zktui.maintenance.state.node_annotations import format_uncordon_commands
 from zktui.tui.maintenance.panels.gates import build_key_row
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
-from zktui.tui.maintenance.panels.node_health import SEPARATOR, format_versions
+from zktui.tui.maintenance.panels.node_health import SEPARATOR, format_versions, has_new_versions
 from zktui.tui.maintenance.panels.node_state import NodeState
 from zktui.tui.maintenance.panels.run_view import RunView
 from zktui.tui.maintenance.panels.work import format_outcome
@@ -72,10 +72,8 @@ def build_outcome_rows(state: NodeState, run: Run) -> list[PageRow]:
     if outcome is None:
         return []
     spans = [Span(f"{state.name}: "), outcome]
-    if health is not None and not health.gone:
-        before, after = health.before, health.after
-        if (before.kernel_version, before.kubelet_version) != (after.kernel_version, after.kubelet_version):
-            spans += [SEPARATOR, *format_versions(health)]
+    if health is not None and not health.gone and has_new_versions(health):
+        spans += [SEPARATOR, *format_versions(health)]
     return [build_row([Span(f" {OK_MARK if outcome.tone is Tone.SAFE else '!'} ", outcome.tone)], spans, shorten=True)]
 
 

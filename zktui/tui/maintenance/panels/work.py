@@ -9,9 +9,9 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.run import NodeRun, RunStatus
 from zktui.tui.maintenance.panels import node_health
 from zktui.tui.maintenance.panels.node_health import build_field
-from zktui.tui.maintenance.panels.node_table import format_elapsed
 from zktui.tui.maintenance.panels.offers import CHOICE_KEYS
 from zktui.tui.maintenance.panels.run_view import RunView
+from zktui.tui.maintenance.panels.wording import format_elapsed
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -22,7 +22,7 @@ MAX_OUTPUT_CHARACTERS = 20_000
 """Bounds the time that it takes to wrap the output again for each new line."""
 
 
-def build_rows(view: RunView, node: NodeRun, work: NodeWork) -> list[PageRow]:
+def build_rows(view: RunView, node: NodeRun, work: NodeWork, *, compact: bool) -> list[PageRow]:
     """Build the rows for the work in progress, with what the user has to decide at the top."""
     offered = [(key, label) for choice, (key, label) in CHOICE_KEYS.items() if choice in view.offers.choices]
     hints = [span for key, label in offered for span in (Span(f"{key} ", Tone.KEY), Span(f"{label}   ", Tone.STRONG))]
@@ -32,7 +32,7 @@ def build_rows(view: RunView, node: NodeRun, work: NodeWork) -> list[PageRow]:
         rows.append(build_field("Command", *_format_command_state(work), node_health.SEPARATOR, timeout))
     else:
         rows.append(build_field("Waiting", timeout))
-    return [*rows, *node_health.build_rows(node, view.now)]
+    return [*rows, *node_health.build_rows(node, view.now, compact=compact)]
 
 
 def _format_command_state(work: NodeWork) -> list[Span]:
