@@ -11,6 +11,7 @@ from msgspec.structs import asdict, replace
 
 from tests.real_names import ENSEMBLE
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
+from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, FakeServiceWizardDriver
 from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
@@ -18,6 +19,7 @@ from zktui.core.zookeeper.types import MemberReport, ServerMode, ServerRole
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodePlan, NodeRun, PodStep
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
+from zktui.tui.maintenance.panels import details
 from zktui.tui.maintenance.panels.run_view import RunInputs, build_run_view
 from zktui.tui.maintenance.run_screen import RunScreen
 
@@ -98,6 +100,12 @@ def build_view(run, world=None, now=NOW, **inputs):
     """Return the view of a run, by default on the cluster that matches it. The store needs an event loop."""
     cluster = (world or make_world(run)).store.get_view()
     return build_run_view(RunInputs(run, cluster, now, TIMESTAMP + now - NOW, **inputs))
+
+
+def read_details(run, world=None, *, compact=False, **inputs):
+    """Return the text of the main pane for the current node."""
+    view = build_view(run, world, **inputs)
+    return join_rows(details.build_rows(view, view.current, 137, compact=compact))
 
 
 @asynccontextmanager

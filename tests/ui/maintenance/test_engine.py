@@ -18,10 +18,11 @@ from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, Plan, PodStep, RunStatus
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen
+from zktui.tui.maintenance.panels.run_view import RunView
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen
@@ -72,7 +73,7 @@ class SimulatedWizardDriver(WizardDriver):
         grid = self.app.screen.query_one(Grid)
         await self.wait_until(lambda: len(grid.rows) == len(self.harness.world.nodes))
         for node in nodes:
-            row_index = next(n for n, row in enumerate(grid.rows) if row.cells[0].text == node)
+            row_index = next(n for n, row in enumerate(grid.rows) if any(cell.text == node for cell in row.cells))
             await self.press("home", *["down"] * row_index, "space")
         await self.press("enter")
         await self.wait_for_review()
@@ -80,8 +81,7 @@ class SimulatedWizardDriver(WizardDriver):
     async def review_node(self, node: str) -> None:
         """Review one node, with DaemonSets ignored."""
         await self.review_nodes(node)
-        assert self.banner_label == "STOP"
-        assert "--ignore-daemonsets" in self.read_page("plan")
+        assert not self.plan.can_start
         await self.press("o")
         await self.wait_for_screen(OptionsScreen)
         await self.press("space", "enter")
@@ -91,9 +91,17 @@ class SimulatedWizardDriver(WizardDriver):
         await self.wait_for_screen(ReviewScreen)
         screen = self.app.screen
         assert isinstance(screen, ReviewScreen)
-        await self.wait_until(lambda: self.banner_label == "READING")
+        await self.wait_until(lambda: screen.plan is None)
         await self.harness.clock.advance_until(lambda: screen.plan is not None)
-        await self.wait_until(lambda: self.banner_label != "READING")
+        await self.pilot.pause()
+
+    @property
+    def plan(self) -> Plan:
+        return self.app.screen.plan
+
+    @property
+    def view(self) -> RunView:
+        return self.app.screen.view
 
     async def start_run(self) -> None:
         await self.press("s")
@@ -129,8 +137,7 @@ async def test_leader_node_is_maintained_from_selection_to_done(tmp_path: Path) 
         leader, world = wizard.leader, wizard.harness.world
         node = leader.node
         await wizard.review_node(node)
-        assert wizard.banner_label == "READY"
-        assert f"{node} {leader.name} ★ leader node-4 1 → 0" in " ".join(wizard.read_page("plan").split())
+        assert wizard.plan.can_start
         await wizard.start_run()
         engine, clock = wizard.engine, wizard.harness.clock
 
@@ -140,27 +147,27 @@ async def test_leader_node_is_maintained_from_selection_to_done(tmp_path: Path) 
         await clock.advance_until(lambda: PodStep.SCHEDULED in get_member_steps())
         await wizard.wait_for_paint()
         assert wizard.banner_label in ("WAITING", "NO QUORUM")
-        assert f"{leader.name} is on its way" in str(wizard.app.screen.query_one("#now").border_title)
+        assert leader.name in str(wizard.app.screen.query_one("#output").border_title)
         await clock.advance_until(lambda: engine.run.node is not None and engine.run.node.step is NodeStep.HOLD)
         await wizard.wait_for_paint()
-        assert wizard.banner_label == "YOURS"
+        assert wizard.banner_label == "DRAINED"
         assert world.nodes[node].unschedulable
         await wizard.press("u")
         await clock.advance_until(lambda: engine.run.status.has_ended)
         await wizard.wait_for_paint()
         assert (engine.run.status, wizard.banner_label) == (RunStatus.DONE, "DONE")
         assert not world.nodes[node].unschedulable
-        assert "No node is left cordoned" in wizard.read_page("now")
-        assert "→ node-4" in wizard.read_page("now")
-        journal = wizard.read_page("journal")
-        entries = [f"cordon {node}", f"evict {leader.name}", f"{leader.name} is gone", f"uncordon {node}"]
+        assert not wizard.view.cordoned
+        assert "node-4" in wizard.read_page("now")
+        journal, texts = wizard.read_page("journal"), {event.kind: event.text for event in engine.journal.events}
+        entries = [texts[kind] for kind in ("cordon", "evict", "gone", "uncordon")]
         assert [journal.index(entry) for entry in entries] == sorted(journal.index(entry) for entry in entries)
         assert world.elections == 1
         await wizard.press("enter")
         await wizard.wait_for_screen(MainScreen)
 
 
-async def test_run_is_paused_resumed_and_aborted_with_keys(tmp_path: Path) -> None:
+async def test_run_is_paused_resumed_aborted_and_uncordoned_with_keys(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path, seed=2) as wizard:
         node, clock = wizard.leader.node, wizard.harness.clock
         await wizard.review_node(node)
@@ -186,7 +193,20 @@ async def test_run_is_paused_resumed_and_aborted_with_keys(tmp_path: Path) -> No
         await wizard.wait_for_paint()
         assert wizard.banner_label == "ABORTED"
         assert f"kubectl uncordon {node}" in wizard.read_page("now")
-        assert wizard.harness.world.nodes[node].unschedulable
+        world = wizard.harness.world
+        assert world.nodes[node].unschedulable
+        for pod in world.list_members():  # an uncordon needs no quorum
+            world.freeze(pod, math.inf)
+        await wizard.wait_for_paint()
+        await wizard.press("u")
+        await clock.advance_until(lambda: isinstance(wizard.app.screen, ConfirmScreen))
+        await wizard.wait_for_screen(ConfirmScreen)
+        await wizard.press("y")
+        await clock.advance_until(lambda: not world.nodes[node].unschedulable)
+        await wizard.wait_for_paint()
+        await wizard.wait_until(lambda: not wizard.view.cordoned)
+        assert "kubectl" not in wizard.read_page("now")
+        assert "Uncordon" not in wizard.enabled_hints
 
 
 async def test_unresponsive_member_blocks_run_until_it_is_serving(tmp_path: Path) -> None:
@@ -208,7 +228,7 @@ async def test_unresponsive_member_blocks_run_until_it_is_serving(tmp_path: Path
         frozen.frozen_until = clock.now()
         await clock.advance_until(lambda: engine.run.node is not None and engine.run.node.step is NodeStep.HOLD)
         await wizard.wait_for_paint()
-        assert wizard.banner_label == "YOURS"
+        assert wizard.banner_label == "DRAINED"
         assert target.name in {key.name for key in world.evicted}
 
 
@@ -229,14 +249,15 @@ async def test_second_u_does_not_release_next_node(tmp_path: Path) -> None:
         await clock.advance_until(lambda: engine.run.nodes[1].is_held)
         await wizard.wait_for_paint()
         assert wizard.banner_label == "DRAINED"
-        assert "u is ignored for a few seconds" in wizard.read_page("now")
+        locked_message = wizard.view.headline.message
         await wizard.press("u")
-        assert f"{second} stays cordoned" in list_notifications(wizard.pilot)[-1]
+        assert second in wizard.view.notice
         later = clock.now() + 60
         await clock.advance_until(lambda: clock.now() > later)
         await wizard.wait_for_paint()
         assert (world.nodes[first].unschedulable, world.nodes[second].unschedulable) == (False, True)
-        assert wizard.banner_label == "YOURS"
+        assert wizard.view.headline.message != locked_message
+        assert wizard.banner_label == "DRAINED"
         await wizard.press("u")
         await clock.advance_until(lambda: engine.run.status is RunStatus.DONE)
         assert not world.nodes[second].unschedulable
@@ -256,5 +277,21 @@ async def test_closing_wizard_does_not_stop_run(tmp_path: Path) -> None:
         await wizard.press("m")
         await wizard.wait_for_screen(RunScreen)
         await wizard.wait_for_paint()
-        assert wizard.banner_label == "YOURS"
-        assert wizard.read_page("journal").count("hold") >= 1
+        assert wizard.banner_label == "DRAINED"
+        assert next(event.text for event in engine.journal.events if event.kind == "hold") in wizard.read_page(
+            "journal"
+        )
+
+
+async def test_no_message_outlives_the_run(tmp_path: Path) -> None:
+    """The answer to `u` was a toast, which stayed over the summary."""
+    async with open_simulated_wizard(tmp_path) as wizard:
+        await wizard.review_node(wizard.leader.node)
+        await wizard.start_run()
+        engine, clock = wizard.engine, wizard.harness.clock
+        await clock.advance_until(lambda: engine.run.nodes[0].is_held)
+        await wizard.wait_for_paint()
+        await wizard.press("u")
+        await clock.advance_until(lambda: engine.run.status.has_ended)
+        await wizard.wait_for_paint()
+        assert (wizard.view.notice, list_notifications(wizard.pilot)) == ("", [])

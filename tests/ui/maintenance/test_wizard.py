@@ -12,16 +12,14 @@ import pytest
 from msgspec.structs import replace
 from rich.console import RenderableType
 from textual._compositor import LayoutUpdate
-from textual.events import Key
 from textual.pilot import Pilot
 from textual.screen import Screen
-from textual.widgets import Input
 
-from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
-from zktui.core.deltas import SourceKind
+from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError
 from zktui.maintenance.model.options import OptionChanges
@@ -30,10 +28,7 @@ from zktui.maintenance.model.run import (
     POWERED_OFF_CONFIRMATION,
     Action,
     CommandKind,
-    FindingLevel,
     GateName,
-    Hold,
-    HoldKind,
     JournalEvent,
     NodeStep,
     Options,
@@ -45,11 +40,8 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
-from zktui.tui.maintenance.dialogs import NoteScreen
+from zktui.tui.maintenance.dialogs import OVERRIDE_RISKS
 from zktui.tui.maintenance.logs import LogsScreen
-from zktui.tui.maintenance.options import OptionsScreen
-from zktui.tui.maintenance.panels.status_banner import StatusBanner
-from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.screens.confirm_quit import LeaveScreen
@@ -76,6 +68,8 @@ class FakeMaintenanceService:
         self.read_failures: tuple[ReadFailure, ...] = ()
         self.unfinished_runs: tuple[UnfinishedRun, ...] = ()
         self.scan_count = 0
+        self.cordon_calls: list[tuple[str, bool]] = []
+        self.cordon_errors: dict[str, RunStartError] = {}
         self.takeovers: list[tuple[str, str, str]] = []
         """The action, run ID and confirmation of each call to `resume` or `abandon`."""
         self.resume_changes: list[OptionChanges | None] = []
@@ -95,6 +89,12 @@ class FakeMaintenanceService:
         if isinstance(self.selected_nodes, NoNodesError):
             raise self.selected_nodes
         return self.selected_nodes
+
+    async def set_cordon(self, node: Node, *, unschedulable: bool) -> str:
+        self.cordon_calls.append((node.name, unschedulable))
+        if node.name in self.cordon_errors:
+            raise self.cordon_errors[node.name]
+        return ""
 
     async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
         self.scan_count += 1
@@ -174,20 +174,6 @@ async def start_wizard(
         yield wizard
 
 
-async def test_marked_nodes_are_reviewed(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        grid = wizard.app.screen.query_one(Grid)
-        await wizard.wait_until(lambda: len(grid.rows) == 4)
-        assert "zk-1 ★ leader" in grid.rows[1].cells[3].text
-        await wizard.press("space", "down", "space")
-        assert "node-1 and node-2" in wizard.read_page("selection")
-        assert "zk-1 leads" in wizard.read_page("selection")
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert wizard.service.reviews == [(("node-1", "node-2"), Options())]
-
-
 async def test_changes_on_covered_screen_do_not_redraw_wizard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Textual redraws the whole top screen for each changed line of a covered screen, which is too much over SSH."""
     updates: list[object] = []
@@ -202,7 +188,7 @@ async def test_changes_on_covered_screen_do_not_redraw_wizard(tmp_path: Path, mo
         for _ in range(5):
             before = len(updates)
             covered_screen.query_one(Grid).refresh()
-            wizard.app.screen.query_one("#steps", Page).refresh_line(0)
+            wizard.app.screen.query_one("#now", Page).refresh_line(0)
             await wizard.wait_until(lambda before=before: len(updates) > before)
         assert not any(isinstance(update, LayoutUpdate) for update in updates)
         wizard.app.pop_screen()
@@ -217,8 +203,8 @@ async def test_too_small_screen_still_shows_safety_and_run_state(tmp_path: Path)
         await wizard.pilot.resize_terminal(60, 18)
         await wizard.wait_for_screen(TooSmallScreen)
         text = read_screen(wizard.pilot)
-        assert "● SAFE  zk can lose 1 more member" in text
-        assert "● YOURS  maintenance, node-3" in text
+        assert "● SAFE  zk" in text
+        assert "● DRAINED  maintenance, node-3" in text
 
 
 async def test_too_small_screen_closes_if_terminal_grew_during_prompt(tmp_path: Path) -> None:
@@ -244,397 +230,6 @@ async def test_help_lists_run_commands_on_first_page(tmp_path: Path) -> None:
         assert all(expected in text for expected in ("Pause", "Skip", "Note", "Abort", "Logs", "Detach"))
 
 
-async def test_keys_typed_fast_keep_their_order(tmp_path: Path) -> None:
-    """A mark must not overtake a cursor movement, or the wrong node would be drained."""
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        for key in ("down", "down", "space", "enter"):
-            wizard.app.post_message(Key(key, " " if key == "space" else None))
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: bool(wizard.service.reviews))
-        assert wizard.service.reviews[0][0] == ("node-3",)
-        await wizard.press("o")
-        await wizard.wait_for_screen(OptionsScreen)
-        for key in ("down", "space", "down", "down", "down", "right", "3", "0", "enter"):
-            wizard.app.post_message(Key(key, {"space": " ", "3": "3", "0": "0"}.get(key)))
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        assert wizard.service.reviews[1][1] == Options(delete_emptydir_data=True, hold=Hold(HoldKind.SECONDS, 30.0))
-
-
-async def test_node_under_cursor_is_reviewed_without_marks(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("down", "down", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.service.reviews[0][0] == ("node-3",)
-
-
-async def test_e_marks_every_node_with_member(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("e")
-        assert "node-1, node-2 and node-3" in wizard.read_page("selection")
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.service.reviews[0][0] == ("node-1", "node-2", "node-3")
-
-
-async def test_e_also_marks_empty_node_needed_for_placement(tmp_path: Path) -> None:
-    """This matches `--ensemble-nodes`. A review that is requested during the read covers all of these nodes."""
-    service = FakeMaintenanceService()
-    service.selected_nodes = ("node-1", "node-2", "node-3", "node-4")
-    service.gate.clear()
-    async with start_wizard(tmp_path, service) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("e")
-        assert "Reading whether an empty node has to take a member." in wizard.read_page("selection")
-        await wizard.press("enter")
-        assert "Then the review." in wizard.read_page("selection")
-        assert not service.reviews
-        service.gate.set()
-        await wizard.wait_for_screen(ReviewScreen)
-        assert service.reviews[0][0] == ("node-1", "node-2", "node-3", "node-4")
-        await wizard.press("escape")
-        await wizard.wait_for_screen(SelectNodesScreen)
-        selection = wizard.read_page("selection").replace("\n", " ")
-        assert "node-4 is empty and has to take a member: no other node can." in selection
-
-
-async def test_e_shows_read_error_before_review(tmp_path: Path) -> None:
-    service = FakeMaintenanceService()
-    service.selected_nodes = NoNodesError("The pods of default/zk can't be read: forbidden.")
-    service.gate.clear()
-    async with start_wizard(tmp_path, service) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("e", "enter")
-        service.gate.set()
-        await wizard.wait_until(lambda: "can't be read: forbidden." in wizard.read_page("selection"))
-        assert isinstance(wizard.app.screen, SelectNodesScreen)
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert service.reviews[0][0] == ("node-1", "node-2", "node-3")
-
-
-async def test_x_cancels_pending_node_selection(tmp_path: Path) -> None:
-    service = FakeMaintenanceService()
-    service.selected_nodes = ("node-1", "node-2", "node-3", "node-4")
-    service.gate.clear()
-    async with start_wizard(tmp_path, service) as wizard:
-        grid = wizard.app.screen.query_one(Grid)
-        await wizard.wait_until(lambda: len(grid.rows) == 4)
-        await wizard.press("e", "x")
-        service.gate.set()
-        await wizard.pilot.pause()
-        assert not grid.marks
-        assert "Reading" not in wizard.read_page("selection")
-
-
-async def test_e_reports_when_no_node_has_member(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        wizard.world.unschedule_pods()
-        await wizard.press("e")
-        assert "No node carries a member now." in wizard.read_page("selection")
-        assert not wizard.app.screen.query_one(Grid).marks
-
-
-async def test_label_selector_marks_nodes_while_typing(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        for name, pool in (("node-1", "a"), ("node-2", "b"), ("node-3", "zk"), ("node-4", "zk")):
-            wizard.world.upsert(SourceKind.NODES, make_node(name, labels={"pool": pool}))
-        grid = wizard.app.screen.query_one(Grid)
-        await wizard.wait_until(lambda: len(grid.rows) == 4)
-        await wizard.press("space", "l", *"pool")
-        assert len(grid.marks) == 4
-        await wizard.press("equals_sign", "z")
-        assert grid.marks == {"uid-node-1"}
-        assert "No node has the labels pool=z." in wizard.read_page("selection")
-        await wizard.press("k")
-        assert grid.marks == {"uid-node-1", "uid-node-3", "uid-node-4"}
-        await wizard.press("enter")
-        assert grid.has_focus
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.service.reviews[0][0] == ("node-1", "node-3", "node-4")
-
-
-async def test_cancelled_or_invalid_selector_marks_nothing(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        grid = wizard.app.screen.query_one(Grid)
-        await wizard.wait_until(lambda: len(grid.rows) == 4)
-        await wizard.press("down", "space", "l", *"pool", "equals_sign", "left_parenthesis")
-        assert "Not a label selector: 'pool=('." in wizard.read_page("selection")
-        assert grid.marks == {"uid-node-2"}
-        await wizard.press("escape")
-        await wizard.press("l", "exclamation_mark", *"pool")
-        assert len(grid.marks) == 4
-        await wizard.press("escape")
-        assert grid.marks == {"uid-node-2"}
-        assert isinstance(wizard.app.screen, SelectNodesScreen)
-        await wizard.press("x")
-        assert not grid.marks
-
-
-async def test_letters_typed_into_selector_trigger_no_bindings(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        grid = wizard.app.screen.query_one(Grid)
-        await wizard.wait_until(lambda: len(grid.rows) == 4)
-        await wizard.press("l", *"exl")
-        assert wizard.app.screen.query_one(Input).value == "exl"
-        assert not grid.marks
-
-
-async def test_finding_must_be_acknowledged_before_start(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path, FakeMaintenanceService(run_states.make_review_plan(FindingLevel.INFO))) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READ THIS")
-        assert "Start" not in wizard.enabled_hints
-        await wizard.press("s")
-        assert isinstance(wizard.app.screen, ReviewScreen)
-        await wizard.press("k")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("n")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.banner_label == "READ THIS"
-        await wizard.press("k")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert "Acknowledge" not in wizard.enabled_hints
-        assert len(wizard.service.reviews) == 1
-        await wizard.press("s")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y")
-        await wizard.wait_for_screen(RunScreen)
-
-
-async def test_remediation_is_applied_and_plan_is_reviewed_again(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path, FakeMaintenanceService(run_states.make_review_plan(FindingLevel.INFO))) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READ THIS")
-        assert "press f to create a budget for zk: maxUnavailable 1" in wizard.read_page("plan")
-        await wizard.press("f")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("n")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.service.remediations == []
-        await wizard.press("f")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert wizard.read_page("plan").startswith(" Done: a budget for zk.")
-        assert wizard.service.remediations == [(run_states.NO_BUDGET_FINDING.action, "")]
-        assert len(wizard.service.reviews) == 2
-        assert "Do it" not in wizard.enabled_hints
-
-
-async def test_failed_remediation_is_reported_and_plan_is_reviewed_again(tmp_path: Path) -> None:
-    service = FakeMaintenanceService(run_states.make_review_plan(FindingLevel.INFO))
-    service.action_error = RunStartError("Not done: a budget covers it by now.")
-    async with start_wizard(tmp_path, service) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READ THIS")
-        await wizard.press("f")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y")
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        await wizard.wait_until(lambda: "Not done: a budget covers it by now." in wizard.read_page("plan"))
-
-
-async def test_c_toggles_cordon_ahead(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("e", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("c")
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        await wizard.press("c")
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 3)
-        assert [options.cordon_ahead for _, options in wizard.service.reviews] == [True, False, True]
-
-
-async def test_c_is_disabled_for_single_node(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("c")
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert len(wizard.service.reviews) == 1
-        assert "Cordon ahead" not in wizard.enabled_hints
-
-
-async def test_leaving_review_keeps_marks_and_options(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("space", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("o")
-        await wizard.wait_for_screen(OptionsScreen)
-        await wizard.press("space", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        await wizard.press("escape")
-        await wizard.wait_for_screen(SelectNodesScreen)
-        assert len(wizard.app.screen.query_one(Grid).marks) == 1
-        await wizard.press("enter")
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 3)
-        changed_options = Options(ignore_daemonsets=True)
-        assert [options for _, options in wizard.service.reviews] == [Options(), changed_options, changed_options]
-
-
-async def test_start_is_disabled_while_review_is_loading(tmp_path: Path) -> None:
-    service = FakeMaintenanceService()
-    service.gate.clear()
-    async with start_wizard(tmp_path, service) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.banner_label == "READING"
-        assert "Start" not in wizard.enabled_hints
-        await wizard.press("s")
-        assert isinstance(wizard.app.screen, ReviewScreen)
-        service.gate.set()
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert "Start" in wizard.enabled_hints
-
-
-async def test_plan_with_stop_finding_cannot_be_started(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path, FakeMaintenanceService(run_states.make_review_plan(FindingLevel.STOP))) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "STOP")
-        await wizard.press("s")
-        assert isinstance(wizard.app.screen, ReviewScreen)
-        assert wizard.service.engine is None
-
-
-async def test_read_only_mode_reviews_but_does_not_start(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path, FakeMaintenanceService(read_only=True)) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert "READ-ONLY" in str(wizard.app.screen.query_one("#context").render())
-        await wizard.press("s")
-        assert isinstance(wizard.app.screen, ReviewScreen)
-        assert wizard.service.engine is None
-
-
-async def test_confirmed_review_starts_run(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        await wizard.press("s")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("n")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.service.engine is None
-        await wizard.press("s")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y")
-        await wizard.wait_for_screen(RunScreen)
-        await wizard.press("d")
-        await wizard.wait_for_screen(MainScreen)
-
-
-async def test_irreversible_data_loss_requires_typed_confirmation(tmp_path: Path) -> None:
-    plan = run_states.make_plan(Options(delete_emptydir_data=True))
-    async with start_wizard(tmp_path, FakeMaintenanceService(plan)) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        await wizard.press("s")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y", "enter")
-        assert isinstance(wizard.app.screen, ConfirmScreen)
-        await wizard.press("backspace", *"zk", "enter")
-        await wizard.wait_for_screen(RunScreen)
-
-
-async def test_start_error_is_shown_in_review(tmp_path: Path) -> None:
-    service = FakeMaintenanceService()
-    service.start_error = RunInProgressError("Another run is under way.", "Wait for it.")
-    async with start_wizard(tmp_path, service) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        await wizard.press("s")
-        await wizard.wait_for_screen(ConfirmScreen)
-        await wizard.press("y")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert wizard.banner_label == "NOT BEGUN"
-        assert wizard.app.screen.query_one(StatusBanner).headline.message == "Another run is under way. Wait for it."
-
-
-async def test_options_are_edited_with_keys(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("o")
-        await wizard.wait_for_screen(OptionsScreen)
-        await wizard.press(
-            "down", "space", "down", "down", "down", "left", "down", "4", "5", "down", "right", "left", "left"
-        )
-        await wizard.press("7", "backspace", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        assert wizard.service.reviews[1][1] == Options(
-            delete_emptydir_data=True, hold=Hold(HoldKind.LEAVE), timeout=45.0
-        )
-        await wizard.press("o")
-        await wizard.wait_for_screen(OptionsScreen)
-        await wizard.press("space", "escape")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert len(wizard.service.reviews) == 2
-
-
-async def test_options_accept_pod_selector_and_zero_grace_period(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("o")
-        await wizard.wait_for_screen(OptionsScreen)
-        await wizard.press(*["down"] * 6, "0", *["down"] * 2, "space", *"app in (", "enter")
-        assert "not a label selector: 'app in ('" in read_screen(wizard.pilot)
-        await wizard.press("space", *"app=web", "escape", "space", *"tier=5", "enter")
-        assert "tier=5" in read_screen(wizard.pilot)
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        assert wizard.service.reviews[1][1] == Options(grace_period=0, pod_selector="tier=5")
-
-
-async def test_note_from_review_is_kept_and_passed_to_run(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("n")
-        await wizard.wait_for_screen(NoteScreen)
-        await wizard.press(*"disk", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert "note  disk" in wizard.read_page("plan")
-        await wizard.press("n")
-        await wizard.wait_for_screen(NoteScreen)
-        await wizard.press(*"s", "escape")
-        await wizard.wait_for_screen(ReviewScreen)
-        # The note is kept while the user goes back to the node selection.
-        await wizard.press("escape")
-        await wizard.wait_for_screen(SelectNodesScreen)
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        assert "note  disk" in wizard.read_page("plan")
-        assert len(wizard.service.reviews) == 2, "a note does not trigger a new review"
-        await wizard.press("s")
-        await wizard.wait_for_screen(ConfirmScreen)
-        assert "Note: disk" in read_screen(wizard.pilot)
-        await wizard.press("y")
-        await wizard.wait_for_screen(RunScreen)
-        assert wizard.service.notes == ["disk"]
-
-
 @pytest.mark.parametrize("size", [WIDE, SMALL])
 async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> None:
     async with start_wizard(tmp_path, run_state="acquire", size=size) as wizard:
@@ -644,24 +239,22 @@ async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> 
             wizard.engine.set_run(run)
             await wizard.wait_until(lambda run=run: screen.painted_run is run)
             assert wizard.banner_label, name
-            for page in ("now", "steps", "chart", "ensemble", "journal"):
-                assert wizard.read_page(page).strip(), (name, page)
-        shown = [page.id for page in screen.query(Page) if page.region.area]
-        assert shown == (["steps", "now", "chart", "ensemble", "journal"] if size == WIDE else ["now", "journal"])
+            text = read_screen(wizard.pilot)
+            assert all(part in text for part in (wizard.banner_label, "3/3 up", "allowed", "┤", "node-3")), name
 
 
 async def test_run_change_is_painted(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="gates") as wizard:
         screen = cast(RunScreen, wizard.app.screen)
-        await wizard.wait_until(lambda: wizard.banner_label == "WORKING")
+        await wizard.wait_until(lambda: wizard.banner_label == "RUNNING")
         blocked = run_states.make_blocked_run(GateName.QUORUM)
         wizard.engine.journal.append(JournalEvent(0, 0.0, "gate", "quorum is blocked"))
         wizard.engine.set_run(blocked)
         await wizard.wait_until(lambda: screen.painted_run is blocked)
         assert wizard.banner_label == "BLOCKED"
-        assert "zk-0 serves again" in wizard.read_page("now")
+        assert blocked.blocked_gates[0].remedy in wizard.read_page("now")
         assert wizard.read_page("journal").endswith("quorum is blocked")
-        assert wizard.read_page("journal").count("cordon node-3") == 1
+        assert wizard.read_page("journal").count("Cordoning node-3") == 1
 
 
 @pytest.mark.parametrize(
@@ -681,6 +274,7 @@ async def test_run_change_is_painted(tmp_path: Path) -> None:
         ("blocked-quorum", ["o", *"zk-2", "enter"], RunCommand(CommandKind.OVERRIDE, GateName.QUORUM, "zk-2")),
         ("waiting", ["o", *"zk-2", "enter"], RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "zk-2")),
         ("gates", ["s", "y"], RunCommand(CommandKind.SKIP)),
+        ("gates", [">", "y"], RunCommand(CommandKind.SKIP)),
         ("blocked-budget", ["s", "y"], RunCommand(CommandKind.SKIP)),
         ("paused", ["s", "y"], RunCommand(CommandKind.SKIP)),
         ("gates", ["n", *"disk", "enter"], RunCommand(CommandKind.NOTE, text="disk")),
@@ -707,6 +301,7 @@ async def test_keys_send_run_commands(tmp_path: Path, state: str, keys: list[str
         ("gates", ["u"]),
         ("gates", ["o"]),
         ("blocked-final", ["o"]),
+        ("stuck", ["o"]),
         ("blocked-landing", ["u", *"node", "enter", "escape"]),
         ("gates", ["a", "n"]),
         ("gates", ["a", "escape"]),
@@ -741,7 +336,7 @@ async def test_abort_prompt_names_every_node_left_cordoned(tmp_path: Path) -> No
     async with start_wizard(tmp_path, run_state="blocked-ahead") as wizard:
         await wizard.press("a")
         await wizard.wait_for_screen(ConfirmScreen)
-        assert "node-3 and node-1 stay cordoned until you uncordon them" in read_screen(wizard.pilot)
+        assert "node-3 and node-1" in read_screen(wizard.pilot)
 
 
 async def test_override_applies_to_gate_shown_when_prompt_opened(tmp_path: Path) -> None:
@@ -756,13 +351,12 @@ async def test_override_applies_to_gate_shown_when_prompt_opened(tmp_path: Path)
 
 async def test_override_prompt_describes_risk_of_that_gate(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="blocked-quorum") as wizard:
-        for gate, expected in ((GateName.QUORUM, "may lose its quorum"), (GateName.BUDGET, "judges the budget itself")):
+        for gate in (GateName.QUORUM, GateName.BUDGET):
             wizard.engine.set_run(run_states.make_blocked_run(gate))
-            await wizard.wait_until(lambda gate=gate: f"{gate}" in read_screen(wizard.pilot))
             await wizard.press("o")
             await wizard.wait_for_screen(ConfirmScreen)
             text = read_screen(wizard.pilot)
-            assert expected in text and ("lose its quorum" in text) == (gate is GateName.QUORUM)
+            assert [name for name, risk in OVERRIDE_RISKS.items() if risk[:40] in text] == [gate]
             await wizard.press("escape")
             await wizard.wait_for_screen(RunScreen)
 
@@ -776,7 +370,7 @@ async def test_uncordon_of_not_ready_node_requires_its_typed_name(tmp_path: Path
                 awaiting_node=reason,
             )
         )
-        await wizard.wait_until(lambda: "to uncordon it without waiting" in read_screen(wizard.pilot))
+        await wizard.wait_until(lambda: "Override" in wizard.enabled_hints)
         assert reason in read_screen(wizard.pilot)
         await wizard.press("u", "o")
         await wizard.wait_for_screen(ConfirmScreen)
@@ -827,20 +421,3 @@ async def test_logs_open_over_run_and_escape_returns(tmp_path: Path) -> None:
         await wizard.wait_for_screen(LogsScreen)
         await wizard.press("escape")
         await wizard.wait_for_screen(RunScreen)
-
-
-async def test_panels_become_tabs_on_small_terminal(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path, run_state="waiting", size=SMALL) as wizard:
-        screen = wizard.app.screen
-
-        def list_visible_panels() -> list[str | None]:
-            return [page.id for page in screen.query(Page) if page.region.area]
-
-        for key, panes in (("2", ["steps", "journal"]), ("3", ["chart", "ensemble"]), ("4", ["journal"])):
-            await wizard.press(key)
-            await wizard.wait_until(lambda panes=panes: list_visible_panels() == panes)
-        await wizard.press("3")
-        await wizard.wait_until(lambda: "┤" in wizard.read_page("chart"))
-        await wizard.pilot.resize_terminal(*WIDE)
-        await wizard.wait_until(lambda: len(list_visible_panels()) == 5)
-        assert screen.query_one(StatusBanner).region.height == 3

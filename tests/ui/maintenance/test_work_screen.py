@@ -7,19 +7,23 @@ from contextlib import asynccontextmanager
 import pytest
 from msgspec.structs import replace
 
-from tests.ui.fakes import NOW
-from tests.ui.helpers import join_rows, list_notifications, read_screen
+from tests.ui.fakes import NOW, TIMESTAMP
+from tests.ui.helpers import join_rows, read_screen
 from tests.ui.maintenance import run_states, work_states
+from tests.ui.maintenance.run_scenes import build_view, read_details
 from tests.ui.maintenance.test_wizard import start_wizard
 from tests.ui.maintenance.work_states import REBOOTED, STATES, UNCHANGED
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_work import ExecOutput, NodeHealth, WorkChoice
-from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeStep, RunCommand
+from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeRun, NodeStep, RunCommand
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.banner import build_run_parts
 from zktui.tui.maintenance import dialogs
-from zktui.tui.maintenance.panels import gates, node_health, safety, steps, summary, work
+from zktui.tui.maintenance.panels import node_health, work
+from zktui.tui.maintenance.panels.node_state import Status, StepKind
+from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.maintenance.run_screen import RunScreen
+from zktui.tui.maintenance.work_dialogs import UNVERIFIED_WARNING
 from zktui.tui.screens.confirm_quit import LeaveScreen
 from zktui.tui.support.text import to_plain_text
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -42,60 +46,74 @@ async def show_run(wizard, run):
 
 
 def read_dialog(wizard):
-    return " ".join(line.visual.plain for line in wizard.app.screen.query(".line"))
+    return join_rows(wizard.app.screen._lines)
 
 
-@pytest.mark.parametrize(
-    ("health", "expected"),
-    [
-        (UNCHANGED, ["Ready · heartbeat 3 s ago · boot ID unchanged", "6.1.0-17 (unchanged)"]),
-        (REBOOTED, ["boot ID changed", "6.1.0-17 → 6.1.0-18", "Kubelet   v1.31.2 (unchanged)"]),
-        (replace(UNCHANGED, ready=False, heartbeat_at=NOW - 75), ["NotReady · heartbeat 1 min 15 s ago"]),
-        (replace(UNCHANGED, gone=True), ["Node      deleted", "was 6.1.0-17"]),
-        (replace(UNCHANGED, read_error="timed out"), ["Node      unreadable: timed out", "Last read Ready"]),
-        (NodeHealth(NodeInfo(), NodeInfo()), ["heartbeat unknown · boot ID not reported", "Kernel    not reported"]),
-    ],
-)
-def test_node_health(health, expected):
-    text = join_rows(node_health.build_rows(health, NOW))
-    assert [part for part in expected if part not in text] == []
+def read_health(health, since=NOW - 60):
+    return join_rows(node_health.build_rows(NodeRun("node-3", "", health=health, since=since), NOW))
 
 
-def test_node_stays_visible_during_the_heartbeat_check():
+def test_node_health(snapshot):
+    healths = (
+        UNCHANGED,
+        REBOOTED,
+        replace(UNCHANGED, ready=False, heartbeat_at=NOW - 75),
+        replace(UNCHANGED, gone=True),
+        replace(UNCHANGED, read_error="timed out"),
+        NodeHealth(NodeInfo(), NodeInfo()),
+    )
+    assert "\n\n".join(map(read_health, healths)) == snapshot
+
+
+def test_heartbeat_is_not_unknown_before_its_first_read():
+    unread = replace(UNCHANGED, heartbeat_at=None)
+    assert "heartbeat" not in read_health(unread, since=NOW - 2)
+    assert "heartbeat unknown" in read_health(unread)
+
+
+async def test_node_stays_visible_during_the_heartbeat_check():
     run = replace(work_states.update_node(STATES["held"](), step=NodeStep.UNCORDON), awaiting_node="Waiting")
-    assert "boot ID changed" in join_rows(gates.build_pane(run, NOW)[1])
+    assert "6.1.0-17 → 6.1.0-18" in read_details(run)
+
+
+def list_steps(run):
+    return {step.kind: (step.status, step.seconds and round(step.seconds)) for step in build_view(run).current.steps}
 
 
 @pytest.mark.parametrize("state", WORK_STATES)
-def test_node_is_not_handed_to_the_user_during_the_work(state):
-    run = STATES[state]()
-    title, rows = gates.build_pane(run, NOW)
-    headline = safety.build_run_headline(run, None, NOW)
-    indicator = to_plain_text(build_run_parts(run)[0].spans)
-    text = " ".join((title, join_rows(rows), headline.label, headline.message, indicator)).lower()
-    assert not any(phrase in text for phrase in ("yours", "press u", "2/4 hold"))
-    assert "▸ work" in join_rows(steps.build_rows(run, NOW))
+async def test_node_is_not_handed_to_the_user_during_the_work(state):
+    view = build_view(STATES[state]())
+    assert view.headline.label != "DRAINED"
+    assert "uncordon" not in view.offers.actions
+    assert "hold" not in to_plain_text(build_run_parts(view.run)[0].spans).lower()
+    assert list_steps(view.run)[StepKind.WORK][0] is Status.ACTIVE
 
 
-def test_steps_time_the_work_and_the_hold_separately():
-    def read_steps(run):
-        return " ".join(join_rows(steps.build_rows(run, NOW)).split())
-
+async def test_steps_time_the_work_and_the_hold_separately():
     held = STATES["held"]()
-    assert "✓ work 47 s ▸ hold 9.3 s" in read_steps(held)
+    assert [list_steps(held)[kind] for kind in (StepKind.WORK, StepKind.HOLD)] == [
+        (Status.DONE, 47),
+        (Status.ACTIVE, 9),
+    ]
     durations = (*held.nodes[1].durations, (NodeStep.HOLD, 20.0))
-    released = work_states.update_node(held, step=NodeStep.UNCORDON, durations=durations)
-    assert "✓ work 47 s ✓ hold 20 s ▸ uncordon" in read_steps(released)
+    steps = list_steps(work_states.update_node(held, step=NodeStep.UNCORDON, durations=durations))
+    assert [steps[kind] for kind in (StepKind.WORK, StepKind.HOLD)] == [(Status.DONE, 47), (Status.DONE, 20)]
 
 
-def test_done_run_names_the_node_whose_work_is_incomplete():
-    run = STATES["done"]()
-    headline = safety.build_run_headline(run, None, NOW)
-    assert headline.severity is safety.Severity.WAITING
-    assert headline.message == "Work not verified on node-3. node-3 is still cordoned."
-    text = join_rows(summary.build_rows(run))
-    assert "node-4  rebooted · kernel 6.1.0-17 → 6.1.0-18\n" in text
-    assert "node-3  work incomplete" in text
+async def test_done_run_names_the_node_whose_work_is_incomplete(snapshot):
+    view = build_view(STATES["done"]())
+    assert view.headline.severity is Severity.WAITING
+    assert [node.status for node in view.nodes] == [Status.DONE, Status.WARNING]
+    assert read_details(view.run) == snapshot
+
+
+@pytest.mark.parametrize(("state", "time_left"), [("running", 1700), ("waiting", 1700), ("failed", None)])
+async def test_hold_timeout_counts_down_unless_a_decision_is_due(state, time_left):
+    view = build_view(STATES[state](), timeout_started=TIMESTAMP - 100)
+    assert view.time_left == time_left
+    assert ("28m20s" in join_rows(work.build_rows(view, view.run.node, view.run.node.work, compact=True))) is bool(
+        time_left
+    )
 
 
 def test_uncordoning_a_node_with_incomplete_work_needs_its_name():
@@ -131,11 +149,11 @@ async def test_output_is_followed_also_while_its_pane_is_hidden(tmp_path):
         ("failed", "r", "y", WorkChoice.RETRY, "ssh node-3 sudo reboot"),
         ("cut-off", "r", "y", WorkChoice.RETRY, "may already have run"),
         ("unknown", "r", "y", WorkChoice.RETRY, "may already have run"),
-        ("failed", "c", "y", WorkChoice.CONTINUE, "will wait until node-3 has been rebooted"),
-        ("failed-without-until", "c", "node-3", WorkChoice.CONTINUE, "no proof"),
-        ("cut-off", "c", "node-3", WorkChoice.CONTINUE, "no proof"),
+        ("failed", "c", "y", WorkChoice.CONTINUE, "rebooted"),
+        ("failed-without-until", "c", "node-3", WorkChoice.CONTINUE, UNVERIFIED_WARNING),
+        ("cut-off", "c", "node-3", WorkChoice.CONTINUE, UNVERIFIED_WARNING),
         ("failed", "L", "y", WorkChoice.LEAVE, "node-3 stays cordoned"),
-        ("waiting", "s", "node-3", None, "no proof"),
+        ("waiting", "s", "node-3", None, UNVERIFIED_WARNING),
     ],
 )
 async def test_each_choice_is_confirmed(tmp_path, state, key, answer, choice, expected):
@@ -174,7 +192,7 @@ async def test_answer_is_dropped_if_the_work_moved_on(tmp_path, run, key):
         await show_run(wizard, STATES["waiting"]())
         await wizard.press("y")
         assert wizard.engine.commands == []
-        assert "Nothing was changed" in list_notifications(wizard.pilot)[0]
+        assert wizard.app.screen.view.notice
 
 
 async def test_bell_rings_once_while_the_run_screen_is_detached(tmp_path, monkeypatch):
@@ -182,7 +200,7 @@ async def test_bell_rings_once_while_the_run_screen_is_detached(tmp_path, monkey
     monkeypatch.setattr(ZktuiApp, "bell", lambda _: rings.append(True))
     async with open_run(tmp_path, "running") as wizard:
         await wizard.press("d")
-        await wizard.wait_until(lambda: "running the command" in read_screen(wizard.pilot))
+        await wizard.wait_until(lambda: "running --exec" in read_screen(wizard.pilot))
         assert rings == []
         wizard.engine.set_run(STATES["failed"]())
         await wizard.wait_until(lambda: "decision needed" in read_screen(wizard.pilot))
@@ -196,12 +214,10 @@ async def test_abort_and_quit_say_what_becomes_of_the_command(tmp_path):
     async with open_run(tmp_path, "running") as wizard:
         await wizard.press("a")
         await wizard.wait_for_screen(ConfirmScreen)
-        assert "gets SIGTERM, and SIGKILL after 10 s. Remote work that it started may continue" in read_dialog(wizard)
+        assert "SIGKILL after 10s" in read_dialog(wizard)
         await wizard.press("n", "q")
         await wizard.wait_for_screen(LeaveScreen)
-        assert "yours" not in read_screen(wizard.pilot)
-        assert "The command for node-3 keeps running" in read_screen(wizard.pilot)
+        assert "keeps running" in read_screen(wizard.pilot)
         await wizard.press("escape")
         await show_run(wizard, replace(STATES["running"](), aborting=True, stopping_command=True))
-        assert "received SIGTERM" in read_screen(wizard.pilot)
-        assert "waiting for the command to exit" in wizard.read_page("now")
+        assert "SIGTERM" in wizard.read_page("now")

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node
+from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import Run
 from zktui.maintenance.service import MaintenanceService
@@ -13,7 +14,6 @@ from zktui.maintenance.state.lease import parse_holder
 from zktui.tui.maintenance.dialogs import build_line, build_warning
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
-from zktui.util.errors import ZktuiError
 from zktui.util.text import format_count, summarize_names
 
 SCAN_TIMEOUT = 5.0
@@ -66,7 +66,7 @@ async def uncordon_nodes(service: MaintenanceService, nodes: Sequence[Node]) -> 
     for node in nodes:
         try:
             await service.set_cordon(node, unschedulable=False)
-        except ZktuiError as error:
+        except RunStartError as error:
             errors.append(f"{error.message} {error.hint}".strip())
     more = f" {format_count(len(errors) - 1, 'other node')} also failed." if errors[1:] else ""
     return f"{errors[0]}{more}" if errors else ""

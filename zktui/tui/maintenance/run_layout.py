@@ -16,6 +16,7 @@ from zktui.tui.maintenance.panels.node_state import NodeState
 from zktui.tui.maintenance.panels.node_table import NodeTable
 from zktui.tui.maintenance.panels.pod_activity import PodActivity
 from zktui.tui.maintenance.panels.run_view import RunView, identify_step
+from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.maintenance.panels.status_banner import set_severity_class
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_short_names
@@ -29,6 +30,17 @@ PANES = ("now", "steps", "budget", "journal", "output")
 FRAME = 2
 """The lines or cells that a pane's frame takes."""
 MIN_FEED_HEIGHT = FRAME + 2
+
+
+def _needs_user(view: RunView) -> bool:
+    """Return whether a zoomed pane would hide a problem, a question or the end of the run."""
+    is_held = view.run.node is not None and view.run.node.is_held
+    return (
+        view.headline.severity is Severity.BLOCKED
+        or view.run.status.has_ended
+        or is_held
+        or "resume" in view.offers.actions
+    )
 
 
 class RunLayout(Vertical):
@@ -88,6 +100,8 @@ class RunLayout(Vertical):
         """Draw the view into `width` by `height` cells."""
         names = get_short_names(self).extend((node.name for node in view.nodes), (move.name for move in view.moves))
         height -= self._show_header(view, width, names, compact=compact)
+        if self._has_changed("label", view.headline.label) and _needs_user(view):
+            self._zoomed = ""
         zoomed = self._zoomed if compact else ""
         self._show_nodes(view)
         top_height = min(max(len(view.nodes) + 1 + FRAME, 7 if compact else 9), max(6, height * 2 // 5))

@@ -31,7 +31,7 @@ def build_rows(view: RunView, selected: NodeState | None, width: int, *, compact
     """Build the pane for `width` cells. The headline is about the run, whichever node is selected."""
     rows = [_build_headline_row(view.headline)]
     if view.notice:
-        rows.append(build_row([Span(" ! ", Tone.WAITING)], [Span(view.notice, Tone.WAITING)], shorten=True))
+        rows.append(build_row([Span(" › ", Tone.KEY)], [Span(view.notice, Tone.KEY)], shorten=True))
     gap = [] if compact else [build_row()]
     if selected is not None:
         rows += [*gap, build_row(" ", format_steps(selected.steps, width - 1))]

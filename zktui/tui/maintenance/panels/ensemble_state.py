@@ -21,7 +21,7 @@ from zktui.maintenance.model.run import Run
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, is_down, is_up
 from zktui.tui.maintenance.panels.safety import Severity, rate_quorum
 from zktui.tui.maintenance.panels.wording import format_elapsed
-from zktui.util.text import format_count, join_names, summarize_names
+from zktui.util.text import format_count, summarize_names
 
 LAG_WARNING_THRESHOLD = 1000
 """In transactions. Members are queried one after another, so a busy ensemble always shows a small lag."""
@@ -157,7 +157,7 @@ def _describe_quorum(quorum: QuorumStatus, *, is_active: bool) -> str:
     if quorum.failure_tolerance:
         return f"{count}. Tolerates {format_count(quorum.failure_tolerance, 'failure')}."
     if quorum.weighted is not None and (ids := quorum.weighted.removable_ids):
-        return f"{count}. Tolerates the loss of only one of server {join_names(map(str, ids))}."
+        return f"{count}. Tolerates 1 failure only of server {' or '.join(map(str, ids))}."
     return f"{count}. One more failure loses quorum."
 
 

@@ -51,7 +51,7 @@ NODE_TABLE = TableLayout[NodeState](
     (Column("NODE", 6, COMPACT_WIDTH), lambda node: build_cell(node.name)),
     (Column("PHASE", 13), _build_phase_cell),
     (Column("  MEMBER", 8, COMPACT_WIDTH), _build_member_cell),
-    (Column("MOVED TO", 12, COMPACT_WIDTH, drop_priority=1), _build_destination_cell),
+    (Column("MOVED TO", COMPACT_WIDTH, COMPACT_WIDTH, drop_priority=1), _build_destination_cell),
     (Column("TIME", 5, 6, "right"), _build_elapsed_cell),
 )
 

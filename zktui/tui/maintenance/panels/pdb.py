@@ -142,7 +142,10 @@ def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
     margin = to_content(" " if badge.cell_length + len(caption) < width else "")
     minimum = f", {'minimum' if width > 24 else 'min'} {status.desired}" if width > 20 else ""
     healthy = f" {status.current}/{status.expected} healthy{minimum}"
-    rows = [PageRow(margin + badge + to_content(Span(caption, Tone.STRONG))), build_row(fit_spans([Span(healthy, Tone.DIM)], width, ShortNames()))]
+    rows = [
+        PageRow(margin + badge + to_content(Span(caption, Tone.STRONG))),
+        build_row(fit_spans([Span(healthy, Tone.DIM)], width, ShortNames())),
+    ]
     if (start := view.run.started_at) is not None:
         rows += build_chart_rows(
             view.budget.samples,

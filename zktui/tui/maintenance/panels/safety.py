@@ -120,6 +120,7 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
     """Summarize an ended run. Skipped and unverified nodes are named, so that they do not appear maintained."""
     counts = f"{count_done_nodes(run)}/{len(run.nodes)} {'node' if len(run.nodes) == 1 else 'nodes'}"
     cordoned = _describe_nodes(facts.cordoned, "still cordoned")
+    cordoned += _describe_nodes(facts.foreign_cordons, "cordoned, but not by this run")
     if run.status is RunStatus.FAILED:
         return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordoned}")
     if run.status is RunStatus.ABORTED:
@@ -128,7 +129,6 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and node.name not in unverified]
     problems = f" Maintenance not verified on {summarize_names(unverified, 2)}." if unverified else ""
     problems += f" Skipped {summarize_names(skipped, 2)}." if skipped else ""
-    cordoned += _describe_nodes(facts.foreign_cordons, "cordoned, but not by this run")
     if problems or cordoned:
         severity = Severity.WAITING if problems else Severity.SAFE
         return Headline(severity, "!" if problems else "✔", "DONE", f"{counts}.{problems}{cordoned}")
