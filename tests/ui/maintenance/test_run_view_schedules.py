@@ -28,7 +28,8 @@ from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.support.format import measure_cell
 from zktui.util.short_names import ShortNames
 
-SEEDS = [(mix, seed) for mix in ("calm", "stormy", "worst") for seed in range(8)]
+SEEDS = [(mix, seed) for mix in ("calm", "stormy", "worst") for seed in range(8)] + [("stormy", 24)]
+"""The last one skips a node while its pods are terminating."""
 CHECK_INTERVAL = 2.0
 """The view is checked at each change of a step, and otherwise at this interval."""
 

@@ -189,7 +189,8 @@ class _StepBuilder(Struct, frozen=True):
             yield self._build_step(StepKind.CORDON, "Cordon", NodeStep.CORDON)
         others = [pod.step is not PodStep.IGNORED for pod in node.pods]
         if has_members or any(others or [other.action is not DrainAction.SKIP for other in self.plan.others]):
-            is_skipped = any(pod.step is PodStep.SKIPPED for pod in node.pods)
+            is_over = self._get_status(NodeStep.DRAIN) is Status.DONE
+            is_skipped = any(p.step is PodStep.SKIPPED or (is_over and not p.step.is_finished) for p in node.pods)
             drain = self._build_step(StepKind.DRAIN, "Drain", NodeStep.DRAIN, is_skipped=is_skipped)
             yield Step(drain.kind, drain.label, Status.PENDING, None) if is_checking else drain
         if has_members and not is_late:
