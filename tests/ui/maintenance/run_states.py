@@ -494,7 +494,7 @@ def make_engine(run: Run) -> FakeEngine:
         ("gone", "Pod web-0 deleted"),
         (
             "reply",
-            "Eviction of zk-2 rejected: Cannot evict pod as it would violate the pod's disruption budget. [/needs] 2 healthy",
+            "Eviction of zk-2 rejected: it would violate the pod's disruption budget. [/needs] 2 healthy",
         ),
         ("budget", "PDB allows 0 disruptions (2 healthy, minimum 2)"),
     )

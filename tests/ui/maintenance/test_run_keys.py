@@ -1,4 +1,4 @@
-"""Tests for the run screen's navigation, its guard against stray keys, the uncordon after an abort, and pod activity."""
+"""Tests for the run screen's navigation, its key guard, the uncordon after an abort, and pod activity."""
 
 from __future__ import annotations
 
@@ -204,11 +204,13 @@ class FakeEvents:
 
 async def test_events_and_log_follow_the_moving_pod_to_its_replacement(tmp_path):
     events = FakeEvents(Success(({"reason": "Killing", "message": "[red]x\x1b[2J"},), 0.0))
+    poll = "Processing srvr command from /127.0.0.1:44402"
     with_events = {"prepare_session": lambda session: dataclasses.replace(session, objects=events)}
     async with open_run(tmp_path, STATES["terminating"](), **with_events) as wizard:
         for uid in ("uid-zk-2", "uid-new"):
-            wizard.world.logs.history[uid] = [LogLine("zk-2", uid, "", f"line of {uid}")]
+            wizard.world.logs.history[uid] = [LogLine("zk-2", uid, "", text) for text in (f"line of {uid}", poll)]
         await wizard.wait_until(lambda: "line of uid-zk-2" in wizard.read_page("output"))
+        assert "srvr" not in wizard.read_page("output")
         assert "Killing [red]x␛[2J" in read_screen(wizard.pilot)
         wizard.world.remove(SourceKind.PODS, "uid-zk-2")
         wizard.world.upsert(SourceKind.PODS, wizard.world.make_pod(2, "node-4", "uid-new"))

@@ -77,6 +77,8 @@ async def test_unknown_quorum_is_not_safe_and_has_no_count(state):
         ("gates", 3, {}, Severity.SAFE, "3/3"),
         ("gates", 4, {3: ServerMode.OBSERVER}, Severity.SAFE, "3/3"),
         ("scheduled", 3, {}, Severity.WAITING, "2/3"),
+        ("terminating", 3, {2: ServerMode.FOLLOWER}, Severity.WAITING, "2/3"),
+        ("terminating", 3, {0: DOWN, 2: ServerMode.FOLLOWER}, Severity.BLOCKED, "2/3"),
         ("deleted", 3, {}, Severity.WAITING, "2/3"),
         ("scheduled", 5, {}, Severity.WAITING, "4/5"),
         ("gates", 2, {}, Severity.WAITING, "2/2"),

@@ -57,7 +57,8 @@ def check_members(view, world, seen):
     for ensemble in view.ensembles:
         w, quorum, chips = worlds[ensemble.key], ensemble.quorum, ensemble.chips
         serving = {pod.name: pod.uid for pod in w.list_members() if w.get_report(pod).mode.is_serving}
-        assert {chip.name for chip in chips if chip.is_up} == set(serving)
+        up, evicted = {chip.name for chip in chips if chip.is_up}, {m.pod.pod.uid for m in view.moves}
+        assert {name for name, uid in serving.items() if uid not in evicted} <= up <= set(serving)
         assert len({chip.name for chip in chips}) == len(chips)
         assert sum(chip.is_up and chip.is_voter for chip in chips) == quorum.serving
         if ensemble.severity is Severity.SAFE:

@@ -176,9 +176,10 @@ class RunLayout(Vertical):
         page.add_names([node.name for node in view.nodes])
         page.show(rows)
         copy_hint = (Span("y ", Tone.KEY), Span("copy name", Tone.DIM))
-        self._set_title(page, selected.name if selected is not None else "Run", width, names, copy_hint)
+        name = selected.name if selected is not None else "Run"
+        self._set_title(page, name, width, names, copy_hint)
         needed = FRAME + sum(len(wrap_row(row, inner_width, names)) for row in rows)
-        stage = (identify_step(view.run), bool(view.run.gates), selected and selected.name, width, room)
+        stage = (identify_step(view.run), bool(view.run.gates), view.notice, len(view.cordoned), name, width, room)
         if self._has_changed("details", stage):
             self._now_height = 0
             page.scroll_home(animate=False)

@@ -79,6 +79,19 @@ def merge_member_reports(view: EnsembleView, engine_members: Sequence[Member], n
     return replace(view, members=members, quorum=evaluate_quorum(members, view.config, now))
 
 
+def discount_evicted_members(view: EnsembleView, run: Run, now: float) -> EnsembleView:
+    """Count the pods that the run has evicted as down while they terminate, so that their margin is not promised.
+
+    A quorum is not reported as lost while those pods still provide it.
+    """
+    evicted = {pod.pod.uid for node in run.nodes for pod in node.pods if pod.member and pod.step.is_down}
+    if view.remote_voters or not any(member.pod.uid in evicted for member in view.members):
+        return view
+    members = tuple(replace(m, replaced=True) if m.pod.uid in evicted else m for m in view.members)
+    quorum = evaluate_quorum(members, view.config, now)
+    return replace(view, members=members, quorum=quorum) if quorum.health is view.quorum.health else view
+
+
 def build_ensemble_state(
     key: EnsembleKey, view: EnsembleView | None, run: Run, moves: Sequence[Move], cluster: ClusterView, now: float
 ) -> EnsembleState:
@@ -131,7 +144,7 @@ def _classify_member(member: Member, cluster: ClusterView, now: float, *, is_mov
         return state, "terminating" if pod.is_terminating else f"{member.lag} behind" if is_lagging else ""
     if not is_down(member, now):
         return ChipState.UNKNOWN, "unknown"
-    if pod.is_terminating:
+    if pod.is_terminating or member.replaced:
         return ChipState.DOWN, "terminating"
     if member.role in (ServerMode.LOOKING, ServerMode.READ_ONLY):
         return ChipState.ELECTING, "no leader" if member.role is ServerMode.LOOKING else "read-only"

@@ -13,6 +13,7 @@ from zktui.core.interfaces import ApiResource, DynamicClient, LogBatch, LogRange
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.core.log_buffer import LogLine
+from zktui.logs.filter import is_poll
 from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.tui.support.text import Span, fit_spans
 from zktui.tui.support.theme import Tone
@@ -22,7 +23,8 @@ from zktui.util.text import format_time, parse_timestamp
 
 EVENTS = ApiResource("/api/v1", "events")
 READ_TIMEOUT = 5.0
-LOG_LINES = 40
+READ_LINES, LOG_LINES = 300, 40
+"""Most lines only log a probe or a poll, and are dropped."""
 MAX_LINE_LENGTH = 1000
 """A longer line is cut before it is parsed and laid out."""
 LEVEL_TONES = {LogLevel.WARN: Tone.WAITING, LogLevel.ERROR: Tone.BLOCKED, LogLevel.FATAL: Tone.BLOCKED}
@@ -69,7 +71,10 @@ async def _read_events(objects: DynamicClient | None, pod: Pod, old: Feed) -> Fe
     except TimeoutError:
         return Feed(old.entries, "timed out")
     if isinstance(reply, Success):
-        return Feed(tuple(sorted(map(_convert_event, reply.value), key=lambda entry: entry.timestamp or 0.0)))
+        # The Events from the start of a pod that is now terminating would look like new problems.
+        since = pod.deleting_since or 0.0
+        entries = (e for e in map(_convert_event, reply.value) if e.timestamp is None or e.timestamp >= since)
+        return Feed(tuple(sorted(entries, key=lambda entry: entry.timestamp or 0.0)))
     if isinstance(reply, Rejection):
         return Feed(old.entries, reply.message, reply.is_forbidden)
     return Feed(old.entries, reply.error)
@@ -87,11 +92,11 @@ async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Fee
     if old.is_denied or not pod.node or pod.phase == "Pending":
         return old
     lines: list[LogLine] = []
-    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=LOG_LINES)))
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=READ_LINES)))
     try:
         async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
             async for batch in stream:
-                lines = [*lines, *batch.lines][-LOG_LINES:]
+                lines = [*lines, *(line for line in batch.lines if not is_poll(line.text))][-LOG_LINES:]
                 if batch.end_reason and not batch.complete and not lines:
                     return Feed(old.entries, batch.end_reason, batch.denied)
     except TimeoutError:

@@ -15,7 +15,12 @@ from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.run import BudgetSample, JournalEvent, NodeStep, Run, RunStatus
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
-from zktui.tui.maintenance.panels.ensemble_state import EnsembleState, build_ensemble_state, merge_member_reports
+from zktui.tui.maintenance.panels.ensemble_state import (
+    EnsembleState,
+    build_ensemble_state,
+    discount_evicted_members,
+    merge_member_reports,
+)
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
 from zktui.tui.maintenance.panels.node_state import NodeState, build_node_states
 from zktui.tui.maintenance.panels.offers import Offers, find_offers
@@ -122,7 +127,7 @@ def find_timeout_start(events: Iterable[JournalEvent]) -> float | None:
 def build_run_view(inputs: RunInputs) -> RunView:
     run, cluster, now = inputs.run, inputs.cluster, inputs.now
     watched = {
-        view.key: merge_member_reports(view, inputs.members, now)
+        view.key: discount_evicted_members(merge_member_reports(view, inputs.members, now), run, now)
         for view in cluster.ensembles
         if view.key in run.plan.ensembles
     }

@@ -121,10 +121,11 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
     counts = f"{count_done_nodes(run)}/{len(run.nodes)} {'node' if len(run.nodes) == 1 else 'nodes'}"
     cordoned = _describe_nodes(facts.cordoned, "still cordoned")
     cordoned += _describe_nodes(facts.foreign_cordons, "cordoned, but not by this run")
+    cordons = cordoned or " No node is left cordoned."
     if run.status is RunStatus.FAILED:
-        return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordoned}")
+        return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordons}")
     if run.status is RunStatus.ABORTED:
-        return Headline(Severity.BLOCKED, "✖", "ABORTED", f"{counts} done.{cordoned}")
+        return Headline(Severity.BLOCKED, "✖", "ABORTED", f"{counts} done.{cordons}")
     unverified = [node.name for node in run.nodes if is_unverified(node)]
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and node.name not in unverified]
     problems = f" Maintenance not verified on {summarize_names(unverified, 2)}." if unverified else ""
