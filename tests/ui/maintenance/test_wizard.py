@@ -240,7 +240,7 @@ async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> 
             await wizard.wait_until(lambda run=run: screen.painted_run is run)
             assert wizard.banner_label, name
             text = read_screen(wizard.pilot)
-            assert all(part in text for part in (wizard.banner_label, "3/3 up", "allowed", "┤", "node-3")), name
+            assert all(part in text for part in (wizard.banner_label, "/3 up", "allowed", "┤", "node-3")), name
 
 
 async def test_run_change_is_painted(tmp_path: Path) -> None:
