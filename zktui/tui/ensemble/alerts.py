@@ -23,7 +23,6 @@ from zktui.tui.support.member_problems import (
     describe_problems,
     find_member_problems,
 )
-from zktui.tui.support.text import capitalize_first
 from zktui.util.text import join_names
 
 MINOR_ALERT_DELAY = 3.0
@@ -136,8 +135,8 @@ def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivit
         if ensemble.quorum.health is QuorumHealth.QUORUM and (problems := _find_problems(ensemble, view, activity)):
             subjects = tuple((ensemble.key, problem.name) for problem in problems)
             summary = describe_problems(problems, len(ensemble.members))
-            prefix = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
-            message = f"{prefix}{summary}. {capitalize_first(ensemble.quorum.describe())}."
+            other_state = f" ({format_ensemble_name(ensemble, view)}: {ensemble.quorum.describe()})"
+            message = summary if ensemble is displayed else summary + other_state
             suggestion = _choose_suggestion(problems) if ensemble is displayed else KeySuggestion.ENSEMBLES
             yield Alert(message, subjects, critical=False, suggestion=suggestion)
     for ensemble in (displayed, *others):

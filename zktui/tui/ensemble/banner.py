@@ -31,6 +31,8 @@ from zktui.util.text import summarize_names
 MAX_ALERT_LINES = 8
 MAX_ADVICE_LINES = 3
 """The most lines for one sentence of the advice on a lost quorum."""
+MIN_MESSAGE_WIDTH = 52
+"""The cells that an alert's message gets before its start time is shown."""
 MIN_WRAP_WIDTH = 20
 """The minimum width in cells at which an alert is wrapped rather than truncated."""
 
@@ -136,6 +138,8 @@ def build_alert_lines(alert: Alert, since: str, *, show_keys: bool, width: int) 
     line = build_alert_line(alert, since, show_keys=show_keys)
     (message_part,) = line.left
     available = width - sum(part.width + PART_GAP for part in line.right)
+    if not alert.show_in_full and available < min(message_part.width, MIN_MESSAGE_WIDTH):
+        return [replace(line, right=line.right[1:])]
     if not alert.show_in_full or message_part.width <= available or available < MIN_WRAP_WIDTH:
         return [line]
     ((text, tone),) = ((sanitize(span.text), span.tone) for span in message_part.spans)

@@ -119,6 +119,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             #top { layout: vertical; }
             #ensemble, #nodes { width: 1fr; }
         }
+        &.-tabbed #ensemble { max-height: 45%; &:focus-within { max-height: 70%; } }
+        &.-tabbed.-zoomed #ensemble, &.-tabbed.-zoomed #ensemble:focus-within { max-height: 100%; }
         &.-tabbed.-empty #tabs { display: none; }
     }
     """
@@ -313,9 +315,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             rows = max(members.lines_needed, len(view.nodes) + 3 + self._nodes_pane.full_name_height)
             top.styles.height = max(9, min(rows, max(11, self.size.height // 3)))
         if is_tabbed and not is_zoomed:
-            members.styles.max_height = max(7, members.lines_needed)
+            members.styles.height = members.lines_needed
         else:
-            members.styles.clear_rule("max_height")
+            members.styles.clear_rule("height")
 
     # -- unfinished runs
 
@@ -507,6 +509,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             if self.focused is grid:
                 return next((obj for obj in objects if obj.uid == grid.cursor_uid), None)
         return None
+
+    @property
+    def selected_node(self) -> str:
+        """The node under the cursor if the nodes are focused, and otherwise the node of the selected member, or ""."""
+        if self._active_pane == "nodes":
+            return self._nodes_pane.grid.cursor_name
+        uid = self._ensemble_pane.grid.cursor_uid
+        return next((pod.node for pod in self._painter.view.pods if pod.uid == uid), "")
 
     def action_details(self) -> None:
         if (subject := self._get_object_under_cursor()) is not None:

@@ -63,9 +63,10 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
         if cursor not in self._tone_styles:
             base = self.visual_style
             if cursor:
-                base += self.get_visual_style(
-                    "line--cursor" if self.has_focus else "line--cursor-blurred", partial=True
-                )
+                styles = self.get_component_styles("line--cursor" if self.has_focus else "line--cursor-blurred")
+                # Textual's partial styles would darken a translucent background, so it is blended here.
+                background = base.background + styles.background if base.background is not None else None
+                base += Style(background=background, bold=styles.text_style.bold)
                 if self.has_focus and (self.has_pseudo_class("ansi") or self.has_pseudo_class("nocolor")):
                     base += Style(reverse=True)  # no tint is available
             tinted = cursor and self.has_focus and not base.reverse

@@ -10,7 +10,7 @@ from textual.content import Content
 from textual.widget import Widget
 
 from zktui.tui.support.app_access import NO_NAMES, get_short_names
-from zktui.tui.support.text import Span, fit_spans, measure_width, sanitize, to_content
+from zktui.tui.support.text import Span, fit_spans, measure_width, sanitize, shorten_names, to_content
 from zktui.util.short_names import ShortNames
 
 
@@ -31,7 +31,8 @@ class StatusPart(Struct, frozen=True):
         return sum(measure_width(sanitize(span.text)) for span in self.spans)
 
     def truncate(self, excess: int, names: ShortNames) -> StatusPart:
-        return replace(self, spans=tuple(fit_spans(self.spans, max(1, self.width - excess), names)))
+        width = max(1, self.width - excess)
+        return replace(self, spans=tuple(fit_spans(shorten_names(self.spans, width, names, can_wrap=True), width, NO_NAMES)))
 
 
 def chain_parts(*parts: StatusPart) -> StatusPart:
