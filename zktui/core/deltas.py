@@ -28,7 +28,12 @@ class SourceKind(enum.StrEnum):
     @property
     def label(self) -> str:
         """The source's name in text for people."""
-        labels = {SourceKind.OTHER_PODS: "non-StatefulSet pods", SourceKind.BUDGETS: "PDBs", SourceKind.CLAIMS: "PVCs"}
+        labels = {
+            SourceKind.OTHER_PODS: "non-StatefulSet pods",
+            SourceKind.BUDGETS: "PDBs",
+            SourceKind.CLAIMS: "PVCs",
+            SourceKind.VOLUMES: "PVs",
+        }
         return labels.get(self, self.value)
 
 

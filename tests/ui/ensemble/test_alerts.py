@@ -60,45 +60,44 @@ class AlertReader:
         self.onsets.update(view)
         return find_worst_alert(view, view.ensembles[0], self.activity, self.onsets)
 
-    def describe(self) -> str:
-        """Return the alert as "message | since | key", or "" if there is none."""
+    def describe(self) -> tuple[str, ...]:
+        """Return the alert's message, start time and key, or () if there is none."""
         worst = self.find_alert()
         if worst is None:
-            return ""
+            return ()
         alert, since = worst
-        return f"{alert.message} | {since} | {alert.suggestion.value[0] if alert.suggestion else '-'}"
+        return alert.message, since, alert.suggestion.value[0] if alert.suggestion else "-"
 
 
 async def test_healthy_ensemble_has_no_alert(world: FakeWorld) -> None:
-    assert AlertReader(world).describe() == ""
+    assert AlertReader(world).describe() == ()
 
 
-async def test_differing_voter_views_alert_lists_each_view(world: FakeWorld) -> None:
+async def test_differing_voter_views_alert_lists_each_view(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     servers = tuple(Server(n + 1, f"zk-{n}.zk-hs.default.svc") for n in range(3))
     voter_views = {f"uid-zk-{n}": VoterView(servers if n else servers[:2], "conf") for n in range(3)}
     key = world.store.get_view().ensembles[0].key
     world.store.apply((ConfigUpdate(key, EnsembleConfig(servers, voter_views=voter_views), "", world.clock.now()),))
-    assert alerts.describe() == ""
+    assert alerts.describe() == ()
     world.clock.advance(MINOR_ALERT_DELAY)
     world.poll(FOLLOWER, LEADER, FOLLOWER)
-    details = "zk-1, zk-2 count 3 voters (1, 2, 3); zk-0 counts 2 voters (1, 2)"
-    assert alerts.describe() == f"Members of zk count different voters: {details} | 14:13:20 | m"
+    assert alerts.describe() == (snapshot, "14:13:20", "m")
 
 
-async def test_quorum_loss_alerts_immediately_with_onset_time(world: FakeWorld) -> None:
+async def test_quorum_loss_alerts_immediately_with_onset_time(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.clock.advance(10)
     world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
-    assert alerts.describe() == "No quorum: all 3 members are silent | 14:13:30 | 2"
+    assert alerts.describe() == (snapshot, "14:13:30", "2")
     world.clock.advance(100)
     world.poll(UNREACHABLE, FOLLOWER, UNREACHABLE)
-    assert alerts.describe() == "No quorum: zk-0 and zk-2 are silent | 14:13:30 | 2", "the onset time is unchanged"
+    assert alerts.describe() == (snapshot, "14:13:30", "2"), "the onset time is unchanged"
 
 
-async def test_outage_that_predates_startup_is_marked_as_earlier(world: FakeWorld) -> None:
+async def test_outage_that_predates_startup_is_marked_as_earlier(snapshot, world: FakeWorld) -> None:
     world.poll(UNREACHABLE, UNREACHABLE, FOLLOWER)
-    assert AlertReader(world).describe() == "No quorum: zk-0 and zk-1 are silent | before 14:13:20 | 2"
+    assert AlertReader(world).describe() == (snapshot, "before 14:13:20", "2")
 
 
 async def test_outage_of_several_days_shows_date(world: FakeWorld) -> None:
@@ -107,28 +106,28 @@ async def test_outage_of_several_days_shows_date(world: FakeWorld) -> None:
     alerts.describe()
     world.clock.advance(2 * 86_400)
     world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
-    assert alerts.describe().split(" | ")[1] == "21 Sep 14:13"
+    assert alerts.describe()[1] == "21 Sep 14:13"
 
 
-async def test_frozen_leader_alerts_although_majority_responds(world: FakeWorld) -> None:
+async def test_frozen_leader_alerts_although_majority_responds(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.poll(FOLLOWER, UNREACHABLE, FOLLOWER)
-    assert alerts.describe() == "No quorum: no member leads, zk-1 is silent | 14:13:20 | 2"
+    assert alerts.describe() == (snapshot, "14:13:20", "2")
 
 
-async def test_unreachable_member_alerts_only_after_delay(world: FakeWorld) -> None:
+async def test_unreachable_member_alerts_only_after_delay(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.clock.advance(10)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
-    assert alerts.describe() == ""
+    assert alerts.describe() == ()
     world.clock.advance(MINOR_ALERT_DELAY)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
-    assert alerts.describe() == "zk-2 is silent: zk can lose none | 14:13:30 | 2"
+    assert alerts.describe() == (snapshot, "14:13:30", "2")
     world.poll(FOLLOWER, LEADER, FOLLOWER)
-    assert alerts.describe() == ""
+    assert alerts.describe() == ()
 
 
-async def test_alert_for_several_unreachable_members_uses_latest_onset(world: FakeWorld) -> None:
+async def test_alert_for_several_unreachable_members_uses_latest_onset(snapshot, world: FakeWorld) -> None:
     world.set_ensemble(members=5)
     alerts = AlertReader(world)
     world.poll(FOLLOWER, LEADER, FOLLOWER, FOLLOWER, UNREACHABLE)
@@ -138,49 +137,46 @@ async def test_alert_for_several_unreachable_members_uses_latest_onset(world: Fa
     alerts.describe()
     world.clock.advance(60)
     world.poll(FOLLOWER, LEADER, FOLLOWER, UNREACHABLE, UNREACHABLE)
-    assert alerts.describe() == "zk-3 and zk-4 are silent: zk can lose none | 14:14:20 | 2"
+    assert alerts.describe() == (snapshot, "14:14:20", "2")
     world.poll(FOLLOWER, LEADER, FOLLOWER, FOLLOWER, UNREACHABLE)
-    assert alerts.describe() == "zk-4 is silent: zk can lose 1 more member | 14:13:20 | 2"
+    assert alerts.describe() == (snapshot, "14:13:20", "2")
 
 
-async def test_alert_names_why_pod_is_not_running_and_suggests_key(world: FakeWorld) -> None:
+async def test_alert_names_why_pod_is_not_running_and_suggests_key(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
     alerts.describe()
     world.clock.advance(LONG_DELAY)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
     world.upsert(SourceKind.NODES, make_node("node-3", ready=None))
-    assert alerts.describe().startswith("node-3 is not ready: zk can lose none")
-    assert alerts.describe().endswith("| n")
+    assert alerts.describe() == (snapshot, "14:13:20", "n")
     world.upsert(SourceKind.PODS, world.make_pod(2, "", phase="Pending", ready=False))
-    assert alerts.describe().startswith("zk-2 waits for a node: ")
-    assert alerts.describe().endswith("| n")
+    assert alerts.describe() == (snapshot, "14:13:20", "n")
     world.upsert(SourceKind.PODS, world.make_pod(2, "node-1", ready=False, reason="CrashLoopBackOff"))
-    assert alerts.describe().startswith("zk-2 does not run: CrashLoopBackOff: ")
-    assert alerts.describe().endswith("| 2")
+    assert alerts.describe() == (snapshot, "14:13:20", "2")
     world.remove(SourceKind.PODS, "uid-zk-2")
-    assert alerts.describe().startswith("zk-2 has no pod: zk can lose none")
+    assert alerts.describe() == (snapshot, "14:13:20", "n")
 
 
-async def test_alert_for_member_evicted_by_run_suggests_opening_run(world: FakeWorld) -> None:
+async def test_alert_for_member_evicted_by_run_suggests_opening_run(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
     alerts.describe()
     world.clock.advance(LONG_DELAY)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
     alerts.activity = RunActivity(run_states.STATES["deleted"]())
-    assert alerts.describe() == "zk-2 is out for maintenance: zk can lose none | 14:13:20 | m"
+    assert alerts.describe() == (snapshot, "14:13:20", "m")
     alerts.activity = RunActivity(in_unfinished_run=("zk-2",))
-    assert alerts.describe() == "zk-2 is out by an unfinished run: zk can lose none | 14:13:20 | u"
+    assert alerts.describe() == (snapshot, "14:13:20", "u")
 
 
-async def test_quorum_loss_in_other_ensemble_suggests_ensemble_list(world: FakeWorld) -> None:
+async def test_quorum_loss_in_other_ensemble_suggests_ensemble_list(snapshot, world: FakeWorld) -> None:
     add_ensemble(world)
     alerts = AlertReader(world)
     world.poll(FOLLOWER, LEADER, FOLLOWER, UNREACHABLE, UNREACHABLE, UNREACHABLE)
-    assert alerts.describe() == "zoo has no quorum: all 3 members are silent | 14:13:20 | e"
+    assert alerts.describe() == (snapshot, "14:13:20", "e")
     world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE)
-    assert alerts.describe().startswith("No quorum: all 3 members are silent"), "the selected ensemble takes priority"
+    assert alerts.describe()[2] == "2", "the selected ensemble takes priority"
 
 
 async def test_other_ensembles_without_quorum_share_one_alert(world: FakeWorld) -> None:
@@ -197,22 +193,21 @@ async def test_other_ensembles_without_quorum_share_one_alert(world: FakeWorld) 
     assert worst[0].message == "data/zoon and default/zoo have no quorum"
 
 
-async def test_unreachable_api_server_raises_single_alert(world: FakeWorld) -> None:
+async def test_unreachable_api_server_raises_single_alert(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.clock.advance(30)
     for kind in API_SOURCES:
         world.fail_source(kind, "no answer in 2 s")
     world.poll(FOLLOWER, LEADER, FOLLOWER)
-    expected = "The API server is unavailable: pods and nodes are old (no answer in 2 s) | 14:13:20 | -"
-    assert alerts.describe() == expected
+    assert alerts.describe() == (snapshot, "14:13:20", "-")
 
 
-async def test_single_failed_watch_is_not_reported_as_api_server_outage(world: FakeWorld) -> None:
+async def test_single_failed_watch_is_not_reported_as_api_server_outage(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
     world.clock.advance(LONG_DELAY)
     world.fail_source(SourceKind.NODES, "connection reset")
     world.poll(FOLLOWER, LEADER, FOLLOWER)
-    assert alerts.describe() == "The list of nodes can't be renewed: connection reset | 14:13:20 | -"
+    assert alerts.describe() == (snapshot, "14:13:20", "-")
 
 
 # -- health line
@@ -276,7 +271,7 @@ async def test_banner_shows_quorum_loss_of_other_ensemble(
         assert "default / zk" in text[0]
         assert "● quorum 3/3" in text[0]
         assert "● zk 3/3  ✗ zoo 0/3" in text[len(lines) - 1]
-        assert text[len(lines)].startswith(" ✗ zoo has no quorum: all 3 members are silent")
+        assert text[len(lines)].startswith(" ✗ zoo ")
         assert text[len(lines)].endswith("since 14:13:20  e ensembles")
 
 
@@ -352,8 +347,7 @@ async def test_znodes_never_read_are_not_marked_stale(world: FakeWorld, session:
 async def test_too_small_screen_still_shows_quorum_loss(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=(60, 19)) as pilot:
         world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
-        await wait_until(pilot, lambda: "zk quorum is lost" in read_screen(pilot))
-        assert "✗  zk quorum is lost" in read_screen(pilot)
+        await wait_until(pilot, lambda: "✗  zk: no quorum" in read_screen(pilot))
 
 
 async def test_unchanged_alert_is_not_repainted(
@@ -364,7 +358,11 @@ async def test_unchanged_alert_is_not_repainted(
         world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
         await wait_for_paint(pilot)
         banner = get_main_screen(pilot).query_one(Banner)
-        assert len(banner.lines) == 3
+        assert len(banner.lines) == 3, "a short election gets no advice"
+        world.clock.advance(MINOR_ALERT_DELAY)
+        world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
+        await wait_for_paint(pilot)
+        assert len(banner.lines) > 3
         refreshes: list[bool] = []
         monkeypatch.setattr(banner, "refresh", lambda layout=False: refreshes.append(layout))
         for _ in range(5):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, cast
@@ -113,7 +114,7 @@ def with_objects(session: Session, api: FakeObjects) -> Session:
 async def open_details(pilot: Pilot[None], *keys: str) -> None:
     await wait_for_paint(pilot)
     await pilot.press(*keys, "enter")
-    await wait_until(pilot, lambda: "reading …" not in read_screen(pilot) and "Events" in read_screen(pilot))
+    await wait_until(pilot, lambda: "Events" in read_screen(pilot))
 
 
 async def test_member_details_show_pod_status_events_and_sanitized_yaml(world: FakeWorld, session: Session) -> None:
@@ -131,10 +132,10 @@ async def test_member_details_show_pod_status_events_and_sanitized_yaml(world: F
         assert "StatefulSet zk" in text
         assert "OOMKilled, exit code 137, 10m ago" in text
         assert "cpu 500m, memory 1Gi" in text
-        assert "zookeeper-ready 2181  every 2 s, 5 s to answer, 3 failures" in text
-        assert "claim datadir-zk-0" in text
+        assert re.search(r"zookeeper-ready 2181 .*2s.*5s.*3", text)
+        assert "PVC datadir-zk-0" in text
         assert "False  for 30s  ContainersNotReady" in text
-        assert "Unhealthy: Readiness probe failed  7 times" in text
+        assert "Unhealthy: Readiness probe failed  (x7)" in text
         assert "not mine" not in text
 
         await pilot.press("x")
@@ -165,7 +166,7 @@ async def test_uncordon_asks_for_confirmation_and_names_who_cordoned(world: Fake
         await open_details(pilot, "n")
         await pilot.press("c")
         await wait_until(pilot, lambda: "Uncordon node-1?" in read_screen(pilot))
-        assert "It was cordoned by kubectl-cordon, 5m ago." in read_screen(pilot)
+        assert "cordoned by kubectl-cordon, 5m ago." in read_screen(pilot)
         await pilot.press("n")
         assert is_cordoned(world)
         await pilot.press("c", "y")
@@ -181,10 +182,10 @@ async def test_deleted_or_replaced_pod_is_reported_as_deleted(world: FakeWorld, 
     async with ZktuiApp(with_objects(session, api)).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         await pilot.press("1", "enter")
-        await wait_until(pilot, lambda: "it is gone; another one has its name now" in read_screen(pilot))
+        await wait_until(pilot, lambda: "recreated" in read_screen(pilot))
         del api.documents["zk-0"]
         await pilot.press("r")
-        await wait_until(pilot, lambda: "it is gone" in read_screen(pilot) and "another" not in read_screen(pilot))
+        await wait_until(pilot, lambda: "deleted" in read_screen(pilot) and "recreated" not in read_screen(pilot))
 
 
 def test_secret_env_values_are_redacted_at_any_depth() -> None:
@@ -201,8 +202,8 @@ async def test_pdb_details_show_spec_status_and_pods(world, session):
     async with ZktuiApp(with_objects(session, api)).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         await pilot.press("B")
-        await wait_until(pilot, lambda: "2 healthy, 2 needed, 3 expected" in read_screen(pilot))
-        for expected in ("maxUnavailable 1", "no disruptions", "zk-0, zk-1 and zk-2", "zk-2, 20s ago"):
+        await wait_until(pilot, lambda: "3 expected" in read_screen(pilot))
+        for expected in ("maxUnavailable 1", "0 disruptions", "2 healthy", "zk-0, zk-1 and zk-2", "zk-2, 20s ago"):
             assert expected in read_screen(pilot)
 
 

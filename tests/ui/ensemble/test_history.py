@@ -52,25 +52,25 @@ async def test_shift_z_toggles_time_zone(world, session):
         timezone.set_zone("")
 
 
-async def test_column_shrinks_only_after_delay(monkeypatch):
-    grid = table.Grid((Column("A", 2, 30), Column("B", 1)))
+async def test_dropped_column_returns_only_after_delay(monkeypatch):
+    grid = table.Grid((Column("A", 2, 30), Column("B", 5, drop_priority=1)))
     monkeypatch.setattr(table, "SHRINK_DELAY", 1e9)
 
-    def measure_column(text):
+    def shows_second_column(text):
         grid.set_rows([table.TableRow("1", (table.build_cell(text), table.build_cell("x")))])
-        return read_lines(grid)[0].index("B")
+        return "B" in read_lines(grid)[0]
 
-    async with PaneApp(grid).run_test() as pilot:
+    async with PaneApp(grid).run_test(size=(22, 6)) as pilot:
         await pilot.pause()
-        assert [measure_column(text) for text in ("ok", "ContainerCreating", "ok")] == [6, 21, 21]
+        assert [shows_second_column(text) for text in ("ok", "ContainerCreating", "ok")] == [True, False, False]
         monkeypatch.setattr(table, "SHRINK_DELAY", 0)
-        assert [measure_column("ok"), measure_column("ok")] == [21, 6]
+        assert [shows_second_column("ok"), shows_second_column("ok")] == [False, True]
 
 
 async def test_context_cannot_be_switched_during_run(tmp_path):
     async with start_wizard(tmp_path, run_state="hold") as wizard:
         await wizard.press("d", "K")
         await wizard.wait_until(
-            lambda: any("in progress" in notification.message for notification in wizard.app._notifications)
+            lambda: any(notification.severity == "warning" for notification in wizard.app._notifications)
         )
         assert "Contexts" not in read_screen(wizard.pilot)

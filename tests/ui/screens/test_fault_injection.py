@@ -41,7 +41,7 @@ async def test_selected_fault_is_applied_and_errors_are_shown(session: Session) 
         await pilot.press("down", "enter")
         await wait_until(pilot, lambda: injector.applied == [KILL_LEADER])
         await wait_until(pilot, lambda: list_notifications(pilot) == ["leader is killed"])
-        await wait_until(pilot, lambda: "broken now: frozen zk-1" in read_screen(pilot))
+        await wait_until(pilot, lambda: "frozen zk-1" in read_screen(pilot))
         injector.error = "no member leads now"
         await pilot.press("enter")
         await wait_until(pilot, lambda: "no member leads now" in list_notifications(pilot))
@@ -56,10 +56,10 @@ async def test_fault_that_ends_by_itself_leaves_the_title(session: Session) -> N
     async with ZktuiApp(session, fault_injector=injector).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         await pilot.press("b")
-        await wait_until(pilot, lambda: "broken now" in read_screen(pilot))
+        await wait_until(pilot, lambda: "frozen zk-1" in read_screen(pilot))
         await pilot.press("down")
         injector.applied.clear()
-        await wait_until(pilot, lambda: "broken now" not in read_screen(pilot))
+        await wait_until(pilot, lambda: "frozen zk-1" not in read_screen(pilot))
         await pilot.press("enter")
         await wait_until(pilot, lambda: injector.applied == [KILL_LEADER])
 
@@ -68,14 +68,14 @@ async def test_fault_menu_is_in_palette(session: Session) -> None:
     app = ZktuiApp(session, fault_injector=FakeFaultInjector())
     async with app.run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
-        assert "Break something" in {command.title for command in app.get_system_commands(app.screen)}
+        assert "Inject fault" in {command.title for command in app.get_system_commands(app.screen)}
 
 
 async def test_fault_menu_is_absent_outside_demo(session: Session) -> None:
     app = ZktuiApp(session)
     async with app.run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
-        assert "Break something" not in {command.title for command in app.get_system_commands(app.screen)}
+        assert "Inject fault" not in {command.title for command in app.get_system_commands(app.screen)}
         await pilot.press("b")
         await pilot.pause()
         assert isinstance(app.screen, MainScreen)

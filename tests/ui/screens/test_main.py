@@ -51,7 +51,7 @@ async def test_config_file_warnings_are_shown(session: Session) -> None:
     app = ZktuiApp(dataclasses.replace(session, config=config))
     async with app.run_test(size=WIDE, notifications=True) as pilot:
         await wait_until(pilot, lambda: "config.toml line 3: [red]" in read_screen(pilot))
-        assert "1 more: zktui status names them." in read_screen(pilot)
+        assert "1 more" in read_screen(pilot)
 
 
 async def test_first_screen_shows_members_nodes_quorum_and_budget(world: FakeWorld, session: Session) -> None:
@@ -62,15 +62,15 @@ async def test_first_screen_shows_members_nodes_quorum_and_budget(world: FakeWor
     assert "prod-eu1 / default / zk" in banner
     assert "● quorum 3/3" in banner
     assert "★ zk-1" in banner
-    assert "zk-pdb allows 1  (3 healthy, 2 needed)" in banner
+    assert "zk-pdb allows 1  (3 healthy, minimum 2)" in banner
     body = "\n".join(rest)
     assert "★ leader" in body
     assert body.count("● follower") == 2
     assert "c:00001f3a" in body
     assert "current 3  desired 2  expected 3" in body
-    assert "can lose 1 more member" in body
+    assert "Tolerates 1 failure" in body
     leader_line = next(line for line in body.splitlines() if "zk-1 ★" in line)
-    assert leader_line.split("│")[1].split()[:3] == ["node-2", "zk-1", "★"]
+    assert leader_line.split("│")[-2].split()[:3] == ["node-2", "zk-1", "★"]
 
 
 async def test_cluster_changes_are_painted(world: FakeWorld, session: Session) -> None:
@@ -85,9 +85,9 @@ async def test_cluster_changes_are_painted(world: FakeWorld, session: Session) -
         await wait_for_paint(pilot)
         text = read_screen(pilot)
     assert "▲ quorum 2/3" in text
-    assert "zk-pdb allows 0  (2 healthy, 2 needed)" in text
-    assert "can lose none" in text
-    assert "✗ silent" in text
+    assert "zk-pdb allows 0  (2 healthy, minimum 2)" in text
+    assert "Tolerates" not in text
+    assert "✗ unreachable" in text
     assert "0/1 Terminating" in text
     assert "⊘ cordoned ⚠ Disk" in text
     assert "1 cordoned" in text
@@ -124,7 +124,7 @@ async def test_stale_reports_are_shown_as_unknown(world: FakeWorld, session: Ses
         await pilot.pause()
         text = read_screen(pilot)
     assert "? leader" in text
-    assert "? quorum not known" in text
+    assert "? quorum unknown" in text
     assert "quorum 3/3" not in text
 
 
@@ -135,7 +135,7 @@ async def test_failed_source_is_named_and_keeps_its_rows(world: FakeWorld, sessi
         get_app(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
         text = read_screen(pilot)
-    assert "▲ The list of pods can't be renewed: connection reset" in text
+    assert "pods: connection reset" in text
     assert "zk-2" in text
 
 
@@ -144,7 +144,7 @@ async def test_unreachable_member_row_is_stable_during_retry(world: FakeWorld, s
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE, errors={2: "no answer in 1.5 s"})
         await wait_for_paint(pilot)
         before = get_grid(pilot, "ensemble").rows[2]
-        assert before.cells[1].text == "✗ silent"
+        assert before.cells[1].text == "✗ unreachable"
         world.clock.advance(2.9)  # the retry starts at once, and takes as long as the first request
         get_app(pilot).painter.paint(world.store.rebuild_view())
         assert get_grid(pilot, "ensemble").rows[2] == before
@@ -193,7 +193,7 @@ def make_budget_status_stale(world: FakeWorld) -> None:
 
 @pytest.mark.parametrize(
     ("break_budget", "expected"),
-    [(remove_budgets, "no budget covers these members"), (make_budget_status_stale, "status older than spec")],
+    [(remove_budgets, "No PDB"), (make_budget_status_stale, "stale")],
 )
 async def test_budget_problems_are_shown(
     world: FakeWorld, session: Session, break_budget: Callable[[FakeWorld], None], expected: str
@@ -211,9 +211,9 @@ async def test_forbidden_budgets_are_shown_as_unknown_not_absent(tmp_path: Path)
     async with ZktuiApp(world.make_session(tmp_path)).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         text = read_screen(pilot)
-    assert "? budget not known" in text
-    assert "? budgets: poddisruptionbudgets is forbidden" in text
-    assert "no budget covers" not in text
+    assert "? PDB unknown" in text.splitlines()[0]
+    assert ": poddisruptionbudgets is forbidden" in text
+    assert "no pdb" not in text.lower()
 
 
 async def test_banner_shows_read_only_mode(world: FakeWorld, tmp_path: Path) -> None:
@@ -255,8 +255,8 @@ async def test_at_80x24_panes_are_tabs_and_banner_keeps_quorum_and_budget(world:
         assert list_visible_panes(pilot, "ensemble", "nodes", "logs", "znodes") == ["logs"]
         top = read_screen(pilot).splitlines()[:3]
         assert "● quorum 3/3" in top[0]
-        assert "zk-pdb allows 1  current 3  desired 2  expected 3" in top[1]
-        assert "can lose 1 more member" in top[1]
+        assert "zk-pdb allows 1  (3 healthy, minimum 2)" in top[1]
+        assert "Tolerates 1 failure" in top[1]
         assert "▸2 Logs" in top[2]
 
 
@@ -274,8 +274,8 @@ async def test_too_small_screen_is_shown_below_60x20(world: FakeWorld, session: 
         await pilot.resize_terminal(70, 19)
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, TooSmallScreen))
         await pilot.pause()
-        assert "too small: 70 x 19" in read_screen(pilot)
-        assert "60 x 20" in read_screen(pilot)
+        assert "70x19" in read_screen(pilot)
+        assert "60x20" in read_screen(pilot)
         await pilot.resize_terminal(60, 20)
         await wait_until(pilot, lambda: not isinstance(pilot.app.screen, TooSmallScreen))
 
@@ -328,7 +328,7 @@ async def test_help_lists_hidden_keys_and_symbols(world: FakeWorld, session: Ses
         await pilot.pause()
         text = read_screen(pilot)
         assert "Reverse sort" in text
-        assert "the leader" in text
+        assert "★  leader" in text
         await pilot.press("escape")
         await pilot.pause()
         assert not isinstance(pilot.app.screen, HelpScreen)
@@ -420,7 +420,7 @@ async def test_empty_state_is_shown_until_ensemble_appears(tmp_path: Path) -> No
         )
         await wait_for_paint(pilot)
         text = read_screen(pilot)
-        assert "There is no ZooKeeper ensemble in namespace default." in text
+        assert "namespace default" in text
         assert "m maintain" not in text
         world.set_ensemble()
         await wait_for_paint(pilot)

@@ -45,7 +45,7 @@ async def test_all_text_has_enough_contrast_in_every_theme(session):
                 segment
                 for strip in app.screen._compositor.render_strips()
                 for segment in strip
-                if segment.text.strip(" ─│")
+                if segment.text.strip(" ─│╭╮╰╯━┃┏┓┗┛")
             ]
             assert len(segments) > 50
             assert any(style.reverse for _, style, _ in segments) == theme.ansi, "only ANSI themes use reverse video"
@@ -73,7 +73,7 @@ async def test_custom_columns_and_key_aliases_are_applied(session_factory):
     session = session_factory('[screen]\ncolumns = ["id", "nod", "NODE"]\nreduced_motion = true\n[keys]\nx = "/"')
     async with ZktuiApp(session).run_test(size=(80, 23), notifications=True) as pilot:
         await wait_until(pilot, lambda: "'nod'" in read_screen(pilot))
-        assert ["MEMBER", "ROLE", "ID", "NODE"] in [line.split() for line in read_screen(pilot).splitlines()]
+        assert ["MEMBER", "ROLE", "ID", "NODE"] in [line.strip("┃").split() for line in read_screen(pilot).splitlines()]
         await pilot.press("x", "x")
         await wait_until(pilot, lambda: "Nothing matches “x”" in read_screen(pilot))
         assert not pilot.app.focused.cursor_blink

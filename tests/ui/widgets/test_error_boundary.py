@@ -150,7 +150,7 @@ async def test_paint_error_is_shown_in_its_pane_until_recovery(
         world.upsert(SourceKind.NODES, make_node("node-1", unschedulable=True))
         await wait_until(pilot, lambda: force_repaint(pilot) and bool(list_notices(pilot, pane)))
         (notice,) = list_notices(pilot, pane)
-        assert "may be old: zktui failed (LookupError)." in notice
+        assert "(LookupError)" in notice
         assert "fault-" in notice
         assert SECRET not in read_screen(pilot)
         await wait_until(pilot, lambda: force_repaint(pilot) and failure.failed_calls > 3)
@@ -176,8 +176,8 @@ async def test_read_error_is_shown_in_place_of_value_and_r_retries(
         await wait_until(pilot, lambda: bool(list_notices(pilot, ZnodePane)))
         await wait_until(pilot, lambda: "⚠ zktui failed to read it (LookupError)" in read_screen(pilot))
         (notice,) = list_notices(pilot, ZnodePane)
-        assert notice.startswith("⚠ What is shown of znodes may be old: zktui failed (LookupError).")
-        assert "r reads again." in notice
+        assert notice.startswith(f"⚠ {ZnodePane.ERROR_SUBJECT}") and "(LookupError)" in notice
+        assert ZnodePane.ERROR_HINT in notice
         world.znodes.errors.clear()
         await pilot.press("r")
         await wait_until(pilot, lambda: not list_notices(pilot, ZnodePane))
@@ -200,7 +200,7 @@ async def test_crashed_checks_can_be_run_again(
         await pilot.press("4", "r")
         await wait_until(pilot, lambda: bool(list_notices(pilot, ChecksPane)))
         assert not pilot.app.screen.query_one(ChecksPane).is_checking
-        assert "r runs them again." in list_notices(pilot, ChecksPane)[0]
+        assert ChecksPane.ERROR_HINT in list_notices(pilot, ChecksPane)[0]
         failure.enabled = False
         await pilot.press("r")
         await wait_until(pilot, lambda: not list_notices(pilot, ChecksPane))

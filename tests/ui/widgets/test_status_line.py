@@ -10,6 +10,7 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.footer import build_key_hints, collapse_digit_ranges, format_key, merge_groups
 from zktui.tui.widgets.status_line import StatusLine, StatusPart, layout_line
+from zktui.util.short_names import ShortNames
 
 
 def make_part(text: str, priority: int = 0) -> StatusPart:
@@ -40,11 +41,16 @@ def test_required_parts_stay_even_if_they_do_not_fit() -> None:
     assert layout_line(LINE, 3).plain == "here  quorum"
 
 
-def test_longest_span_of_truncatable_part_is_shortened() -> None:
-    names = StatusPart((Span("zktui "), Span("a-very-long-context"), Span(" / zk")), truncatable=True)
-    assert (
-        layout_line(StatusLine((names,), (make_part("quorum 3/3"),)), 35).plain == "zktui a-very-long… / zk  quorum 3/3"
-    )
+def test_truncatable_part_shortens_its_names_before_it_loses_its_end() -> None:
+    names = ShortNames(["my-cluster-zookeeper-0", "my-cluster-zookeeper-1"])
+    line = StatusLine((StatusPart((Span("my-cluster-zookeeper-0 is down"),), truncatable=True),), (make_part("2/3"),))
+    assert layout_line(line, 25, names).plain == "…zookeeper-0 is down  2/3"
+    assert layout_line(line, 21, names).plain == "…zookeeper-0 is…  2/3"
+
+
+def test_dropped_part_is_replaced_by_its_fallback() -> None:
+    line = StatusLine((StatusPart((Span("READ-ONLY"),), 2, fallback=StatusPart((Span("RO"),), 1)), make_part("3/3")))
+    assert [layout_line(line, width).plain for width in (14, 13, 6)] == ["READ-ONLY  3/3", "RO  3/3", "3/3"]
 
 
 def test_markup_and_control_characters_are_escaped() -> None:

@@ -73,7 +73,27 @@ def test_required_column_is_truncated_if_it_does_not_fit() -> None:
     assert [p.width for p in placed] == [6]
 
 
+def test_protected_column_is_truncated_last() -> None:
+    columns = (Column("NAME", 4, 16), Column("STATE", 5, 21, protected=True))
+    assert [p.width for p in layout_columns(columns, (54, 21), 30)[0]] == [8, 21]
+
+
 # -- the widget
+
+
+async def test_columns_fill_the_width_and_stay_while_their_content_fits() -> None:
+    grid = Grid((NAME_COLUMN, Column("STATE", 5, 20), COUNT_COLUMN))
+
+    def show(name: str, state: str) -> str:
+        grid.set_rows([TableRow("a", (build_cell(name), build_cell(state), build_cell("7")))])
+        return read_lines(grid)[0]
+
+    async with GridApp(grid).run_test(size=(60, 6)):
+        header = show("zk-0", "Ready")
+        assert len(header) == 59
+        assert show("zk-0", "Terminating") == show("zk-10", "Ready") == header
+        assert show("x" * 30, "Ready") != header
+        assert "x" * 30 in read_lines(grid)[1]
 
 
 async def test_grid_draws_header_and_right_aligned_numbers() -> None:
@@ -86,7 +106,7 @@ async def test_grid_draws_header_and_right_aligned_numbers() -> None:
             ]
         )
         await pilot.pause()
-        assert read_lines(grid)[:3] == ["  NAME  COUNT", "▸ zk-0      7", "  zk-1  12345"]
+        assert read_lines(grid)[:3] == [f"  {'NAME':22}COUNT", f"▸ {'zk-0':22}    7", f"  {'zk-1':22}12345"]
 
 
 async def test_markup_and_control_characters_in_cells_are_escaped() -> None:

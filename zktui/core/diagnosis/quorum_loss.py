@@ -103,18 +103,13 @@ def advise_on_quorum_loss(
         return QuorumAdvice(LossCause.NO_LEADER, cause, action, command, names, survivors=survivors)
     if not down:
         return None
-    ids = [member.myid for member in running]
-    sufficient = (
-        count
-        for count in range(1, len(down))
-        if _would_form_quorum(ensemble, [*ids, *(v.myid for v in down[:count])], len(others) + len(down))
-    )
-    to_restore, first = names[: next(sufficient, len(down))], down[0]
+    to_restore = _choose_voters_to_restore(ensemble, [m.myid for m in running], down, len(others) + len(down))
+    first, needed = to_restore[0], tuple(voter.name for voter in to_restore)
     cause = "; ".join(_describe_group([*group], view) for _, group in groupby(down, _get_group_key))
     if detail := (causes or {}).get(first.name, ""):
         cause += "" if first.cause is LossCause.NODE_DOWN else f" ({first.name}: {detail})"
-    action = f"bring back {join_names(to_restore)}. {_describe_remedy(first, ensemble, view)}"
-    return QuorumAdvice(first.cause, cause, action, _format_command(first, ensemble), names, to_restore, survivors)
+    action = f"bring back {join_names(needed)}. {_describe_remedy(first, ensemble, view)}"
+    return QuorumAdvice(first.cause, cause, action, _format_command(first, ensemble), names, needed, survivors)
 
 
 def _is_live(view: ClusterView, kind: SourceKind) -> bool:
@@ -179,6 +174,18 @@ def _would_form_quorum(ensemble: EnsembleView, ids: Sequence[int | None], voter_
     if ensemble.config is None or None in ids:
         return len(ids) >= majority_size(ensemble.quorum.voters or voter_count)
     return is_quorum(VoterView(ensemble.config.servers), {myid for myid in ids if myid is not None})
+
+
+def _choose_voters_to_restore(
+    ensemble: EnsembleView, running: Sequence[int | None], down: Sequence[_DownVoter], voter_count: int
+) -> list[_DownVoter]:
+    """Return the voters that the quorum cannot do without, after leaving out the slowest to restore first."""
+    chosen = list(down)
+    for voter in reversed(down):
+        rest = [other for other in chosen if other is not voter]
+        if _would_form_quorum(ensemble, [*running, *(other.myid for other in rest)], voter_count):
+            chosen = rest
+    return chosen
 
 
 def _get_group_key(voter: _DownVoter) -> tuple[LossCause, str]:

@@ -31,7 +31,7 @@ from zktui.util.text import summarize_names
 MAX_ALERT_LINES = 8
 MAX_ADVICE_LINES = 3
 """The most lines for one sentence of the advice on a lost quorum."""
-MIN_MESSAGE_WIDTH = 52
+MIN_MESSAGE_WIDTH = 48
 """The cells that an alert's message gets before its start time is shown."""
 MIN_WRAP_WIDTH = 20
 """The minimum width in cells at which an alert is wrapped rather than truncated."""

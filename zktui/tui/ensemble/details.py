@@ -55,6 +55,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("r", "reload", "Refresh"),
         Binding("escape", "dismiss", "Back"),
     ]
+    DEFAULT_CSS = "DetailsScreen Page { padding-left: 1; }"
 
     def __init__(self, session: Session, painter: Painter, subject: Pod | Node | DisruptionBudget) -> None:
         super().__init__()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import enum
+
 from msgspec import Struct
 
 from zktui.config.settings import Settings
@@ -15,9 +17,17 @@ REQUIRED_SOURCES = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, 
 """The sources that the main screen needs before it can show anything, most informative first."""
 
 
+class EmptyReason(enum.Enum):
+    CONNECTING = enum.auto()
+    UNREACHABLE = enum.auto()
+    DENIED = enum.auto()
+    NOT_FOUND = enum.auto()
+
+
 class EmptyState(Struct, frozen=True):
     """A headline that replaces the panes, and the lines of advice below it."""
 
+    reason: EmptyReason
     headline: str
     lines: tuple[str, ...]
     tone: Tone
@@ -56,6 +66,7 @@ def _build_denied_state(
     names = " and ".join(kind.value for kind in denied)
     user = context.user or "This user"
     return EmptyState(
+        EmptyReason.DENIED,
         f"{user} is not permitted to list {names} {_describe_scope(context, settings)}.",
         (
             *(view.sources[kind].error for kind in denied),
@@ -70,6 +81,7 @@ def _build_denied_state(
 def _build_unreachable_state(view: ClusterView, stale: list[SourceKind], context: ClusterContext) -> EmptyState:
     # One outage affects every source, so the first source's error stands for all.
     return EmptyState(
+        EmptyReason.UNREACHABLE,
         f"Cannot reach the API server {context.server}.",
         (
             view.sources[stale[0]].error,
@@ -85,6 +97,7 @@ def _build_connecting_state(view: ClusterView, context: ClusterContext) -> Empty
     starting = [kind.label for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STARTING]
     waiting = starting or [SourceKind.OTHER_PODS.label]
     return EmptyState(
+        EmptyReason.CONNECTING,
         f"Connecting to {context.context}…",
         (f"Waiting for {', '.join(waiting)} from {context.server}.",),
         Tone.DIM,
@@ -97,6 +110,7 @@ def _build_not_found_state(context: ClusterContext, settings: Settings) -> Empty
     else:
         headline = f"No ZooKeeper ensemble found {_describe_scope(context, settings)}."
     return EmptyState(
+        EmptyReason.NOT_FOUND,
         headline,
         (
             "zktui detects ZooKeeper pods by their image, command, ports and labels.",

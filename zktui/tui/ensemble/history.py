@@ -90,7 +90,7 @@ def render_sparkline(values: Sequence[float | None], maximum: float) -> str:
 
 INCIDENT_KINDS = ("leads", "leader-lost", "stepped-down", "started", "reborn", "memory")
 """The kinds of `zktui incident` events that the screen lists."""
-RESERVED_WIDTH = 36
+RESERVED_WIDTH = 39
 """The cells of a line that are not part of its sparkline."""
 
 
@@ -101,6 +101,7 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("r", "reload", "Refresh"),
         Binding("escape,H", "dismiss", "Back", key_display="esc"),
     ]
+    DEFAULT_CSS = "HistoryScreen Page { padding-left: 1; }"
 
     def __init__(self, session: Session, painter: Painter, ensemble: EnsembleView, metrics: MetricHistory) -> None:
         super().__init__()

@@ -26,14 +26,14 @@ NODES_TABLE = TableLayout[Node, NodeMembers, str, bool](
         Column("NODE", 6, COMPACT_WIDTH),
         lambda node, _members, _age, stale: build_cell(node.name, Tone.STALE if stale else Tone.STRONG),
     ),
-    (Column("MEMBERS", 7, COMPACT_WIDTH), lambda _node, members, _age, _stale: build_members_cell(members)),
+    (Column("MEMBERS", 7, 14, drop_priority=1), lambda _node, members, _age, _stale: build_members_cell(members)),
     (
         Column("STATE", 10, 21, protected=True),
         lambda node, _members, _age, stale: TableCell(format_node_state(node, stale)),
     ),
     # AGE must stay last: when only the age has changed, the pane replaces the last cell of the cached row.
     (
-        Column("AGE", 4, 7, "right", drop_priority=1),
+        Column("AGE", 4, 7, "right", drop_priority=2),
         lambda node, _members, age, _stale: _build_age_cell(age, _rank_by_age(node)),
     ),
 )

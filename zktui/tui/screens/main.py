@@ -65,6 +65,7 @@ TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
     """Shows the selected ensemble from the newest view. Each pane keeps its own cursor, filter and scroll position."""
 
+    AUTO_FOCUS = ""
     ERROR_SUBJECT = "The main screen"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("greater_than_sign", "lesson('next')", "Next lesson", key_display=">"),
@@ -177,7 +178,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def on_mount(self) -> None:
         self.add_cleanup(self._painter.subscribe(self._paint))
-        self._ensemble_pane.grid.focus()
+        if self._empty_state is None:
+            self._ensemble_pane.grid.focus()
         for warning in self._ensemble_pane.warnings[:1]:
             self.notify(warning, severity="warning", timeout=20, markup=False)
         if warnings := self._session.config.warnings:

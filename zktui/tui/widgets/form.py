@@ -52,7 +52,7 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
     FormScreen Horizontal { height: 1; }
     FormScreen Horizontal > Static { width: auto; }
     FormScreen Input { width: 1fr; padding: 0 1; background: $panel; }
-    FormScreen #status { height: auto; margin-top: 1; }
+    FormScreen #status { dock: bottom; height: auto; padding-top: 1; background: $surface; }
     """
 
     def __init__(

@@ -32,7 +32,9 @@ class StatusPart(Struct, frozen=True):
 
     def truncate(self, excess: int, names: ShortNames) -> StatusPart:
         width = max(1, self.width - excess)
-        return replace(self, spans=tuple(fit_spans(shorten_names(self.spans, width, names, can_wrap=True), width, NO_NAMES)))
+        return replace(
+            self, spans=tuple(fit_spans(shorten_names(self.spans, width, names, can_wrap=True), width, NO_NAMES))
+        )
 
 
 def chain_parts(*parts: StatusPart) -> StatusPart:

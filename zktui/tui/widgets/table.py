@@ -229,6 +229,7 @@ class Grid(LineView, inherit_bindings=False):
         old_rows = {row.uid: row for row in self._all_rows}
         self._all_rows = new_rows
         self._measure_rows(new_rows, old_rows)
+        self._has_placed_rows = bool(new_rows)
         present = {row.uid for row in new_rows}
         if not self._marks <= present:
             self._set_marks(self._marks & present)
@@ -331,7 +332,6 @@ class Grid(LineView, inherit_bindings=False):
         current = {column.index: column.width for column in self._placed_columns}
         if self._has_placed_rows and not resized and all(p.width <= current.get(p.index, -1) for p in placed):
             return
-        self._has_placed_rows = bool(self._all_rows)
         placed = fill_width(self.columns, placed, gap, available)
         if (placed, gap) != (self._placed_columns, self._gap):
             self._placed_columns, self._gap = placed, gap

@@ -100,7 +100,7 @@ def test_disable_eviction_is_recognized_and_rejected(capsys: pytest.CaptureFixtu
 @pytest.mark.parametrize("option", ["--selector", "--pod-selector"])
 def test_invalid_selector_is_usage_error(option: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["maintain", "node-1", option, "pool=("]) == 2
-    assert f"{option}: not a label selector: 'pool=('." in capsys.readouterr().err
+    assert f"{option}: invalid label selector: 'pool=('." in capsys.readouterr().err
 
 
 def test_maintain_requires_node_selection(capsys: pytest.CaptureFixture[str]) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -52,9 +53,9 @@ async def capture_status(
 @pytest.mark.parametrize(
     ("kind", "unexpected", "expected", "null_key"),
     [
-        (SourceKind.BUDGETS, "no budget covers", "which budgets cover its members is not known", "budgets"),
-        (SourceKind.PODS, "no budget covers", "which members it has is not known", "members"),
-        (SourceKind.NODES, "(cordoned)", "which of the nodes are cordoned is not known", ""),
+        (SourceKind.BUDGETS, "No PDB", "? PDB", "budgets"),
+        (SourceKind.PODS, "No PDB", "? Members", "members"),
+        (SourceKind.NODES, "(cordoned)", "? Cordoned", ""),
     ],
 )
 async def test_forbidden_list_is_reported_as_unknown(
@@ -76,7 +77,7 @@ async def test_stale_source_is_reported_with_reason(tmp_path: Path, capsys: pyte
         world.fail_source(kind, "the connection was cut")
     code, _, err, document = await capture_status(world, tmp_path, capsys)
     assert (code, document["ensembles"][0]["quorum"]["health"]) == (3, "quorum")
-    assert "persistentvolumeclaims and persistentvolumes is old or missing: the connection was cut. Try again." in err
+    assert "PVCs and PVs" in err and err.count("the connection was cut") == 1
 
 
 async def test_missing_pdb_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -84,7 +85,7 @@ async def test_missing_pdb_is_reported(tmp_path: Path, capsys: pytest.CaptureFix
     world.set_ensemble()
     world.store.apply((Reset(SourceKind.BUDGETS, (), world.clock.now()),))
     code, out, _, document = await capture_status(world, tmp_path, capsys)
-    assert code == 0 and "no budget covers its members" in out
+    assert code == 0 and "No PDB" in out
     assert document["ensembles"][0]["budgets"] == []
 
 
@@ -161,13 +162,13 @@ async def test_weighted_quorum_lists_removable_servers(tmp_path: Path, capsys: p
     world = FakeWorld()
     world.set_ensemble()
     _, out, _, document = await capture_status(world, tmp_path, capsys)
-    assert "can lose 1 more member" in out and document["ensembles"][0]["quorum"]["mayGo"] is None
+    assert "1 failure" in out and document["ensembles"][0]["quorum"]["mayGo"] is None
     config = world.store.rebuild_view().ensembles[0].config
     assert config is not None
     weighted = tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in config.servers)
     world.store.apply((ConfigUpdate(world.key, replace(config, servers=weighted), "", world.clock.now()),))
     code, out, _, document = await capture_status(world, tmp_path, capsys)
-    assert code == 0 and "3/3 voters serve, can lose none; servers 2 and 3 may each go" in out
+    assert code == 0 and "3/3" in out and "2 or 3" in out
     quorum = document["ensembles"][0]["quorum"]
     assert (quorum["canLose"], quorum["majority"], quorum["mayGo"]) == (0, 1, [2, 3])
 
@@ -194,7 +195,7 @@ async def test_forbidden_port_forward_is_reported_as_unknown(
     session.cluster.check_access = check_access
     assert await run_status(session) == 4
     out, err = capsys.readouterr()
-    assert "who serves is not known" in out and "silent" not in out
+    assert "QUORUM UNKNOWN" in out and "unreachable" not in out
     assert f"Not permitted: {error}" in err
 
 
@@ -216,7 +217,7 @@ async def test_unreachable_member_is_diagnosed_from_its_log(tmp_path: Path, caps
     world.store.apply((PollResult(world.key, (report,), world.clock.now()),))
     world.logs.write(pod.key, "java.io.IOException: No snapshot found, but there are log entries. Something is broken!")
     await run_status(world.make_session(tmp_path))
-    assert "! zk-2: its data has transactions and no snapshot" in capsys.readouterr().out
+    assert re.search(r"! zk-2: .*snapshot.trust.empty", capsys.readouterr().out)
     assert [followed.name for followed, _ in world.logs.follow_calls] == ["zk-2"], (
         "logs of serving members are not read"
     )

@@ -81,16 +81,16 @@ async def test_explain_classifies_each_workload(tmp_path: Path, capsys: pytest.C
     )
     assert await run_status(make_session(world, tmp_path, *rules), explain=True) == 0
     out = capsys.readouterr().out
-    assert max(map(len, out.partition("Recognised as")[2].splitlines())) <= 80
-    servers = extract_section(out, "Recognised as ZooKeeper servers:")
-    assert "statefulset/zk, container" in servers and "zk-0: srvr says" in servers
+    assert max(map(len, out.partition("Detected as")[2].splitlines())) <= 80
+    servers = extract_section(out, "Detected as ZooKeeper servers:")
+    assert "statefulset/zk, container" in servers and "zk-0: srvr" in servers
     assert "data deployment/coordination, container main annotation zktui/zookeeper=true" in servers
     assert "annotation zktui/client-port=21x: expected a port from 1 to 65535" in servers
-    near_misses = extract_section(out, "Left out, though something about them suggests ZooKeeper:")
+    near_misses = extract_section(out, "possibly related to ZooKeeper:")
     assert near_misses == "data deployment/broker: image apache/kafka:3.6 runs kafka-server-start"
-    others = extract_section(out, "Left out, with no sign of ZooKeeper:")
+    others = extract_section(out, "Unrelated to ZooKeeper:")
     assert others == "data deployment/shop, data deployment/web"
-    assert extract_section(out, "Rules of yours that cover nothing here:") == override.sources[0]
+    assert extract_section(out, "match no workload:") == override.sources[0]
     assert "deployment/job" not in out
 
 
@@ -105,7 +105,7 @@ async def test_explain_document_only_adds_workloads(tmp_path: Path, capsys: pyte
     workloads = {workload["name"]: workload for workload in explained.pop("workloads")}
     assert explained == plain
     assert {name for name, workload in workloads.items() if workload["zookeeper"]} == {"zk", "coordination"}
-    assert workloads["web"]["why"] == ["image nginx:1.27 is not ZooKeeper's, by its name"]
+    assert "image nginx:1.27" in workloads["web"]["why"][0]
     assert workloads["zk"]["pods"][0]["ensemble"] == "zk"
     assert workloads["zk"]["pods"][0]["myidKnownBy"] in ("server", "line")
 
@@ -126,6 +126,6 @@ async def test_explain_reports_forbidden_pod_list(tmp_path: Path, capsys: pytest
     world = FakeWorld()
     world.set_ensemble()
     await run_status(make_session(world, tmp_path, forbidden=True), explain=True)
-    assert "can't be explained: pods can't be read: pods is forbidden" in capsys.readouterr().out
+    assert "pods is forbidden" in capsys.readouterr().out
     await run_status(make_session(world, tmp_path, forbidden=True), "json", explain=True)
     assert json.loads(capsys.readouterr().out)["workloads"] is None

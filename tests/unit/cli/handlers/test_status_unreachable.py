@@ -34,7 +34,7 @@ async def test_split_brain_produces_warning(tmp_path: Path, capsys: Capture) -> 
     _, out, _, document = await capture_status(world, tmp_path, capsys)
     (warning,) = document["ensembles"][0]["warnings"]
     assert warning.startswith("zk-0 runs in standalone mode and holds separate data")
-    assert f"! {warning}" in out and "2/3 voters serve" in out
+    assert f"! {warning}" in out and "2/3" in out
     assert get_worst_alert_message(world) == warning
 
 
@@ -47,16 +47,16 @@ async def test_three_standalone_servers_are_reported_as_separate(tmp_path: Path,
     code, out, _, document = await capture_status(world, tmp_path, capsys)
     assert code == 3
     for text in (out, document["ensembles"][0]["quorum"]["message"], get_worst_alert_message(world)):
-        assert "zk-0, zk-1 and zk-2 run in standalone mode: they are separate servers with separate data" in text
-        assert "configuration" not in text
+        assert "zk-0, zk-1 and zk-2 run in standalone mode" in text
+        assert "voter list" not in text
 
 
 @pytest.mark.parametrize(
     ("modes", "headline"),
     [
-        ((ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN), "unknown, 3 voters,"),
-        ((ServerMode.UNKNOWN, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE), "no quorum, 3 voters (1 unknown),"),
-        ((ServerMode.UNKNOWN, ServerMode.LEADER, ServerMode.FOLLOWER), "quorum, 2/3 voters serve (1 unknown),"),
+        ((ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN), "; 3 voters\n"),
+        ((ServerMode.UNKNOWN, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE), "; 3 voters (1 unknown)"),
+        ((ServerMode.UNKNOWN, ServerMode.LEADER, ServerMode.FOLLOWER), "2/3 up (1 unknown)"),
     ],
 )
 async def test_unknown_is_not_counted_as_down(

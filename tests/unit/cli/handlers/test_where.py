@@ -10,6 +10,7 @@ from typing import Any, cast
 import pytest
 from msgspec.structs import replace
 
+from tests.ui.conftest import utc_timezone  # noqa: F401  # a fixture
 from zktui.cli.handlers.resume import ResumeRequest, select_run
 from zktui.cli.handlers.resume import _check_absent_run as check_absent_run  # pyright: ignore[reportPrivateUsage]
 from zktui.cli.handlers.resume import _check_resumable as check_resumable  # pyright: ignore[reportPrivateUsage]
@@ -17,9 +18,7 @@ from zktui.cli.handlers.resume import _wait_until_free as wait_until_free  # pyr
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import (
     build_overview_document,
-    describe_lease,
     describe_run,
-    format_headline,
     format_overview,
 )
 from zktui.cli.main import main
@@ -81,56 +80,22 @@ def no_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zktui.cli.handlers.resume.is_interactive", lambda: False)
 
 
-def test_run_description_has_progress_and_next_commands() -> None:
-    assert describe_run(RUN, NOW).splitlines()[2:] == [
-        "  its process, on this machine, is gone",
-        "  note: new kernel",
-        "  it said: zk-1 terminates",
-        "",
-        "  NODE     STEP       CORDONED",
-        "  node-1   verified",
-        "  node-2   drain      by this run",
-        "  node-3   pending",
-        "",
-        "  Not known to be back: zk-1",
-        "",
-        "  Next: Continue draining node-2: wait until zk-1 has left.",
-        "  To continue: zktui resume 20261123-210635-ab12",
-        "  To end it:   zktui abort 20261123-210635-ab12",
-        "  By hand:",
-        "    kubectl uncordon node-2",
-    ]
-    assert describe_run(RUN, NOW).startswith("Run 20261123-210635-ab12: unfinished, draining node-2\n  begun ")
-    assert "(12m ago) by ann@laptop/1" in describe_run(RUN, NOW)
-
-
 @pytest.mark.parametrize(
-    ("run", "expected"),
+    "run",
     [
-        (RUN, "its process, on this machine, is gone"),
-        (replace(RUN, holder=""), "its lease was released"),
-        (ACTIVE_RUN, "it is under way: ann@laptop/1"),
-        (FOREIGN_RUN, "checking whether it is still active takes 40 s"),
-        (
-            replace(FOREIGN_RUN, free=True, wait=0.0),
-            "its lease is no longer renewed: its lease was renewed 90s ago by its holder",
-        ),
+        pytest.param(RUN, id="exited"),
+        pytest.param(replace(RUN, holder=""), id="released"),
+        pytest.param(ACTIVE_RUN, id="active"),
+        pytest.param(FOREIGN_RUN, id="foreign"),
+        pytest.param(replace(FOREIGN_RUN, free=True, wait=0.0), id="expired"),
+        pytest.param(replace(RUN, status=RunStatus.FAILED), id="failed"),
+        pytest.param(replace(RUN, nodes=()), id="unreadable"),
+        pytest.param(replace(RUN, nodes=RUN.nodes[:1]), id="all done"),
     ],
 )
-def test_describe_lease_reports_holder_state(run: UnfinishedRun, expected: str) -> None:
-    assert describe_lease(run, NOW).startswith(expected)
-
-
-@pytest.mark.parametrize(
-    ("run", "expected"),
-    [
-        (replace(RUN, status=RunStatus.FAILED), "failed, and node-2 is left cordoned"),
-        (replace(RUN, nodes=()), "unfinished, and what it has written can't be used"),
-        (replace(RUN, nodes=RUN.nodes[:1]), "every node is done, and it was not ended"),
-    ],
-)
-def test_headline_summarizes_run_status(run: UnfinishedRun, expected: str) -> None:
-    assert format_headline(run) == expected
+@pytest.mark.usefixtures("utc_timezone")
+def test_run_is_described_with_state_and_next_commands(run: UnfinishedRun, snapshot) -> None:
+    assert format_overview(replace(EMPTY_OVERVIEW, runs=(run,)), NOW) == snapshot
 
 
 def test_suggested_commands_depend_on_run_state() -> None:
@@ -139,9 +104,9 @@ def test_suggested_commands_depend_on_run_state() -> None:
     assert "zktui resume" not in describe_run(ACTIVE_RUN, NOW), "an active run cannot be resumed"
     blocked = replace(RUN, blocking_reason="The state of the run is corrupted.")
     aborted = replace(RUN, status=RunStatus.ABORTED)
-    assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe_run(aborted, NOW)
-    assert "To end it" not in describe_run(aborted, NOW), "an aborted run cannot be aborted again"
-    assert "To continue" not in describe_run(blocked, NOW) and "To end it" in describe_run(blocked, NOW)
+    assert "kubectl uncordon node-2" in describe_run(aborted, NOW)
+    assert "zktui abort" not in describe_run(aborted, NOW), "an aborted run cannot be aborted again"
+    assert "zktui resume" not in describe_run(blocked, NOW) and "zktui abort" in describe_run(blocked, NOW)
 
 
 def test_overview_names_owner_of_each_cordon() -> None:
@@ -151,9 +116,9 @@ def test_overview_names_owner_of_each_cordon() -> None:
         Node("node-9", "n9", unschedulable=True),
     ]
     text = format_overview(replace(EMPTY_OVERVIEW, cordoned=tuple(nodes)), NOW)
-    assert text.startswith("context staging\n\nNothing is unfinished.")
-    assert "node-7     run 20260101-000000-0000, which is over" in text
-    assert "node-9     someone else, not by zktui" in text
+    assert text.startswith("context staging\n\nNo unfinished")
+    assert "node-7     run 20260101-000000-0000, ended" in text
+    assert "node-9     not zktui" in text
     assert f"node-2     run {RUN.run_id}\n" in format_overview(
         replace(EMPTY_OVERVIEW, runs=(RUN,), cordoned=tuple(nodes)), NOW
     )
@@ -173,7 +138,7 @@ def test_overview_names_owner_of_each_cordon() -> None:
 def test_overview_reports_nothing_unfinished_only_if_all_reads_succeed(overview: UnfinishedOverview, code: int) -> None:
     assert overview.exit_code == code
     text = format_overview(overview, NOW)
-    assert ("Nothing is unfinished." in text) is (code == 0)
+    assert ("No unfinished" in text) is (code == 0)
     for failure in overview.read_failures:
         assert str(failure) in text
 
@@ -181,7 +146,7 @@ def test_overview_reports_nothing_unfinished_only_if_all_reads_succeed(overview:
 def test_cordon_with_unreadable_run_is_not_reported_as_finished() -> None:
     node = Node("node-2", "n2", unschedulable=True, annotations={"zktui/run": RUN.run_id})
     text = format_overview(replace(EMPTY_OVERVIEW, cordoned=(node,), read_failures=(LEASE_DENIED,)), NOW)
-    assert "which is over" not in text and "of which nothing else is known" in text
+    assert ", ended" not in text and "unknown" in text
     document = build_overview_document(replace(EMPTY_OVERVIEW, cordoned=None))
     assert document["cordoned"] is None, "unreadable nodes are null, not an empty list"
 

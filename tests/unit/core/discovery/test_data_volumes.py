@@ -10,65 +10,66 @@ CONF_MOUNT = ("conf", "/conf")
 DATA_MOUNT = ("data", "/data")
 
 
-def describe_volatile_dirs(*, command="", env=(), image="", reported=None, leaves_node=True, **spec):
+def list_volatile_dirs(*, command="", env=(), image="", reported=None, leaves_node=True, **spec):
     container = Container("zk", image, ("sh", "-c", command) if command else (), env=env)
     pod = Pod("default", "zk-0", "uid", spec=PodSpec(containers=(container,), **spec))
-    return [directory.describe() for directory in find_volatile_dirs(pod, "zk", reported, leaves_node=leaves_node)]
+    found = find_volatile_dirs(pod, "zk", reported, leaves_node=leaves_node)
+    return [(directory.path, directory.storage.kind.name, directory.storage.name) for directory in found]
 
 
 @pytest.mark.parametrize("mount", ["/stackable/data", "/pulsar/data", "/bitnami/zookeeper", "/var/lib/zookeeper/data"])
 def test_unknown_data_dir_is_searched_in_usual_mounts(mount):
     mounts = (("logs", "/logs"), ("scratch", mount))
-    assert describe_volatile_dirs(mounts=mounts, empty_dirs=("scratch",)) == ["its dataDir is on the emptyDir scratch"]
-    assert describe_volatile_dirs(mounts=mounts, empty_dirs=("logs",)) == []
+    assert list_volatile_dirs(mounts=mounts, empty_dirs=("scratch",)) == [("", "EMPTY_DIR", "scratch")]
+    assert list_volatile_dirs(mounts=mounts, empty_dirs=("logs",)) == []
 
 
 def test_data_dir_is_read_from_environment():
     env = (("PULSAR_PREFIX_dataDir", "/somewhere/zookeeper"),)
-    result = describe_volatile_dirs(env=env, mounts=(("scratch", "/somewhere"),), empty_dirs=("scratch",))
-    assert result == ["/somewhere/zookeeper is on the emptyDir scratch"]
+    result = list_volatile_dirs(env=env, mounts=(("scratch", "/somewhere"),), empty_dirs=("scratch",))
+    assert result == [("/somewhere/zookeeper", "EMPTY_DIR", "scratch")]
 
 
 @pytest.mark.parametrize(
     ("command", "mounts", "durable", "expected"),
     [
-        ("", (), (), ["its dataDir is on no volume"]),
-        ("", (CONF_MOUNT,), (), ["its dataDir is on no volume"]),
-        ("", (CONF_MOUNT, ("conf", "/data/zoo.cfg")), (), ["its dataDir is on no volume"]),
-        ("--data_dir=/zk/data", (("logs", "/logs"),), ("logs",), ["/zk/data is on no volume"]),
-        ("--data_dir=/data --data_log_dir /txn", (DATA_MOUNT,), ("data",), ["/txn is on no volume"]),
+        ("", (), (), [("", "NONE", "")]),
+        ("", (CONF_MOUNT,), (), [("", "NONE", "")]),
+        ("", (CONF_MOUNT, ("conf", "/data/zoo.cfg")), (), [("", "NONE", "")]),
+        ("--data_dir=/zk/data", (("logs", "/logs"),), ("logs",), [("/zk/data", "NONE", "")]),
+        ("--data_dir=/data --data_log_dir /txn", (DATA_MOUNT,), ("data",), [("/txn", "NONE", "")]),
         ('printf "dataDir=/zk\\nclientPort=2181"', (("data", "/zk"),), ("data",), []),
         ("--data_dir=$HOME/data", (("data", "/zk"),), ("data",), []),
         ("", (("data", "/zk"),), ("data",), []),
-        ("", (("scratch", "/data"),), (), ["its dataDir is on the ephemeral volume scratch"]),
+        ("", (("scratch", "/data"),), (), [("", "EPHEMERAL", "scratch")]),
         ("", (), None, []),
     ],
 )
 def test_pod_spec_is_used_if_server_reports_no_dirs(command, mounts, durable, expected):
     claims = (("scratch", "zk-0-scratch"),)
-    result = describe_volatile_dirs(command=command, mounts=mounts, durable_volumes=durable, claim_volumes=claims)
+    result = list_volatile_dirs(command=command, mounts=mounts, durable_volumes=durable, claim_volumes=claims)
     assert result == expected
 
 
 def test_reported_dirs_take_precedence_and_both_are_checked():
     spec = {"mounts": (DATA_MOUNT,), "durable_volumes": ("data",), "image": "zookeeper:3.9"}
-    assert describe_volatile_dirs(reported=DataDirs("/data", "/txn"), **spec) == ["/txn is on no volume"]
-    assert describe_volatile_dirs(reported=DataDirs("/data", "/data/txn"), **spec) == []
-    assert describe_volatile_dirs(reported=DataDirs("/data2", "/data"), **spec) == ["/data2 is on no volume"]
+    assert list_volatile_dirs(reported=DataDirs("/data", "/txn"), **spec) == [("/txn", "NONE", "")]
+    assert list_volatile_dirs(reported=DataDirs("/data", "/data/txn"), **spec) == []
+    assert list_volatile_dirs(reported=DataDirs("/data2", "/data"), **spec) == [("/data2", "NONE", "")]
 
 
 @pytest.mark.parametrize(
     ("image", "mounts", "expected"),
     [
-        ("zookeeper:3.9", (DATA_MOUNT,), ["/datalog is on no volume"]),
-        ("docker.io/library/zookeeper@sha256:00", (DATA_MOUNT,), ["/datalog is on no volume"]),
+        ("zookeeper:3.9", (DATA_MOUNT,), [("/datalog", "NONE", "")]),
+        ("docker.io/library/zookeeper@sha256:00", (DATA_MOUNT,), [("/datalog", "NONE", "")]),
         ("zookeeper:3.9", (DATA_MOUNT, ("data", "/datalog")), []),
         ("zookeeper:3.9", (DATA_MOUNT, ("conf", "/conf/zoo.cfg")), []),
         ("bitnami/zookeeper:3.9", (DATA_MOUNT,), []),
     ],
 )
 def test_official_image_writes_transaction_log_to_datalog(image, mounts, expected):
-    assert describe_volatile_dirs(image=image, mounts=mounts, durable_volumes=("data",)) == expected
+    assert list_volatile_dirs(image=image, mounts=mounts, durable_volumes=("data",)) == expected
 
 
 def test_host_path_is_lost_only_if_pod_leaves_node():
@@ -78,8 +79,8 @@ def test_host_path_is_lost_only_if_pod_leaves_node():
         "host_paths": ("data",),
         "reported": DataDirs("/data", "/data"),
     }
-    assert describe_volatile_dirs(**spec) == ["/data is on the hostPath data"]
-    assert describe_volatile_dirs(leaves_node=False, **spec) == []
+    assert list_volatile_dirs(**spec) == [("/data", "HOST_PATH", "data")]
+    assert list_volatile_dirs(leaves_node=False, **spec) == []
 
 
 @pytest.mark.parametrize(

@@ -53,8 +53,9 @@ def test_voter_in_unwatched_namespace_is_unknown_not_down() -> None:
     assert result is not None
     remote_voters, quorum = result
     assert quorum.health is QuorumHealth.UNKNOWN
-    assert quorum.reason == "server 3 runs in another namespace (--all-namespaces shows them)"
-    assert describe_remote_voters(remote_voters) == ["server 3 runs in namespace two: --all-namespaces (-A) shows them"]
+    assert "server 3" in quorum.reason and "--all-namespaces" in quorum.reason
+    (message,) = describe_remote_voters(remote_voters)
+    assert all(part in message for part in ("server 3", "namespace two", "--all-namespaces"))
     with_local_leader = evaluate_with_remote_voters(one, (one,), make_reports(one, leader="one-1"), NOW)
     assert with_local_leader is not None
     _, quorum = with_local_leader

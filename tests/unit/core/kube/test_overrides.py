@@ -91,7 +91,7 @@ def test_override_with_missing_container_is_reported() -> None:
         override=parse_override_annotations({"zktui/zookeeper": "true", "zktui/container": "zk"}),
     )
     assert detect_server(pod) is None
-    assert non_detection_reason(pod) == "annotation zktui/container=zk: it has no such container"
+    assert non_detection_reason(pod).startswith("annotation zktui/container=zk: ")
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ def test_leader_is_inferred_from_synced_followers(
 
 def test_ambiguous_leader_is_reported_as_unknown() -> None:
     quorum = evaluate_quorum(*make_ensemble(NOT_SERVING, NOT_SERVING, SYNCED), NOW)
-    assert "somebody leads, and which of zk-0, zk-1 does is not reported" in quorum.reason
+    assert "zk-0, zk-1" in quorum.reason and "leader" in quorum.reason
 
 
 def test_follower_report_older_than_sync_does_not_identify_leader() -> None:

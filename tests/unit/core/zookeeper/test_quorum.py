@@ -108,21 +108,23 @@ WEIGHTED_CONFIG = EnsembleConfig(
 
 
 @pytest.mark.parametrize(
-    ("modes", "health", "description"),
+    ("modes", "health", "removable"),
     [
-        ((L, F, F), QuorumHealth.QUORUM, "can lose none; servers 2 and 3 may each go"),
-        ((F, F, L), QuorumHealth.QUORUM, "can lose none; servers 2 and 3 may each go"),
-        ((L, F, S), QuorumHealth.QUORUM, "can lose none; server 2 may go"),
-        ((L, S, S), QuorumHealth.QUORUM, "can lose none"),
-        ((S, L, F), QuorumHealth.NO_QUORUM, "quorum is lost: 2 of 3 voters serve, too few by groups and weights"),
-        ((S, F, F), QuorumHealth.NO_QUORUM, "quorum is lost: no member leads"),
+        ((L, F, F), QuorumHealth.QUORUM, (2, 3)),
+        ((F, F, L), QuorumHealth.QUORUM, (2, 3)),
+        ((L, F, S), QuorumHealth.QUORUM, (2,)),
+        ((L, S, S), QuorumHealth.QUORUM, ()),
+        ((S, L, F), QuorumHealth.NO_QUORUM, ()),
+        ((S, F, F), QuorumHealth.NO_QUORUM, ()),
     ],
 )
 def test_groups_and_weights_decide_quorum(
-    modes: tuple[ServerMode, ...], health: QuorumHealth, description: str
+    snapshot, modes: tuple[ServerMode, ...], health: QuorumHealth, removable: tuple[int, ...]
 ) -> None:
     quorum = evaluate_quorum(make_members(*modes), WEIGHTED_CONFIG, 1000.0)
-    assert (quorum.health, quorum.failure_tolerance, quorum.majority, quorum.describe()) == (health, 0, 1, description)
+    assert (quorum.health, quorum.failure_tolerance, quorum.majority) == (health, 0, 1)
+    assert quorum.weighted.removable_ids == removable
+    assert quorum.describe() == snapshot
     assert quorum.has_enough_voters is (modes[0] is not S)
 
 

@@ -94,19 +94,16 @@ def make_weighted_servers(*ids: int) -> tuple[Server, ...]:
     return tuple(replace(s, group=1, weight=10 if s.myid == ids[0] else 1) for s in make_servers(*ids))
 
 
-def test_each_member_applies_its_own_weights() -> None:
+def test_each_member_applies_its_own_weights(
+    snapshot,
+) -> None:
     """Weights are being rolled out: zk-1 has been restarted with them, and the others have not."""
     members, config = make_ensemble(dict.fromkeys(THREE_VOTERS, THREE_VOTERS), leader=3)
     mixed = {**(config.voter_views or {}), members[1].pod.uid: VoterView(make_weighted_servers(*THREE_VOTERS), "conf")}
     config = replace(config, servers=make_weighted_servers(*THREE_VOTERS), voter_views=mixed)
     assert {m.myid: check_removal(members, config, m.pod.uid, NOW).ok for m in members} == {1: False, 2: True, 3: True}
-    assert check_removal(members, config, members[0].pod.uid, NOW).reason == (
-        "zk-1 counts 3 voters, of which 2 would serve, and they are no quorum by its groups and weights"
-    )
-    assert describe_voter_conflicts(members, config) == (
-        "zk-0, zk-2 count 3 voters (1, 2, 3)",
-        "zk-1 counts 3 voters (1 (weight 10), 2, 3)",
-    )
+    assert check_removal(members, config, members[0].pod.uid, NOW).reason == snapshot
+    assert describe_voter_conflicts(members, config) == snapshot
 
 
 def test_quorum_size_does_not_substitute_for_weighted_voter_list() -> None:
@@ -130,12 +127,11 @@ def test_server_removed_from_membership_has_no_vote() -> None:
     assert check_removals(voter_lists, leader=1)[2] is False
 
 
-def test_voter_conflicts_are_described_only_after_settling() -> None:
+def test_voter_conflicts_are_described_only_after_settling(
+    snapshot,
+) -> None:
     members, config = make_ensemble({1: FIVE_VOTERS, 2: THREE_VOTERS, 3: THREE_VOTERS}, leader=2)
-    assert describe_voter_conflicts(members, config) == (
-        "zk-1, zk-2 count 3 voters (1, 2, 3)",
-        "zk-0 counts 5 voters (1, 2, 3, 4, 5)",
-    )
+    assert describe_voter_conflicts(members, config) == snapshot
     settling = EnsembleConfig(config.servers, "100000000", "conf", NOW, config.voter_views, settling=True)
     assert describe_voter_conflicts(members, settling) == ()
     assert describe_voter_conflicts(*make_ensemble(dict.fromkeys(THREE_VOTERS, THREE_VOTERS), leader=1)) == ()

@@ -1,0 +1,126 @@
+"""The advice for a lost quorum names the members to bring back, and never rests on unknown data."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
+from zktui.cli.handlers.plain import describe_cluster
+from zktui.cli.handlers.status import run_status
+from zktui.core.deltas import ConfigUpdate, SourceKind
+from zktui.core.diagnosis.quorum_loss import LossCause, advise_on_quorum_loss
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import ServerMode
+
+FOLLOWER, LEADER, LOOKING = ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.LOOKING
+DOWN, UNKNOWN = ServerMode.UNREACHABLE, ServerMode.UNKNOWN
+PENDING = {"phase": "Pending", "reason": "Unschedulable"}
+
+
+def make_world(*modes):
+    world = FakeWorld()
+    world.set_ensemble(members=len(modes), nodes=5)
+    world.poll(*modes)
+    return world
+
+
+def advise(world, causes=None):
+    view = world.store.rebuild_view()
+    return advise_on_quorum_loss(view.ensembles[0], view, causes)
+
+
+@pytest.mark.parametrize(
+    ("node", "changes", "code"),
+    [
+        ("node-3", {}, LossCause.UNRESPONSIVE),
+        ("node-3", {"start_times": (("kubernetes-zookeeper", TIMESTAMP - 5),)}, LossCause.STARTING),
+        ("node-3", {"deleting_since": TIMESTAMP - 5}, LossCause.TERMINATING),
+        ("node-3", {"reason": "CrashLoopBackOff", "restarts": 4}, LossCause.CRASHED),
+        ("node-3", {"phase": "Pending", "reason": "ImagePullBackOff"}, LossCause.NOT_RUNNING),
+        ("", {**PENDING, "message": "1 node(s) were unschedulable"}, LossCause.CORDONED),
+        ("", {**PENDING, "message": "5 Insufficient memory"}, LossCause.UNSCHEDULED),
+    ],
+)
+def test_member_that_is_quickest_to_restore_is_named(snapshot, node, changes, code):
+    world = make_world(DOWN, LOOKING, DOWN)
+    world.upsert(SourceKind.NODES, make_node("node-1", ready=None))
+    world.upsert(SourceKind.NODES, make_node("node-4", unschedulable=True))
+    world.upsert(SourceKind.PODS, world.make_pod(2, node, ready=False, **changes))
+    advice = advise(world)
+    assert (advice.code, advice.to_restore, advice.survivors) == (code, ("zk-2",), ("zk-1",))
+    assert (*advice.sentences, advice.command) == snapshot
+
+
+def test_only_as_many_members_as_the_quorum_needs_are_named():
+    assert advise(make_world(DOWN, LOOKING, DOWN, DOWN, DOWN)).to_restore == ("zk-0", "zk-2")
+
+
+def test_weights_decide_which_members_are_needed():
+    world = make_world(LOOKING, DOWN, DOWN)
+    config = world.store.get_view().ensembles[0].config
+    servers = tuple(replace(s, group=1, weight=10 if s.myid == 3 else 1) for s in config.servers)
+    world.store.apply((ConfigUpdate(world.key, replace(config, servers=servers), "", world.clock.now()),))
+    assert advise(world).to_restore == ("zk-2",)
+
+
+@pytest.mark.parametrize("config_known", [True, False])
+def test_voters_without_pods_are_named(config_known):
+    world = make_world(LOOKING, DOWN, DOWN)
+    for uid in ("uid-zk-1", "uid-zk-2"):
+        world.remove(SourceKind.PODS, uid)
+    if not config_known:
+        world.store._configs.clear()
+    advice = advise(world)
+    assert (advice.code, advice.down, advice.to_restore) == (LossCause.NO_POD, ("zk-1", "zk-2"), ("zk-1",))
+
+
+@pytest.mark.parametrize(
+    ("modes", "code", "survivors"),
+    [
+        ((LOOKING, LOOKING, LOOKING), LossCause.NO_LEADER, ("zk-0", "zk-1", "zk-2")),
+        ((FOLLOWER, DOWN, FOLLOWER), LossCause.NO_LEADER, ("zk-0", "zk-2")),
+        ((DOWN, DOWN, DOWN), LossCause.NO_CONTACT, ()),
+    ],
+)
+def test_no_member_is_blamed_without_evidence(snapshot, modes, code, survivors):
+    advice = advise(make_world(*modes))
+    assert (advice.code, advice.to_restore, advice.survivors) == (code, (), survivors)
+    assert advice.sentences == snapshot
+
+
+@pytest.mark.parametrize("modes", [(FOLLOWER, LEADER, DOWN), (UNKNOWN, UNKNOWN, DOWN)])
+def test_no_advice_unless_the_quorum_is_known_to_be_lost(modes):
+    assert advise(make_world(*modes)) is None
+
+
+def test_no_advice_from_stale_pods():
+    world = make_world(DOWN, LOOKING, DOWN)
+    world.fail_source(SourceKind.PODS, "connection reset")
+    assert world.store.rebuild_view().ensembles[0].quorum.health is QuorumHealth.NO_QUORUM
+    assert advise(world) is None
+
+
+def test_stale_nodes_are_not_blamed():
+    world = make_world(DOWN, LOOKING, DOWN)
+    for name in ("node-1", "node-3"):
+        world.upsert(SourceKind.NODES, make_node(name, ready=False))
+    assert advise(world).code is LossCause.NODE_DOWN
+    world.fail_source(SourceKind.NODES, "connection reset")
+    assert advise(world).code is LossCause.UNRESPONSIVE
+
+
+def test_unknown_member_is_neither_blamed_nor_counted_on():
+    advice = advise(make_world(UNKNOWN, DOWN, DOWN))
+    assert (advice.to_restore, advice.survivors) == (("zk-1", "zk-2"), ())
+
+
+async def test_status_and_plain_give_the_same_advice(tmp_path, capsys):
+    world = make_world(DOWN, LOOKING, DOWN)
+    for pod in world.store.get_view().pods:
+        world.logs.end_stream(pod.key, "closed")
+    advice = advise(world)
+    assert await run_status(world.make_session(tmp_path)) == 3
+    status, plain = capsys.readouterr().out, " ".join(describe_cluster(world.store.get_view()))
+    assert all(sentence in status and sentence in plain for sentence in advice.sentences)
+    assert advice.command in status
