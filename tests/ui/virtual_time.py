@@ -40,7 +40,8 @@ _press = textual.pilot.Pilot.press
 
 async def press_after_paint(pilot: textual.pilot.Pilot[object], *keys: str) -> None:
     """Press keys like a user, who sees a screen before answering it. A guarded screen drops earlier keys."""
-    while isinstance(screen := pilot.app.screen, TypeAheadGuardMixin) and screen.painted_at == math.inf:  # noqa: ASYNC110
+    now = asyncio.get_running_loop().time
+    while isinstance(screen := pilot.app.screen, TypeAheadGuardMixin) and screen.painted_at >= now():  # noqa: ASYNC110
         await asyncio.sleep(QUIET_PERIOD)
     await _press(pilot, *keys)
 

@@ -295,7 +295,10 @@ class ZktuiApp(OrderedKeysApp):
             )
 
     def _notify_operation_ended(self, run: OperationRun) -> None:
-        if run.result is not None and self.is_running:
+        from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415  # see action_help
+
+        # The operation's own screen already shows the result.
+        if run.result is not None and self.is_running and not isinstance(self.screen, OperationScreen):
             severity = "information" if run.result.succeeded else "warning"
             self.notify(f"{run.operation.title}: {run.result.text}", severity=severity, markup=False)
 

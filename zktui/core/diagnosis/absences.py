@@ -110,7 +110,7 @@ class CauseFinder:
             return _quote_latest(await self._list_events(pod.namespace, pod.uid), ("FailedScheduling",)), _EVENT_SOURCE
         node = await self._cluster.get_node(pod.node) if self._cluster is not None else None
         if isinstance(node, Success) and node.value.ready is not True:
-            return f"node {pod.node} is NotReady", _EVENT_SOURCE
+            return f"{pod.node} is NotReady", _EVENT_SOURCE
         if pod.is_terminating:
             return "", ""
         if pod.phase == "Running":

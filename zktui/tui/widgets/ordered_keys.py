@@ -43,7 +43,7 @@ class OrderedKeysApp(HookedApp):
         pressed_at = event.time if event.is_forwarded else self._key_repeats.record(event.key, event.time)
         screen = next(reversed(self.screen_stack), None)
         if isinstance(screen, TypeAheadGuardMixin) and screen.is_guarded_key(event.key):
-            return pressed_at < screen.painted_at
+            return pressed_at <= screen.painted_at and pressed_at != math.inf
         return False
 
     def simulate_key(self, key: str) -> None:

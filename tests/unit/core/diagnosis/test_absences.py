@@ -85,8 +85,8 @@ async def test_failed_mount_is_quoted_only_for_same_pod_until_mount_succeeds() -
 async def test_scheduling_and_node_causes_need_no_events() -> None:
     unschedulable = replace(PENDING_POD, node="", reason="Unschedulable", message="0/4 nodes are available.")
     assert await explain(unschedulable) == "FailedScheduling: 0/4 nodes are available"
-    assert await explain(PENDING_POD, ready=None) == "node node-1 is NotReady"
-    assert await explain(replace(make_pod("zk-1"), deleting_since=1.0), ready=False) == "node node-1 is NotReady"
+    assert await explain(PENDING_POD, ready=None) == "node-1 is NotReady"
+    assert await explain(replace(make_pod("zk-1"), deleting_since=1.0), ready=False) == "node-1 is NotReady"
 
 
 async def test_cause_is_one_short_printable_line() -> None:
