@@ -81,6 +81,14 @@ def test_protected_column_is_truncated_last() -> None:
 # -- the widget
 
 
+async def test_column_that_outgrows_the_width_is_dropped_rather_than_cut() -> None:
+    grid = Grid((Column("NAME", 8), Column("AGE", 4, 7, drop_priority=1)))
+    async with GridApp(grid).run_test(size=(16, 4)):
+        for age, expected in (("119s", "▸ zk-0     119s"), ("2m23s", "▸ zk-0")):
+            grid.set_rows([TableRow("a", (build_cell("zk-0"), build_cell(age)))])
+            assert read_lines(grid)[1] == expected
+
+
 async def test_columns_fill_the_width_and_stay_while_their_content_fits() -> None:
     grid = Grid((NAME_COLUMN, Column("STATE", 5, 20), COUNT_COLUMN))
 

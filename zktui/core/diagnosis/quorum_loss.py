@@ -14,6 +14,7 @@ from msgspec import Struct
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
+from zktui.core.diagnosis.late_replies import MIN_TIMEOUT_DURATION
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive
 from zktui.core.zookeeper.quorum_verifier import is_quorum, majority_size
@@ -160,9 +161,9 @@ def _find_cause(member: Member, ensemble: EnsembleView, view: ClusterView) -> Lo
     if not is_unreachable:
         return None
     started_at = pod.get_start_time(ensemble.ensemble.get_owner_group(pod).container)
-    if started_at is not None and view.timestamp - started_at < STARTUP_SECONDS and not pod.ready:
-        return LossCause.STARTING
-    return LossCause.UNRESPONSIVE
+    is_new = started_at is not None and view.timestamp - started_at < STARTUP_SECONDS and not pod.ready
+    # A server that is starting refuses connections, whereas requests to a hung one time out.
+    return LossCause.STARTING if is_new and member.report.duration < MIN_TIMEOUT_DURATION else LossCause.UNRESPONSIVE
 
 
 def _list_cordoned_nodes(view: ClusterView) -> list[str]:

@@ -415,10 +415,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._active_pane = name
         self._update_pane_visibility()
         match name:
-            case "ensemble":
-                self._ensemble_pane.grid.focus()
+            case "ensemble":  # Widget.focus is deferred, so a quick Enter or m would act on the other table
+                self.set_focus(self._ensemble_pane.grid)
             case "nodes":
-                self._nodes_pane.grid.focus()
+                self.set_focus(self._nodes_pane.grid)
             case "logs":
                 self._log_pane.focus()
             case "checks":

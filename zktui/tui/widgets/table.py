@@ -330,7 +330,8 @@ class Grid(LineView, inherit_bindings=False):
         if self.name_column is not None:
             self.post_message(self.ColumnsChanged())
         current = {column.index: column.width for column in self._placed_columns}
-        if self._has_placed_rows and not resized and all(p.width <= current.get(p.index, -1) for p in placed):
+        still_fits = len(placed) == len(current) and all(p.width <= current.get(p.index, -1) for p in placed)
+        if self._has_placed_rows and still_fits and not resized:
             return
         placed = fill_width(self.columns, placed, gap, available)
         if (placed, gap) != (self._placed_columns, self._gap):

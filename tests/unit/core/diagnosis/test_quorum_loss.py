@@ -8,10 +8,10 @@ from msgspec.structs import replace
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from zktui.cli.handlers.plain import describe_cluster
 from zktui.cli.handlers.status import run_status
-from zktui.core.deltas import ConfigUpdate, SourceKind
+from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.diagnosis.quorum_loss import LossCause, advise_on_quorum_loss
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import ServerMode
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 
 FOLLOWER, LEADER, LOOKING = ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.LOOKING
 DOWN, UNKNOWN = ServerMode.UNREACHABLE, ServerMode.UNKNOWN
@@ -50,6 +50,15 @@ def test_member_that_is_quickest_to_restore_is_named(snapshot, node, changes, co
     advice = advise(world)
     assert (advice.code, advice.to_restore, advice.survivors) == (code, ("zk-2",), ("zk-1",))
     assert (*advice.sentences, advice.command) == snapshot
+
+
+def test_new_container_that_times_out_is_hung_not_starting():
+    world = make_world(DOWN, LOOKING, DOWN)
+    pod = world.make_pod(2, "node-3", ready=False, start_times=(("kubernetes-zookeeper", TIMESTAMP - 5),))
+    world.upsert(SourceKind.PODS, pod)
+    report = MemberReport(pod.key, world.clock.now(), DOWN, duration=1.5)
+    world.store.apply((PollResult(world.key, (report,), world.clock.now()),))
+    assert advise(world).code is LossCause.UNRESPONSIVE
 
 
 def test_only_as_many_members_as_the_quorum_needs_are_named():
