@@ -35,7 +35,7 @@ QUIET_PERIOD = 0.02
 """The app is idle once nothing has run for this many seconds, which is longer than one of Textual's frames."""
 
 
-_press = textual.pilot.Pilot.press
+_press = textual.pilot.Pilot[object].press
 
 
 async def press_after_paint(pilot: textual.pilot.Pilot[object], *keys: str) -> None:

@@ -182,7 +182,7 @@ class EnsemblePane(GridPane):
         selected = dict.fromkeys(name.lower() for name in (*titles[:2], *(columns or titles)))
         self._table = MEMBERS_TABLE.select(selected)
         self.warnings = [
-            f"config.toml: unknown column {name!a} (valid: {', '.join(titles)})"
+            f"config.toml: unknown column {name!a} (known: {', '.join(titles)})"
             for name in selected
             if name not in titles
         ]

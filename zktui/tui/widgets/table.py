@@ -415,6 +415,8 @@ class Grid(LineView, inherit_bindings=False):
                 parts.append(Segment(" " * self._gap, base))
             spans = row.cells[placed.index].spans
             if self._content_widths[placed.index] > placed.width:
+                if placed.index == self.name_column:  # a context can have characters that end a name in a sentence
+                    spans = [Span(self._names.shorten(span.text, placed.width), span.tone) for span in spans]
                 spans = fit_spans(spans, placed.width, self._names)
             parts += to_segments(spans, placed.width, tones, self.columns[placed.index].align)
         return self.build_strip(parts, cursor)
