@@ -65,6 +65,7 @@ TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
     """Shows the selected ensemble from the newest view. Each pane keeps its own cursor, filter and scroll position."""
 
+    AUTO_FOCUS = ""
     ERROR_SUBJECT = "The main screen"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("greater_than_sign", "lesson('next')", "Next lesson", key_display=">"),
@@ -119,6 +120,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             #top { layout: vertical; }
             #ensemble, #nodes { width: 1fr; }
         }
+        &.-tabbed #ensemble { max-height: 45%; &:focus-within { max-height: 70%; } }
+        &.-tabbed.-zoomed #ensemble, &.-tabbed.-zoomed #ensemble:focus-within { max-height: 100%; }
         &.-tabbed.-empty #tabs { display: none; }
     }
     """
@@ -175,7 +178,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def on_mount(self) -> None:
         self.add_cleanup(self._painter.subscribe(self._paint))
-        self._ensemble_pane.grid.focus()
+        if self._empty_state is None:
+            self._ensemble_pane.grid.focus()
         for warning in self._ensemble_pane.warnings[:1]:
             self.notify(warning, severity="warning", timeout=20, markup=False)
         if warnings := self._session.config.warnings:
@@ -313,9 +317,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             rows = max(members.lines_needed, len(view.nodes) + 3 + self._nodes_pane.full_name_height)
             top.styles.height = max(9, min(rows, max(11, self.size.height // 3)))
         if is_tabbed and not is_zoomed:
-            members.styles.max_height = max(7, members.lines_needed)
+            members.styles.height = members.lines_needed
         else:
-            members.styles.clear_rule("max_height")
+            members.styles.clear_rule("height")
 
     # -- unfinished runs
 
@@ -411,10 +415,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._active_pane = name
         self._update_pane_visibility()
         match name:
-            case "ensemble":
-                self._ensemble_pane.grid.focus()
+            case "ensemble":  # Widget.focus is deferred, so a quick Enter or m would act on the other table
+                self.set_focus(self._ensemble_pane.grid)
             case "nodes":
-                self._nodes_pane.grid.focus()
+                self.set_focus(self._nodes_pane.grid)
             case "logs":
                 self._log_pane.focus()
             case "checks":
@@ -507,6 +511,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             if self.focused is grid:
                 return next((obj for obj in objects if obj.uid == grid.cursor_uid), None)
         return None
+
+    @property
+    def selected_node(self) -> str:
+        """The node under the cursor if the nodes are focused, and otherwise the node of the selected member, or ""."""
+        if self._active_pane == "nodes":
+            return self._nodes_pane.grid.cursor_name
+        uid = self._ensemble_pane.grid.cursor_uid
+        return next((pod.node for pod in self._painter.view.pods if pod.uid == uid), "")
 
     def action_details(self) -> None:
         if (subject := self._get_object_under_cursor()) is not None:

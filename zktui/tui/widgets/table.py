@@ -229,6 +229,7 @@ class Grid(LineView, inherit_bindings=False):
         old_rows = {row.uid: row for row in self._all_rows}
         self._all_rows = new_rows
         self._measure_rows(new_rows, old_rows)
+        self._has_placed_rows = bool(new_rows)
         present = {row.uid for row in new_rows}
         if not self._marks <= present:
             self._set_marks(self._marks & present)
@@ -329,9 +330,9 @@ class Grid(LineView, inherit_bindings=False):
         if self.name_column is not None:
             self.post_message(self.ColumnsChanged())
         current = {column.index: column.width for column in self._placed_columns}
-        if self._has_placed_rows and not resized and all(p.width <= current.get(p.index, -1) for p in placed):
+        still_fits = len(placed) == len(current) and all(p.width <= current.get(p.index, -1) for p in placed)
+        if self._has_placed_rows and still_fits and not resized:
             return
-        self._has_placed_rows = bool(self._all_rows)
         placed = fill_width(self.columns, placed, gap, available)
         if (placed, gap) != (self._placed_columns, self._gap):
             self._placed_columns, self._gap = placed, gap
@@ -414,6 +415,8 @@ class Grid(LineView, inherit_bindings=False):
                 parts.append(Segment(" " * self._gap, base))
             spans = row.cells[placed.index].spans
             if self._content_widths[placed.index] > placed.width:
+                if placed.index == self.name_column:  # a context can have characters that end a name in a sentence
+                    spans = [Span(self._names.shorten(span.text, placed.width), span.tone) for span in spans]
                 spans = fit_spans(spans, placed.width, self._names)
             parts += to_segments(spans, placed.width, tones, self.columns[placed.index].align)
         return self.build_strip(parts, cursor)
