@@ -22,7 +22,7 @@ from tests.unit.operations.drills.test_storage_drill import _interrupt_drill
 from tests.unit.operations.drills.test_storage_drill import run_drill as run_storage_drill
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import _RunFollower, resolve_options
-from zktui.cli.handlers.plan_format import build_plan_document
+from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.merge_groups import merge_owner_groups
@@ -70,9 +70,7 @@ def test_options_from_flags_to_lease_and_journal():
 async def test_maintenance(tmp_path, capsys):
     harness = make_recording_harness(tmp_path)
     plan = await harness.run_until_complete(harness.service.review(ALL_NODES, FAST_OPTIONS))
-    lines = describe_documents(
-        "plan", [build_plan_document(plan), build_plan_document(make_review_plan(FindingLevel.STOP))]
-    )
+    lines = describe_documents("plan", [plan_to_json(plan), plan_to_json(make_review_plan(FindingLevel.STOP))])
     engine = harness.service.start(plan, "new kernel")
     harness.probes[0].summary = PROBE_SUMMARY
     await harness.run_until_complete(_RunFollower(engine, jsonl=True).follow())
@@ -91,7 +89,7 @@ async def test_maintenance_with_work(tmp_path, capsys):
     set_script(harness)
     choose(engine, WorkChoice.RETRY)
     await wait_for_run_end(harness)
-    lines = describe_documents("plan", [build_plan_document(engine.run.plan)])
+    lines = describe_documents("plan", [plan_to_json(engine.run.plan)])
     show_runs(tmp_path, RunsRequest("last", "json"))
     lines |= describe_documents("runs -o json", parse_documents(capsys.readouterr().out))
     assert_golden("maintain-work", lines | describe_events("journal", engine.journal.events))

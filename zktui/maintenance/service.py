@@ -50,6 +50,7 @@ from zktui.maintenance.snapshot.certificates import check_certificates
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.debug_log import log_plan
 from zktui.maintenance.state.exec_files import remove_resume_files, save_command
 from zktui.maintenance.state.exec_process import ExecLauncher
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError, get_journal_path
@@ -152,7 +153,9 @@ class MaintenanceService:
             *check_out_of_service(snapshot.nodes.value or ()),
         )
         certificates = await self._check_certificates(snapshot, reviewed, ensembles)
-        return replace(reviewed, findings=(*leftovers, *certificates, *reviewed.findings))
+        reviewed = replace(reviewed, findings=(*leftovers, *certificates, *reviewed.findings))
+        log_plan(reviewed)
+        return reviewed
 
     async def _check_certificates(
         self, snapshot: ClusterSnapshot, plan: Plan, ensembles: Sequence[Ensemble]

@@ -13,6 +13,7 @@ from textual.actions import ActionParseResult
 from textual.app import SystemCommand
 from textual.binding import Binding, BindingType
 from textual.dom import DOMNode
+from textual.notifications import SeverityLevel
 from textual.screen import Screen
 from textual.theme import Theme
 from textual.widgets import Input
@@ -41,6 +42,7 @@ from zktui.tui.widgets.footer import KeyHint, build_key_hints
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp, build_key_event
 from zktui.tui.widgets.page import build_row
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
+from zktui.util.debug_log import log_notification
 from zktui.util.short_names import ShortNames
 
 
@@ -148,6 +150,18 @@ class ZktuiApp(OrderedKeysApp):
         return bool(stack) and stack[-1].styles.background.a == 1
 
     # -- unexpected errors
+
+    def notify(
+        self,
+        message: str,
+        *,
+        title: str = "",
+        severity: SeverityLevel = "information",
+        timeout: float | None = None,
+        markup: bool = True,
+    ) -> None:
+        log_notification(severity)
+        super().notify(message, title=title, severity=severity, timeout=timeout, markup=markup)
 
     def report_error(self, error: Exception) -> str:
         """Write a crash report and return a sentence with its location. See `CrashReportingApp`."""

@@ -199,3 +199,11 @@ async def test_safety_columns_outlast_long_names_and_pressure(tmp_path):
         await wizard.wait_until(lambda: "NotReady" in read_screen(wizard.pilot))
         row = next(line for line in read_screen(wizard.pilot).splitlines() if "NotReady" in line)
         assert all(text in row for text in (GKE.nodes[1][-4:], "Cordoned", "★ leader"))
+
+
+async def test_m_puts_cursor_on_node_of_selected_member_and_marks_nothing(tmp_path):
+    async with start_wizard(tmp_path) as wizard:
+        await wizard.press("escape", "down", "down", "m")
+        await wizard.wait_for_screen(SelectNodesScreen)
+        grid = wizard.app.screen.query_one(Grid)
+        assert (grid.cursor_uid, grid.marks) == ("uid-node-3", frozenset())

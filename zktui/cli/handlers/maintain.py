@@ -9,9 +9,10 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.cli.handlers import plan_explain, plan_format
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.run_prompts import prompt_user
 from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
 from zktui.core import command_hints
@@ -160,14 +161,11 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
 
 def _print_plan(plan: Plan, request: MaintainRequest) -> None:
     if request.output == "text":
-        sections = [plan_format.format_plan(plan)]
-        if request.explain:
-            sections.insert(0, plan_explain.format_explanation(plan).lstrip())
-        echo("\n\n".join(sections))
+        echo(format_plan(plan, explain=request.explain))
     elif request.output == "json":
-        echo_json(plan_format.build_plan_document(plan), indent=2)
+        echo_json(plan_to_json(plan), indent=2)
     else:
-        echo_json(plan_format.build_plan_document(plan))
+        echo_json(plan_to_json(plan))
 
 
 async def _confirm_plan(plan: Plan) -> bool:

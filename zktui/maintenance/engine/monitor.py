@@ -22,6 +22,7 @@ from zktui.maintenance.model.run import Gate, GateStatus, Options
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.debug_log import GateLog
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.run_state import StablePeriod
 from zktui.util.text import format_duration
@@ -52,6 +53,7 @@ class MemberMonitor:
         self._stable_periods: dict[str, StablePeriod] = {}
         self._leaders: frozenset[str] = frozenset()
         self._unproven: frozenset[str] = frozenset()
+        self._gate_log = GateLog()
         self.ensemble = ensemble
         """The ensemble, with its StatefulSet and its servers' timing as they were last read."""
         self.snapshot = ClusterSnapshot(clock.now(), clock.timestamp())
@@ -167,7 +169,9 @@ class MemberMonitor:
             has_options=options is not None,
         )
         snapshot = self.snapshot if lease is not None else replace(self.snapshot, leases={})
-        return evaluate_shared_gates(snapshot, request, pod, self._clock.now())
+        gates = evaluate_shared_gates(snapshot, request, pod, self._clock.now())
+        self._gate_log.update(pod.key, gates)
+        return gates
 
     async def wait_for_gates(
         self,

@@ -40,6 +40,7 @@ from zktui.maintenance.model.run import BudgetSample, JournalEvent, Run, RunComm
 from zktui.maintenance.report.archive import save_report
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.state.debug_log import RunLog
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     AppendEvent,
@@ -67,6 +68,7 @@ from zktui.maintenance.state.exec_process import ExecLauncher
 from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.debug_log import log_crash
 
 
 class StoreWatch(Struct, frozen=True):
@@ -143,6 +145,7 @@ class Engine:
         self._recorder = RunRecorder(clock, self._append, probe, event_recorder)
         self._finish_task: asyncio.Task[None] | None = None
         self._timeline = BudgetTimeline()
+        self._log = RunLog()
         self._members: tuple[Member, ...] = ()
         self._waiters: set[asyncio.Event] = set()
         self._ended = asyncio.Event()
@@ -270,6 +273,7 @@ class Engine:
         before = self._state
         try:
             self._state, effects = step(self._state, event, self._clock.now())
+            self._log.record_step(event, self.run, effects)
             journal_error = self._execute(effects)
             if journal_error:
                 self._state, _ = step(self._state, JournalFailureInput(journal_error), self._clock.now())
@@ -383,6 +387,7 @@ class Engine:
                 return await send_remediation(self._cluster, change)
 
     def _on_internal_error(self, error: Exception) -> None:
+        log_crash(error)
         reason = f"Internal error: the run stopped ({type(error).__name__}: {error})."
         text = f"{reason} {describe_leftovers(self.run)}"
         self._append(

@@ -14,11 +14,15 @@ from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 
 
 def open_wizard(
-    app: App[Any], session: Session, ensemble_key: EnsembleKey | None, options: Options | None = None
+    app: App[Any],
+    session: Session,
+    ensemble_key: EnsembleKey | None,
+    options: Options | None = None,
+    cursor_node: str = "",
 ) -> None:
     """Open the run screen if a run is in progress, and otherwise the node selection, with `options` preset."""
     engine = session.maintenance.engine
     if engine is not None and not engine.run.status.has_ended:
         app.push_screen(RunScreen(session, engine))
     else:
-        app.push_screen(SelectNodesScreen(session, ensemble_key, options))
+        app.push_screen(SelectNodesScreen(session, ensemble_key, options, cursor_node))

@@ -469,7 +469,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         # Imported on first use to keep the first paint fast.
         from zktui.tui.maintenance import open_wizard  # noqa: PLC0415
 
-        open_wizard(get_app(self), self._session, ensemble.key)
+        open_wizard(get_app(self), self._session, ensemble.key, cursor_node=self.selected_node)
 
     def action_unfinished(self) -> None:
         from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # lazy import
