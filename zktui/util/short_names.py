@@ -7,11 +7,12 @@ that were dropped. A short form matches only one known name, so two names never 
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
+
+from zktui.util.terminal import count_cells
 
 ELLIPSIS = "…"
 COMPACT_WIDTH = 16
@@ -53,9 +54,9 @@ class ShortNames:
 
     def shorten(self, name: str, width: int = COMPACT_WIDTH) -> str:
         """Return the longest form of a name that fits into `width` cells. An unknown name is returned unchanged."""
-        if _count_cells(name) <= width or name not in self._all_names:
+        if count_cells(name) <= width or name not in self._all_names:
             return name
-        fitting = (form for form in self._list_forms(name) if _count_cells(form) <= width)
+        fitting = (form for form in self._list_forms(name) if count_cells(form) <= width)
         return next(fitting, None) or self._cut_word(name, width)
 
     def fit(self, texts: Sequence[str], width: int, *, can_wrap: bool = False) -> list[str]:
@@ -63,7 +64,7 @@ class ShortNames:
 
         With `can_wrap`, names stop at `COMPACT_WIDTH`. A command line in the text always keeps its names.
         """
-        excess = sum(map(_count_cells, texts)) - width
+        excess = sum(map(count_cells, texts)) - width
         if excess <= 0:
             return list(texts)
         line = "\n".join(texts)
@@ -170,10 +171,3 @@ def _matches(pattern: Sequence[str | None], words: Sequence[str]) -> bool:
         if not ends:
             return False
     return len(words) in ends
-
-
-def _count_cells(text: str) -> int:
-    """Return the width on the screen. `display_width` needs standard output, which Textual replaces."""
-    if text.isascii():
-        return len(text)
-    return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)

@@ -84,7 +84,7 @@ def _approximate_char(char: str) -> str:
     if 0x2580 <= ord(char) < 0x25A0:
         return " "  # block elements: the background color remains
     plain = unicodedata.normalize("NFKD", char)[0]
-    width = 2 if unicodedata.east_asian_width(char) in "WF" else 0 if unicodedata.combining(char) else 1
+    width = count_cells(char)
     return (plain if plain.isascii() and plain.isprintable() else "?") * width
 
 
@@ -250,9 +250,13 @@ def _redirect_to_devnull(descriptor: int) -> None:
 
 def display_width(text: str) -> int:
     """Return the number of columns that the text occupies on standard output."""
+    return len(text) if text.isascii() else count_cells(_apply_fallbacks(text))
+
+
+def count_cells(text: str) -> int:
+    """Return the number of columns that the text occupies in a terminal that can show all of its characters."""
     if text.isascii():
         return len(text)
-    text = _apply_fallbacks(text)
     return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)
 
 

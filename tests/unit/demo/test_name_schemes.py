@@ -2,8 +2,9 @@ import re
 
 import pytest
 
+from zktui.core.interfaces import DEMO_CONTEXTS
 from zktui.demo.cluster import load_manifest, with_ensemble_name
-from zktui.demo.name_schemes import NAME_SCHEMES
+from zktui.demo.name_schemes import CONTEXT_NAMES, NAME_SCHEMES
 
 
 @pytest.mark.parametrize(
@@ -17,6 +18,10 @@ def test_node_names_never_repeat(scheme, pattern):
     names = {NAME_SCHEMES[scheme].format_node_name(number) for number in range(1, 10_001)}
     assert len(names) == 10_000
     assert all(re.fullmatch(pattern, name) for name in names)
+
+
+def test_clients_recognize_exactly_the_contexts_of_the_demo():
+    assert CONTEXT_NAMES == DEMO_CONTEXTS
 
 
 def test_default_ensemble_name_leaves_the_manifest_unchanged():

@@ -8,7 +8,7 @@ the protocols with fakes.
 from zktui.core.interfaces.client_probe import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.interfaces.clock import Clock
 from zktui.core.interfaces.fault_injection import FaultChoice, FaultInjector
-from zktui.core.interfaces.kube import ClusterContext, EvictionReceipt, KubeClient
+from zktui.core.interfaces.kube import DEMO_CONTEXTS, ClusterContext, EvictionReceipt, KubeClient
 from zktui.core.interfaces.kube_objects import (
     ApiResource,
     DynamicClient,
@@ -23,6 +23,7 @@ from zktui.core.interfaces.znode_browser import BrowserConnector, BrowserError, 
 from zktui.core.interfaces.zookeeper import Dialer, DialError, FourLetterClient, MemberClient, WriteChecker
 
 __all__ = [
+    "DEMO_CONTEXTS",
     "ApiResource",
     "BrowserConnector",
     "BrowserError",

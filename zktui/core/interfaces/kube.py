@@ -22,6 +22,11 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 
+DEMO_CONTEXTS = frozenset(
+    {"zktui-demo", "arn:aws:eks:eu-west-1:000000000000:cluster/zktui-demo", "gke_example_europe-west1_zktui-demo"}
+)
+"""The demo cluster's contexts, by their whole names: a real cluster can be called zktui-demo too."""
+
 
 @dataclass(frozen=True, slots=True)
 class ClusterContext:

@@ -19,7 +19,7 @@ from msgspec import Struct
 
 from zktui.core import command_hints
 from zktui.core.command_hints import ConnectionFlags
-from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
 from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
@@ -29,8 +29,6 @@ INSTRUCTIONS_FILE = "BY-HAND.txt"
 RECORD_FILE = "drill.json"
 JOURNAL_FILE = "journal.jsonl"
 FINISHED_FILE = "over"
-DEMO_CONTEXT = "zktui-demo"
-"""The context name of the demo cluster."""
 CLEARED_EVENT = "cleared"
 """The kind of the journal event that records that the drill has cleaned up."""
 SERVER_SET_METADATA = (
@@ -186,7 +184,7 @@ def list_other_cluster_drills(state_dir: Path, context: ClusterContext) -> tuple
     return tuple(
         recovery
         for recovery in _iter_unfinished(state_dir)
-        if not _is_same_cluster(recovery, context) and recovery.connection_flags.context != DEMO_CONTEXT
+        if not _is_same_cluster(recovery, context) and recovery.connection_flags.context not in DEMO_CONTEXTS
     )
 
 

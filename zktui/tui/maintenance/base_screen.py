@@ -11,8 +11,8 @@ from textual.screen import Screen
 from textual.widgets import Static
 
 from zktui.session import Session
-from zktui.tui.support.app_access import get_app
-from zktui.tui.support.text import Span, elide_middle, sanitize, to_content
+from zktui.tui.support.app_access import get_app, get_context_names
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
@@ -95,9 +95,9 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
             self.query_one("#heading", Static).update(to_content(*title))
 
     def _render_context(self) -> Content:
-        """Show the context, which has priority over the heading. If it is still too long, its end is kept."""
-        room = get_app(self).size.width - MIN_HEADING_WIDTH
-        name = elide_middle(sanitize(self.session.context.context), max(MIN_HEADING_WIDTH, room))
+        """Show the context, which has priority over the heading."""
+        room = max(MIN_HEADING_WIDTH, get_app(self).size.width - MIN_HEADING_WIDTH)
+        name = get_context_names(self).shorten(self.session.context.context, room)
         spans = [Span(f" {name} ", Tone.DIM)]
         if self.session.maintenance.read_only:
             spans.append(Span(" READ-ONLY ", Tone.WAITING))

@@ -21,10 +21,9 @@ from zktui.clients.kube.kubeconfig.schema import (
 )
 from zktui.clients.kube.net.hostname import is_valid_host
 from zktui.core.command_hints import ConnectionFlags
-from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
 from zktui.util.errors import UsageError
 
-DEMO_CONTEXT = "zktui-demo"
 IN_CLUSTER_CONTEXT = "in-cluster"
 SERVICE_ACCOUNT_DIR = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 FIX_KUBECONFIG_HINT = "Fix the kubeconfig, or select another context with --context."
@@ -144,7 +143,7 @@ def _resolve_context(
         user=entry.user,
         namespace=namespace or default_namespace,
         kubeconfig=paths,
-        demo=name == DEMO_CONTEXT,
+        demo=name in DEMO_CONTEXTS,
         contexts=tuple(sorted(contexts)),
     )
     connection_flags = ConnectionFlags("" if name == current else name, paths if explicit else "", default_namespace)
