@@ -187,7 +187,8 @@ class RunLayout(Vertical):
         has_feed = view.shows_output or view.followed_move is not None
         reserved = MIN_FEED_HEIGHT if (has_feed or not compact) and room - MIN_FEED_HEIGHT >= FRAME + 4 else 0
         height = min(self._now_height, room - reserved)
-        height = room if room - height <= FRAME else height
+        # One line of output is of use, but one line of the journal is often the end of a wrapped entry.
+        height = room if room - height < (FRAME + 1 if has_feed else MIN_FEED_HEIGHT) else height
         self._place(page, height=height)
         return height
 

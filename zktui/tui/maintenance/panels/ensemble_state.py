@@ -181,7 +181,7 @@ def _describe_cause(run: Run, quorum: QuorumStatus, chips: Sequence[Chip], now: 
     if down := [chip.name for chip in chips if chip.state in states and not chip.is_moving]:
         return f"{summarize_names(down, 2)} down, not caused by this run", f"{len(down)} down, not caused by this run"
     if quorum.health is QuorumHealth.UNKNOWN:
-        return quorum.reason, quorum.reason
+        return f"Cause: {quorum.reason}", quorum.reason
     if unknown := [chip.name for chip in chips if chip.state is ChipState.UNKNOWN and not chip.is_moving]:
         return f"No recent response from {summarize_names(unknown, 2)}", f"{len(unknown)} unknown"
     if run.degraded_since is not None and any(chip.is_moving and not chip.is_up for chip in chips):

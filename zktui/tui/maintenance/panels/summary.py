@@ -51,7 +51,7 @@ def build_move_row(move: Move) -> PageRow:
     pod, location = move.pod, f" on {move.destination}" if move.destination else ""
     match move.status:
         case MoveStatus.REJOINED:
-            times = (pod.evicted_at, pod.rejoined_at)
+            times = (pod.deleted_at, pod.rejoined_at)  # as in the journal and the report
             took = f" ({format_duration(times[1] - times[0])})" if times[0] is not None and times[1] is not None else ""
             mark, tone, text = OK_MARK, Tone.SAFE, f"{move.name} rejoined{location}, in sync{took}"
         case MoveStatus.UP:
