@@ -95,12 +95,12 @@ def format_count(number: int, singular: str, plural: str = "") -> str:
     return f"{number or 'no'} {singular if number == 1 else plural or singular + 's'}"
 
 
-def join_names(names: Iterable[str], empty: str = "–") -> str:
+def join_names(names: Iterable[str], empty: str = "–", *, conjunction: str = "and") -> str:
     """Join names as in a sentence: `a`, `a and b`, `a, b and c`. Return `empty` if there are none."""
     items = list(names)
     if len(items) < 2:
         return items[0] if items else empty
-    return f"{', '.join(items[:-1])} and {items[-1]}"
+    return f"{', '.join(items[:-1])} {conjunction} {items[-1]}"
 
 
 def summarize_names(names: Iterable[str], limit: int = 3) -> str:

@@ -63,7 +63,8 @@ class QuorumAdvice(Struct, frozen=True):
     @property
     def sentences(self) -> tuple[str, ...]:
         """The cause, the next action, and the warning that protects the members that still run."""
-        warning = f"Do not restart {join_names(self.survivors)}: that delays recovery." if self.survivors else ""
+        survivors = join_names(self.survivors, conjunction="or")
+        warning = f"Do not restart {survivors}: that delays recovery." if self.survivors else ""
         return f"Likely cause: {self.cause}.", f"Next: {self.action}", *([warning] if warning else [])
 
 

@@ -356,3 +356,13 @@ class Gate(Struct, frozen=True):
     @property
     def is_open(self) -> bool:
         return self.status is GateStatus.OK or self.overridden
+
+    @property
+    def names_itself(self) -> bool:
+        """Whether the evidence starts with the gate's label, as in "PDB zk-pdb allows 0 disruptions"."""
+        return self.evidence.startswith(f"{self.name.label} ")
+
+    @property
+    def summary(self) -> str:
+        """The gate's label and its evidence."""
+        return self.evidence if self.names_itself else f"{self.name.label}: {self.evidence}"

@@ -16,7 +16,7 @@ from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
-from zktui.maintenance.model.plan import GATE_CLOSED_CODE
+from zktui.maintenance.model.plan import GATE_CLOSED_CODE, GateName
 from zktui.maintenance.model.run import (
     LEASE_NAME,
     DrainAction,
@@ -123,7 +123,7 @@ def _evict_members(
             for member in remaining
         ]
         if (gate := closed[0]) is not None and None not in closed:
-            text = f"The run would wait before evicting {remaining[0].pod.name}. {gate.name.label}: {gate.evidence}"
+            text = f"The run would wait before evicting {remaining[0].pod.name}. {gate.summary}"
             return _Obstacle(text, gate.remedy, gate.remedy_kind)
         moved.add(remaining.pop(closed.index(None)).pod.uid)
     moved.update(leaving)
@@ -139,7 +139,9 @@ def _find_closed_member_gate(
     request = GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases, placed)
     # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
     gates = evaluate_gates(snapshot, request, snapshot.at)
-    return next((gate for gate in gates if not gate.is_open), None)
+    closed = [gate for gate in gates if not gate.is_open]
+    # A threat to the quorum is reported first, because it also explains why the PDB allows no disruption.
+    return min(closed, key=lambda gate: gate.name is not GateName.QUORUM, default=None)
 
 
 def _assume_leases(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> ClusterSnapshot:

@@ -13,8 +13,6 @@ from zktui.util.document import (
     Command,
     Fields,
     Paragraph,
-    Styled,
-    TextStyle,
     build_section,
 )
 from zktui.util.text import format_count, format_duration, join_names
@@ -31,7 +29,7 @@ def format_event(event: JournalEvent) -> str:
 def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> OperationPreview:
     problems = (
         *(Problem("blocker", reason) for reason in review.blockers),
-        *(Problem(gate.name, f"{gate.name.label}: {gate.evidence}", gate.remedy) for gate in review.blocked_gates),
+        *(Problem(gate.name, gate.summary, gate.remedy) for gate in review.blocked_gates),
         *_list_read_only_problems(read_only_reason),
     )
     steps: list[str] = []
@@ -144,4 +142,4 @@ def _list_times(*milestones: tuple[str, float | None]) -> tuple[tuple[str, str],
 
 
 def _build_gate_paragraph(gate: Gate) -> Paragraph:
-    return Paragraph((Styled(f"{gate.name.label}: ", TextStyle.STRONG), gate.evidence), GATE_MARKS[gate.status])
+    return Paragraph(gate.summary, GATE_MARKS[gate.status])

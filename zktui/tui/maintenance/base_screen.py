@@ -42,7 +42,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
         border-title-color: $foreground;
         border-title-style: bold;
         border-subtitle-color: $text-muted;
-        &:focus { border-top: solid $primary; border-title-color: $text-primary; }
+        &:focus { border-top: heavy $primary; border-title-color: $text-primary; }
     }
     """
 

@@ -109,7 +109,7 @@ def _build_gate_line(gate: Gate) -> PageRow:
     suffix = " (already overridden)" if gate.overridden else " (cannot be overridden)" if gate.final else ""
     is_blocked = gate.status is GateStatus.BLOCKED
     mark, tone = (STOP_MARK, Tone.BLOCKED) if is_blocked else (WAIT_MARK, Tone.WAITING)
-    return build_row([Span(f"{mark} ", tone)], [Span(f"{gate.name.label}{suffix}: ", tone), Span(gate.evidence)])
+    return build_row([Span(f"{mark} ", tone)], [Span(gate.summary), Span(suffix, tone)])
 
 
 def build_skip_dialog(run: Run, node: NodeRun) -> ConfirmScreen:

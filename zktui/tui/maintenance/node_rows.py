@@ -68,7 +68,7 @@ def _build_list_cell(items: Iterable[Sequence[Span]]) -> TableCell:
 def _build_status_cell(node: Node) -> TableCell:
     if node.ready:
         return table.build_cell("Ready", Tone.SAFE)
-    return table.build_cell("NotReady" if node.ready is False else "Unknown", Tone.BLOCKED)
+    return table.build_cell("NotReady", Tone.BLOCKED)
 
 
 def _build_scheduling_cell(node: Node) -> TableCell:
@@ -90,7 +90,7 @@ def _format_role(member: Member, now: float) -> list[Span]:
     elif member.role is ServerMode.LEADER:
         role = Span(f"{LEADER_MARK} leader", Tone.LEADER)
     else:
-        role = Span(member.role.value, Tone.PLAIN if member.role.is_serving else Tone.BLOCKED)
+        role = Span(member.role.label, Tone.PLAIN if member.role.is_serving else Tone.BLOCKED)
     return [role] if member.pod.ready else [role, Span(" (not Ready)", Tone.WAITING)]
 
 

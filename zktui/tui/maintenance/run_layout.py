@@ -60,7 +60,7 @@ class RunLayout(Vertical):
     RunLayout #bottom { height: 1fr; }
     RunLayout #steps, RunLayout #budget, RunLayout #now, RunLayout #journal, RunLayout #output {
         width: 1fr; height: 1fr; border: round $border; border-title-style: none;
-        &:focus { border: round $primary; }
+        &:focus { border: heavy $primary; }
     }
     RunLayout #budget { scrollbar-size-vertical: 0; }
     RunLayout #now { height: 5; }

@@ -32,8 +32,6 @@ from zktui.util.short_names import ShortNames
 
 Inputs = TypeVarTuple("Inputs")
 SortKey = tuple[int, float, str]
-GUTTER_WIDTH = 2
-"""The cells before the first column, which hold the cursor and the tick of a marked row."""
 SHRINK_DELAY = 10.0
 """The minimum time in seconds for which a column stays wider than its content."""
 RIGHT_MARGIN = 1
@@ -162,6 +160,8 @@ class Grid(LineView, inherit_bindings=False):
         self.columns = tuple(columns)
         self.empty_message = empty_message
         self.markable = markable
+        self._gutter_width = 3 if markable else 2
+        """The cells before the first column: the cursor, the tick of a marked row, and a space."""
         self.name_column = name_column
         self._own_names = names
         self.filter_text = ""
@@ -325,7 +325,7 @@ class Grid(LineView, inherit_bindings=False):
     def _layout_columns(self) -> None:
         resized = self._layout_width != self.scrollable_content_region.width
         self._layout_width = self.scrollable_content_region.width
-        available = max(1, self._layout_width - GUTTER_WIDTH - RIGHT_MARGIN)
+        available = max(1, self._layout_width - self._gutter_width - RIGHT_MARGIN)
         placed, gap = layout_columns(self.columns, self._content_widths, available)
         if self.name_column is not None:
             self.post_message(self.ColumnsChanged())
@@ -394,7 +394,7 @@ class Grid(LineView, inherit_bindings=False):
 
     def _paint_header(self) -> Strip:
         style = self.get_tone_styles()[Tone.DIM]
-        parts = [Segment(" " * GUTTER_WIDTH, style)]
+        parts = [Segment(" " * self._gutter_width, style)]
         for position, placed in enumerate(self._placed_columns):
             column = self.columns[placed.index]
             title = column.title
@@ -407,9 +407,8 @@ class Grid(LineView, inherit_bindings=False):
     def _paint_row(self, row: TableRow, cursor: bool = False) -> Strip:
         tones = self.get_tone_styles(cursor)
         base = tones[Tone.PLAIN]
-        tick = "✓" if row.uid in self._marks else " "
-        show_pointer = cursor and self.has_focus
-        parts = [Segment("▸" if show_pointer else tick, base), Segment(tick if show_pointer else " ", base)]
+        gutter = ("▸" if cursor and self.has_focus else " ") + ("✓" if row.uid in self._marks else " ")
+        parts = [Segment(gutter.ljust(self._gutter_width), base)]
         for position, placed in enumerate(self._placed_columns):
             if position:
                 parts.append(Segment(" " * self._gap, base))
@@ -500,7 +499,7 @@ class Grid(LineView, inherit_bindings=False):
                 self.action_choose()
 
     def _sort_by_column_at(self, x: int) -> None:
-        left = GUTTER_WIDTH
+        left = self._gutter_width
         for placed in self._placed_columns:
             if left <= x < left + placed.width:
                 self.sort(placed.index, self.sorted_by == placed.index and not self.reverse)

@@ -25,6 +25,7 @@ from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failur
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.text import format_duration
 
 _BASH_SCRIPT = (
     'LC_ALL=C; exec 3<>"/dev/tcp/$1/$2" || exit 1; printf %s "$3" >&3; '
@@ -174,7 +175,7 @@ class PodAddressFallback:
             if result.stdout:
                 return Success(result.stdout, sent_at)
             if self._clock.now() - sent_at >= wait_seconds:
-                raise NoReplyError(f"no response in {wait_seconds}s")
+                raise NoReplyError(f"no response in {format_duration(wait_seconds)}")
             if not refused:
                 raise InconclusiveError("the server closed the connection without a response")
             if _parse_ip(endpoint.bind_address) not in (None, address):

@@ -47,6 +47,7 @@ from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.znodes import WatchEventType, WatchListener
 from zktui.core.kube.objects import PodKey
 from zktui.util import debug_log
+from zktui.util.text import format_duration
 
 _log = logging.getLogger("kazoo")
 # kazoo warns of each lost connection, and a logger without a handler prints warnings over the screen.
@@ -129,7 +130,7 @@ class DialerHandler(SequentialThreadingHandler):
         except SessionClosedRequireSaslError:
             raise SessionDeniedError("the server requires authentication") from None
         except KazooTimeoutError:
-            raise SessionLostError(f"no response in {timeout:g}s") from None
+            raise SessionLostError(f"no response in {format_duration(timeout)}") from None
         except _CONNECTION_ERRORS:
             raise SessionLostError("connection lost") from None
         except KazooException as error:

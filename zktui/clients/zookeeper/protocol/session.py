@@ -24,6 +24,7 @@ from zktui.core.interfaces import Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper import own_sessions
 from zktui.util.debug_log import log_request, zookeeper_log
+from zktui.util.text import format_duration
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.protocol.kazoo_client import DialerHandler
@@ -91,7 +92,9 @@ class ZooKeeperSession:
         while not connected.wait(_POLL_INTERVAL):
             if handler.is_disconnected or time.monotonic() - handler.connected_at > timeout or self._closed:
                 reason = handler.dial_error or (
-                    "not accepting sessions" if handler.is_disconnected else f"no session after {timeout:g}s"
+                    "not accepting sessions"
+                    if handler.is_disconnected
+                    else f"no session after {format_duration(timeout)}"
                 )
                 expired = kazoo_client.is_expired(client)
                 # A new session that was confirmed too late cannot be resumed, because its id is unknown.

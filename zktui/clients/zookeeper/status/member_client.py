@@ -53,6 +53,7 @@ from zktui.core.zookeeper.types import (
     ServerMode,
 )
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.text import format_duration
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
@@ -295,7 +296,9 @@ class PodMemberClient:
                     if outcome.report.mode is ServerMode.UNKNOWN:
                         outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout) or outcome
         except TimeoutError:
-            report = MemberReport(pod.key, sent_at, error=f"request not sent within {max_wait:g}s", duration=max_wait)
+            report = MemberReport(
+                pod.key, sent_at, error=f"request not sent within {format_duration(max_wait)}", duration=max_wait
+            )
             return PollOutcome(report, reached=False)
         except RuntimeError as error:  # The pool is closed, because zktui is exiting.
             return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNKNOWN, error=str(error)), reached=False)

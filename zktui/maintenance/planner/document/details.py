@@ -118,7 +118,7 @@ def _describe_member(node: NodePlan, member: PlannedMember) -> Iterator[Block]:
     placement = member.placement
     fallback = "no other node" if placement.is_known else "unknown"
     rows: list[tuple[str, Text]] = [
-        ("Role", f"{member.mode}{'' if member.voter else ', not a voter'}"),
+        ("Role", f"{member.mode.label}{'' if member.voter else ', not a voter'}"),
         ("Clients", _describe_clients(member)),
         ("From", node.name),
         ("Fits on", summarize_names(placement.nodes) if placement.nodes else fallback),
@@ -135,7 +135,7 @@ def _describe_member(node: NodePlan, member: PlannedMember) -> Iterator[Block]:
     if member.gates:
         yield Paragraph(Styled("Pre-eviction checks, as of now:", TextStyle.MUTED))
     for gate in member.gates:
-        yield Paragraph(f"{gate.name.label}: {gate.evidence}", _GATE_MARKS[gate.status], 1)
+        yield Paragraph(gate.summary, _GATE_MARKS[gate.status], 1)
         if gate.remedy and not gate.is_open:
             yield Paragraph(gate.remedy, "→", 2)
 

@@ -59,7 +59,7 @@ def _build_node_rows(number: int, node: NodePlan, plan: Plan) -> Iterator[tuple[
 def _build_member_cells(member: PlannedMember, plan: Plan) -> tuple[Text, Text, Text, Text]:
     """Build the role, the destination, the PDB's allowed disruptions before and after, and the connections."""
     style = TextStyle.PLAIN if member.mode.is_serving else TextStyle.BAD
-    role = Styled(member.mode.value, TextStyle.LEADER if member.mode is ServerMode.LEADER else style)
+    role = Styled(member.mode.label, TextStyle.LEADER if member.mode is ServerMode.LEADER else style)
     nodes, allowed = member.placement.nodes, member.allowed_before
     if not nodes:
         destination = Styled("stays Pending", TextStyle.WARNING) if member.placement.is_known else UNKNOWN_CELL

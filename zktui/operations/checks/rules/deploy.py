@@ -106,8 +106,7 @@ def _evaluate_member(member: Member) -> CheckEvidence:
     ready = "Ready" if pod.ready else "not Ready"
     error = f": {report.error}" if report.error else ""
     cause = f"; {report.note}" if report.note and not report.mode.is_serving else ""
-    mode = "unreachable" if report.mode is ServerMode.UNREACHABLE else report.mode.value
-    message = f"{pod.status}, {ready}, {mode}{error}{cause}"
+    message = f"{pod.status}, {ready}, {report.mode.label}{error}{cause}"
     if not pod.ready:
         return CheckEvidence(pod.name, CheckResult.FAIL, message)
     if report.mode is ServerMode.UNKNOWN:

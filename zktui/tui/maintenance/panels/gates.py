@@ -38,7 +38,7 @@ def build_gate_rows(view: RunView, *, compact: bool) -> list[PageRow]:
     rows = [_build_heading(pod, max(view.now - gate.at for gate in gates))] if is_checklist else []
     label_width = 0 if compact else max(len(gate.name.label) for gate in gates)
     for gate in failing:
-        label = f"{gate.name.label:<{label_width}}  " if is_checklist else ""
+        label = f"{gate.name.label:<{label_width}}  " if is_checklist and not (compact and gate.names_itself) else ""
         rows += _iter_failing_rows(gate, label, view, " " * (3 + len(label)) if not compact else INDENT)
     if compact and passing:
         labels = ", ".join(gate.name.label for gate in passing)
