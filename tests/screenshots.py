@@ -21,6 +21,7 @@ from textual.pilot import Pilot
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.terminal import KEY_GUARD_PERIOD
 from tests.scenarios.znode_client import ZnodeTestClient
 from tests.ui.helpers import read_screen
 from zktui.cli.bootstrap import open_session
@@ -33,6 +34,7 @@ OUTPUT_DIR = Path(__file__).resolve().parent.parent / "screenshots"
 SIZE = (120, 36)
 SMALL_SIZE = (80, 23)
 FONT = "DejaVu Sans Mono"
+PICKER_TITLE, CONFIRMATION_TITLE = "Select the nodes to drain", "Start maintenance?"
 
 KAFKA_ZNODES = {
     "/brokers": b"",
@@ -69,6 +71,11 @@ class ScreenshotDriver:
         await self.pilot.press(*keys)
         await self.pilot.pause()
 
+    async def answer(self, key: str) -> None:
+        """Press a key that changes the cluster, which a screen accepts only after it has been visible for a moment."""
+        await asyncio.sleep(KEY_GUARD_PERIOD)
+        await self.press(key)
+
     def export_svg(self) -> str:
         svg = self.pilot.app.export_screenshot(title="zktui")
         # Use the fonts of the viewer's machine, so that the image looks the same without a network.
@@ -89,20 +96,21 @@ def render_png(svg: str) -> bytes:
 async def record_maintenance(driver: ScreenshotDriver, node: str, frames: list[tuple[str, int]]) -> None:
     """Record one maintenance as frames, each with its duration in milliseconds. The wait is sped up."""
 
-    async def add_frame(keys: str, *texts: str, duration_ms: int = 2000) -> None:
-        await driver.press(*keys.split())
+    async def add_frame(key: str, *texts: str, duration_ms: int = 2000) -> None:
+        if key:
+            await driver.answer(key)
         await driver.wait_for_text(*texts)
         frames.append((driver.export_svg(), duration_ms))
 
     await add_frame("", "zookeeper", "allows 1")
-    await add_frame("m", "Which nodes?", duration_ms=800)
-    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {node} "))
+    await add_frame("m", PICKER_TITLE, duration_ms=800)
+    await move_cursor_to(driver, node)
     await add_frame("space", duration_ms=1000)
     await add_frame("enter", "READY", duration_ms=4000)
-    await add_frame("s", "Drain")
-    await driver.press("y")
+    await add_frame("enter", CONFIRMATION_TITLE)
+    await driver.answer("y")
     async with asyncio.timeout(CLUSTER_DEADLINE):
-        while "YOURS" not in read_screen(driver.pilot):
+        while "DRAINED" not in read_screen(driver.pilot):
             frames.append((driver.export_svg(), 500))
             await asyncio.sleep(1.0)
     await add_frame("", duration_ms=3000)
@@ -114,10 +122,11 @@ def save_gif(frames: list[tuple[str, int]]) -> None:
     first.save(OUTPUT_DIR / "cast.gif", save_all=True, append_images=rest, duration=[ms for _, ms in frames], loop=0)
 
 
-async def move_cursor_to(driver: ScreenshotDriver, matches: Callable[[str], bool]) -> None:
-    """Press Down until the line under the cursor matches."""
+async def move_cursor_to(driver: ScreenshotDriver, node: str) -> None:
+    """Move the picker's cursor to the node."""
+    await driver.press("home")
     async with asyncio.timeout(CLUSTER_DEADLINE):
-        while not any(matches(text) for text in read_screen(driver.pilot).splitlines() if text.startswith("▸ ")):
+        while not re.search(rf"^▸\W*{re.escape(node)} ", read_screen(driver.pilot), re.MULTILINE):
             await driver.press("down")
 
 
@@ -163,9 +172,9 @@ async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.press("4")
     await driver.wait_for_text("not run")
     await driver.press("r")
-    await driver.wait_for_text("looked at")
+    await driver.wait_for_text("Checked ")
     await driver.press("end")
-    await driver.wait_for_text("maintenance.order ·", "quorum 3/3")
+    await driver.wait_for_text("maintenance.order", "quorum 3/3")
     driver.save_screenshot("checks")
 
 
@@ -177,35 +186,34 @@ async def capture_small_screen(driver: ScreenshotDriver, _: ClusterConnection) -
 async def capture_maintenance(driver: ScreenshotDriver, connection: ClusterConnection, leader: Any) -> None:
     """Capture the plan for all nodes, a maintenance of the leader's node, and then its report and logs."""
     await driver.press("m")
-    await driver.wait_for_text("Which nodes?")
+    await driver.wait_for_text(PICKER_TITLE)
+    await driver.press("home")
     for number in range(4):
         await driver.press("space")
         if number < 3:
             await driver.press("down")
     await driver.press("enter")
-    await driver.wait_for_text("election", "LANDS ON")
+    await driver.wait_for_text("election", "MOVES TO")
     driver.save_screenshot("plan")
     await driver.press("escape")
-    await driver.wait_for_text("Which nodes?")
+    await driver.wait_for_text(PICKER_TITLE)
     await driver.press("x")
-    await driver.press("home")
-    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {leader['node']} "))
+    await move_cursor_to(driver, leader["node"])
     await driver.press("space", "enter")
     await driver.wait_for_text("READY", "election")
-    await driver.press("s")
-    await driver.wait_for_text("Drain")
-    await driver.press("y")
-    await driver.wait_for_text("is on its way", "quorum 2/3")
-    await driver.wait_for_text(" s of 10 s", "quorum 3/3")
+    await driver.answer("enter")
+    await driver.wait_for_text(CONFIRMATION_TITLE)
+    await driver.answer("y")
+    await driver.wait_for_text("to rejoin", "2/3 up. One more", "Container started")
     driver.save_screenshot("running")
-    await driver.wait_for_text("YOURS")
-    await driver.press("u")
+    await driver.wait_for_text("DRAINED")
+    await driver.answer("u")
     await driver.wait_for_text("DONE")
     driver.save_screenshot("done")
     await driver.press("enter")
     await driver.wait_for_text("Ensemble zk")
     await driver.press("5")
-    await driver.wait_for_text("In short", "members moved")
+    await driver.wait_for_text("Summary", "Members moved")
     driver.save_screenshot("runs")
     await driver.press("escape")
     await driver.wait_for_text("Ensemble zk")
@@ -218,39 +226,39 @@ async def capture_maintenance(driver: ScreenshotDriver, connection: ClusterConne
     await driver.wait_for_text("/state", "Peer state changed: following - broadcast")
     driver.save_screenshot("logs")
     await driver.press("H")
-    await driver.wait_for_text("was elected leader")
+    await driver.wait_for_text("lected")
     driver.save_screenshot("history")
 
 
 async def capture_hold(driver: ScreenshotDriver, connection: ClusterConnection, node: str) -> None:
     """Capture a run that holds a node, and add a note to it."""
     await driver.press("m")
-    await driver.wait_for_text("Which nodes?")
-    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {node} "))
+    await driver.wait_for_text(PICKER_TITLE)
+    await move_cursor_to(driver, node)
     await driver.press("space", "enter")
-    await driver.wait_for_text("READY", "LANDS ON")
+    await driver.wait_for_text("READY", "MOVES TO")
     driver.save_screenshot("small-review")
-    await driver.press("s")
-    await driver.wait_for_text("Drain")
-    await driver.press("y")
-    await driver.wait_for_text("YOURS")
+    await driver.answer("enter")
+    await driver.wait_for_text(CONFIRMATION_TITLE)
+    await driver.answer("y")
+    await driver.wait_for_text("DRAINED")
     driver.save_screenshot("small-hold")
     await driver.press("n")
-    await driver.wait_for_text("wherever this run is listed")
+    await driver.wait_for_text("lists this run")
     await driver.pilot.press(*"swapping", "space", *"the", "space", *"disk")
     await driver.press("enter")
-    await driver.wait_for_text("the operator notes")
+    await driver.wait_for_text("swapping the disk")
 
 
 async def capture_unfinished_run(driver: ScreenshotDriver, connection: ClusterConnection, node: str) -> None:
     """Capture the run that `capture_hold` left unattended, and then resume and finish it."""
-    await driver.wait_for_text("UNATTENDED", node)
+    await driver.wait_for_text("INTERRUPTED", node)
     driver.save_screenshot("unfinished")
-    await driver.press("r")
+    await driver.answer("r")
     await driver.wait_for_text("Resume this run?")
-    await driver.press("y")
-    await driver.wait_for_text("YOURS")
-    await driver.press("u")
+    await driver.answer("y")
+    await driver.wait_for_text("DRAINED")
+    await driver.answer("u")
     await driver.wait_for_text("DONE")
 
 
@@ -272,19 +280,19 @@ async def capture_blocked_run(driver: ScreenshotDriver, connection: ClusterConne
             pods = await connection.cluster.list_pods("default")
     await driver.wait_for_text("quorum 2/3")
     await driver.press("m")
-    await driver.wait_for_text("Which nodes?")
-    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {second['node']} "))
+    await driver.wait_for_text(PICKER_TITLE)
+    await move_cursor_to(driver, second["node"])
     await driver.press("space", "enter")
-    await driver.wait_for_text("LANDS ON")
+    await driver.wait_for_text("MOVES TO")
     driver.save_screenshot("review")
-    await driver.press("s")
-    await driver.wait_for_text("Drain")
-    await driver.press("y")
+    await driver.answer("enter")
+    await driver.wait_for_text(CONFIRMATION_TITLE)
+    await driver.answer("y")
     await driver.wait_for_text("BLOCKED")
     driver.save_screenshot("blocked")
     await driver.press("a")
-    await driver.wait_for_text("top")
-    await driver.press("y")
+    await driver.wait_for_text("Abort this run?")
+    await driver.answer("y")
     await driver.wait_for_text("ABORTED")
     for name in (spare, first["node"]):
         await set_cordon(connection, name, cordoned=False)
@@ -334,7 +342,7 @@ def main() -> int:
                 node = cluster.find_member("follower")["node"]
                 asyncio.run(run_app(cluster, path, partial(capture_hold, node=node), SMALL_SIZE, detach=True))
                 resume = partial(capture_unfinished_run, node=node)
-                asyncio.run(run_app(cluster, path, resume, SIZE, initial_texts=("UNATTENDED",)))
+                asyncio.run(run_app(cluster, path, resume, SIZE, initial_texts=("INTERRUPTED",)))
             if not selected or "blocked" in selected:
                 ensemble = cluster.read_ensemble()
                 asyncio.run(run_app(cluster, path, partial(capture_blocked_run, ensemble=ensemble), SIZE))
