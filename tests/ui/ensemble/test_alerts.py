@@ -312,14 +312,14 @@ async def test_api_server_outage_marks_logs_and_znodes_stale(world: FakeWorld, s
             world.fail_source(kind, "no answer in 2 s")
         await wait_for_paint(pilot)
         text = read_screen(pilot)
-        assert "⚠ old: nothing new since 14:13:20" in text
-        assert "⚠ old: as read before 14:13:20" in text
+        assert "⚠ stale since 14:13:20" in text
+        assert "⚠ stale: read before 14:13:20" in text
         assert "· follow ·" not in text
         assert all(view.has_class("-stale") for view in get_main_screen(pilot).query("LogView, ZnodeTree, DataView"))
         world.set_ensemble()
         await wait_for_paint(pilot)
         assert "· follow ·" in read_screen(pilot)
-        assert "old:" not in read_screen(pilot)
+        assert "⚠ stale" not in read_screen(pilot)
         assert not get_main_screen(pilot).query(".-stale")
 
 
@@ -329,19 +329,19 @@ async def test_quorum_loss_marks_znodes_stale_and_log_members_unreachable(world:
         world.poll(UNREACHABLE, UNREACHABLE, FOLLOWER)
         await wait_for_paint(pilot)
         text = read_screen(pilot)
-        assert "Logs  zk-0 ✗ silent since 14:13:20 zk-1 ✗ silent since 14:13:20 zk-2 · follow" in text
-        assert "⚠ old: as read before 14:13:20" in text
+        assert "Logs  zk-0 ✗ unreachable since 14:13:20 zk-1 ✗ unreachable since 14:13:20 zk-2 · follow" in text
+        assert "⚠ stale: read before 14:13:20" in text
         world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
         await wait_for_paint(pilot)
-        assert "Logs  zk-0 zk-1 zk-2 ✗ silent since 14:13:20 · follow" in read_screen(pilot)
+        assert "Logs  zk-0 zk-1 zk-2 ✗ unreachable since 14:13:20 · follow" in read_screen(pilot)
 
 
 async def test_znodes_never_read_are_not_marked_stale(world: FakeWorld, session: Session) -> None:
     world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await wait_for_paint(pilot)
-        assert "Waiting for a member that serves." in read_screen(pilot)
-        assert "old:" not in read_screen(pilot)
+        assert "Waiting for a member" in read_screen(pilot)
+        assert "⚠ stale" not in read_screen(pilot)
 
 
 async def test_too_small_screen_still_shows_quorum_loss(world: FakeWorld, session: Session) -> None:

@@ -28,7 +28,7 @@ async def test_history_shows_elections_before_startup_and_gap_for_unreachable_me
             world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, last_mode)
         await wait_for_paint(pilot)
         await pilot.press("H")
-        await wait_until(pilot, lambda: "14:00:07  zk-1 was elected leader" in read_screen(pilot))
+        await wait_until(pilot, lambda: "14:00:07  zk-1: Elected leader" in read_screen(pilot))
         assert "·▃▃▃     9, max 9" in read_screen(pilot)
         assert "·█·█    31, max 31" in read_screen(pilot)
 

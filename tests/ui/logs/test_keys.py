@@ -354,7 +354,7 @@ async def test_random_input_never_breaks_rendering(seed: int) -> None:
                 case _:
                     await pilot.press(rng.choice(NAVIGATION_KEYS))
             rows = read_lines(view)
-            assert not any("can't be shown" in row for row in rows)
+            assert not any("⚠ Cannot display" in row for row in rows)
         await pilot.pause()
     assert failures == []
 

@@ -12,12 +12,14 @@ from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.named_cluster import SIZES
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
+from zktui.cli.handlers.plan_format import format_plan
 from zktui.maintenance.model.errors import RunInProgressError, RunStartError
 from zktui.maintenance.model.run import (
     Finding,
     FindingLevel,
     Options,
 )
+from zktui.maintenance.planner.document.findings import list_findings
 from zktui.tui.maintenance import plan_view
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.options import OptionsScreen
@@ -260,6 +262,17 @@ def test_plan_headline_label_and_severity_for_each_finding_level(
 ) -> None:
     headline = plan_view.build_plan_headline(run_states.make_review_plan(level))
     assert (headline.severity, headline.label) == (severity, label)
+
+
+def test_unacknowledged_finding_takes_priority_in_headline_and_warnings():
+    (pending,) = run_states.make_review_plan(FindingLevel.INFO).findings
+    plan = run_states.make_review_plan(FindingLevel.WARN)
+    plan = replace(plan, findings=(*plan.findings, pending))
+    assert plan_view.build_plan_headline(plan).label == "ACKNOWLEDGE"
+    assert list_findings(plan, FindingLevel.WARN)[0].finding == pending
+    acknowledged = replace(plan, options=replace(plan.options, acknowledged=frozenset({pending.code})))
+    assert plan_view.build_plan_headline(acknowledged).label == "READY"
+    assert ["Acknowledged" in format_plan(each) for each in (plan, acknowledged)] == [False, True]
 
 
 def test_plan_with_closed_gate_is_not_ready() -> None:

@@ -174,7 +174,7 @@ async def test_read_error_is_shown_in_place_of_value_and_r_retries(
         await wait_for_paint(pilot)
         await pilot.press("3", "down")
         await wait_until(pilot, lambda: bool(list_notices(pilot, ZnodePane)))
-        await wait_until(pilot, lambda: "⚠ zktui failed to read it (LookupError)" in read_screen(pilot))
+        await wait_until(pilot, lambda: "⚠ internal error while reading (LookupError)" in read_screen(pilot))
         (notice,) = list_notices(pilot, ZnodePane)
         assert notice.startswith(f"⚠ {ZnodePane.ERROR_SUBJECT}") and "(LookupError)" in notice
         assert ZnodePane.ERROR_HINT in notice
@@ -224,7 +224,7 @@ async def test_crashed_log_stream_does_not_affect_other_members(
         world.logs.write(healthy_pod.key, "still heard")
         await wait_until(pilot, lambda: "still heard" in read_screen(pilot))
         world.clock.advance(1)
-        await wait_until(pilot, lambda: "zktui failed to read it (LookupError)" in read_screen(pilot))
+        await wait_until(pilot, lambda: "internal error (LookupError)" in read_screen(pilot))
     assert len(read_crash_reports(session)) == 1
 
 

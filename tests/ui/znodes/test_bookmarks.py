@@ -45,5 +45,7 @@ async def test_bookmarks_persist_across_restarts(world: FakeWorld, session: Sess
     async with open_znode_pane(world, session, *PATHS) as (driver, pilot):
         await driver.press(pilot, "g", "up", "enter")
         assert driver.tree.cursor == "/brokers/ids"
-        await driver.press(pilot, "asterisk", "home", "g")
-        assert "known places" not in " ".join(driver.list_footer_hints()) or driver.app.query_one(Input).value == "/"
+        await driver.press(pilot, "asterisk")
+    async with open_znode_pane(world, session, *PATHS) as (driver, pilot):
+        await driver.press(pilot, "g", "up")
+        assert driver.app.query_one(Input).value == "/", "the removed bookmark is no longer suggested"

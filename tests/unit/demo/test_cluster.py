@@ -200,7 +200,7 @@ def test_invalid_option_prints_one_line_and_exits_2(capsys: pytest.CaptureFixtur
     with pytest.raises(SystemExit) as caught:
         demo_main.main(["--nodes", "5001"])
     assert caught.value.code == 2
-    expected = "zktui demo: argument --nodes: 5001 is not between 1 and 5000. Try: zktui demo --help\n"
+    expected = "zktui demo: argument --nodes: 5001 is not between 1 and 5000. See 'zktui demo --help'.\n"
     assert capsys.readouterr().err == expected
 
 

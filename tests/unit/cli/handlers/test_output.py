@@ -71,9 +71,8 @@ def test_invalid_flag_prints_one_line_error(capsys: pytest.CaptureFixture[str]) 
     with pytest.raises(SystemExit) as exc_info:
         main(["maintain", "node-1", "--spare", "some"])
     assert exc_info.value.code == 2
-    assert capsys.readouterr().err == (
-        "zktui maintain: argument --spare: 'some' is not a whole number. Try: zktui maintain --help\n"
-    )
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.startswith("zktui maintain: argument --spare: 'some' ") and "zktui maintain --help" in line
 
 
 def test_maintain_accepts_every_kubectl_drain_flag() -> None:
@@ -96,7 +95,7 @@ def test_dry_run_maps_to_plan_only(dry_run: str, plan_only: bool) -> None:
 def test_disable_eviction_is_recognized_and_rejected(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["maintain", "node-1", "--disable-eviction", "--yes"]) == 2
     err = capsys.readouterr().err
-    assert "deletes pods past their budgets, which zktui never does: nothing was changed." in err
+    assert "--disable-eviction" in err and "PDB" in err
 
 
 @pytest.mark.parametrize("option", ["--selector", "--pod-selector"])
@@ -108,7 +107,7 @@ def test_invalid_selector_is_usage_error(option: str, capsys: pytest.CaptureFixt
 def test_maintain_requires_node_selection(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["maintain"]) == 2
     err = capsys.readouterr().err
-    assert err == "zktui: No node was named. Name nodes, or give --selector or --ensemble-nodes.\n"
+    assert err.count("\n") == 1 and "--selector" in err and "--ensemble-nodes" in err
 
 
 def test_table_columns_fit_their_content() -> None:

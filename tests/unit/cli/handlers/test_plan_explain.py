@@ -17,11 +17,23 @@ from tests.unit.maintenance.plan_helpers import (
 from zktui.cli.handlers.maintain import get_plan_exit_code
 from zktui.cli.handlers.plan_format import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
-from zktui.maintenance.model.run import Finding, FindingLevel, GateName, Options, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.model.run import (
+    DrainAction,
+    Finding,
+    FindingLevel,
+    GateName,
+    Options,
+    Placement,
+    PlanStep,
+    PlanStepKind,
+)
+from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import MAX_REASONS
 from zktui.maintenance.planner.document.findings import get_remedy
+from zktui.maintenance.planner.document.overview import CORDON_AHEAD_KEY, build_plan_document
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
+from zktui.util.document import Hint
 
 
 def format_rows(plan, *, explain=False):
@@ -60,6 +72,56 @@ def test_blockers_precede_warnings_and_the_table():
 def test_client_counts_are_pluralized_and_omitted_if_unknown():
     plan = with_member(make_drain_plan(make_world(), ("node-2",)), connections=1, watches=2, ephemerals=None)
     assert "Clients 1 connection, 2 watches" in format_rows(plan, explain=True)
+
+
+def test_member_without_client_counts_is_not_shown_as_having_none():
+    plan = with_member(make_drain_plan(make_world(), ("node-2",)), connections=None, watches=None, ephemerals=None)
+    assert "Clients not reported" in format_rows(plan, explain=True)
+
+
+def test_session_timeout_is_shown_once_as_a_fact_or_as_a_warning():
+    plan = replace(make_drain_plan(make_world(), ("node-2",)), findings=(), session_timeout=37.0)
+    assert plan.client_impact.describe() in format_plan(plan) and format_plan(plan).count("37s") == 1
+    warned = replace(
+        plan, findings=(Finding(FindingLevel.WARN, "Sessions of 37s may expire", code=SESSION_TIMEOUT_CODE),)
+    )
+    assert [row[0] for row in format_rows(warned) if "37s" in row] == ["!"]
+
+
+def test_other_pods_are_listed_by_what_happens_to_them():
+    plan = make_drain_plan(make_world(), ("node-2",))
+    (node,) = plan.nodes
+    actions = {"a": DrainAction.SKIP, "b": DrainAction.EVICT, "c": DrainAction.REFUSE}
+    others = tuple(
+        replace(node.others[0], pod=node.others[0].pod._replace(name=name), action=action, findings=())
+        for name, action in actions.items()
+    )
+    rows = format_rows(replace(plan, nodes=(replace(node, others=others),)), explain=True)
+    refused, evicted, staying = (row for row in rows if re.search(r"default/[abc]\b", row))
+    assert refused.endswith("Refused: default/c") and evicted.endswith("Evicted: default/b") and "default/a" in staying
+
+
+def test_order_is_explained_and_cordon_ahead_can_be_toggled_either_way():
+    plan = make_drain_plan(make_world(), ALL_NODES)
+    plan = replace(plan, nodes=(replace(plan.nodes[0], cordon_ahead=("node-1",)), *plan.nodes[1:]))
+    assert plan.order_reasons and plan.savings
+    assert all(text in format_plan(plan) for text in (*plan.order_reasons, plan.savings, "--no-cordon-ahead"))
+    without = replace(PLAN_OPTIONS, cordon_ahead=False)
+    plans = (
+        plan,
+        make_drain_plan(make_world(), ALL_NODES, without),
+        make_drain_plan(make_world(), ("node-2",), without),
+    )
+    blocks = ([block for section in build_plan_document(each) for block in section.blocks] for each in plans)
+    offered = [any(isinstance(block, Hint) and block.key == CORDON_AHEAD_KEY for block in each) for each in blocks]
+    assert offered == [True, True, False]
+
+
+def test_member_that_fits_on_no_other_node_is_told_apart_from_one_that_fits():
+    plan = make_drain_plan(make_world(), ("node-2",))
+    stranded = with_member(plan, placement=Placement((), (("node-4", "cordoned"),)))
+    fits, waits = (next(row for row in format_rows(each) if row.startswith("1 node-2")) for each in (plan, stranded))
+    assert "node-4" in fits and "node-4" not in waits and "Pending" in waits
 
 
 def test_other_pods_share_a_step_unless_they_wait_for_a_pdb():

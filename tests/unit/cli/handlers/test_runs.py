@@ -81,9 +81,8 @@ def test_empty_run_list_prints_notice(tmp_path: Path, capsys: pytest.CaptureFixt
 
 def test_probe_gap_is_formatted_as_one_line() -> None:
     gap = ProbeGap(T0, 1.26, "zk-0", "zk-0", "zk-1", "no answer\x1b[2J")
-    assert format_gap(gap).endswith(
-        "session of zk-0: 1.3 s without an answer from zk-0 (no answer␛[2J), then zk-1 answered"
-    )
+    (line,) = format_gap(gap).splitlines()
+    assert "no answer␛[2J" in line and "1.3s" in line and line.endswith("zk-1")
     ongoing = ProbeGap(T0, 3.0, "zk-0", "", "", "connection refused")
-    assert "from any member (connection refused), and it lasts" in format_gap(ongoing)
+    assert "connection refused" in format_gap(ongoing) and "not recovered" in format_gap(ongoing)
     assert build_gap_document(gap)["seconds"] == 1.26

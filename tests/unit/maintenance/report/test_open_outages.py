@@ -123,8 +123,8 @@ async def test_late_leader_reply_is_not_outage(tmp_path: Path, monkeypatch: pyte
     await harness.run_until_complete(harness.service.task)
     assert [outage.kind for outage in build_report(engine.journal.events).outages] == [QUORUM_UNKNOWN]
     messages = " ".join(event.text for event in engine.journal.events)
-    assert "no answer in time" in messages
-    assert "no quorum" not in messages
+    assert "timed out" in messages
+    assert "no quorum" not in messages.lower()
 
 
 @pytest.mark.parametrize(
@@ -145,14 +145,11 @@ def test_leader_confirmed_by_follower_is_not_outage() -> None:
     confirmed = with_data(make_quorum_event(2, 2, "", (5.0, 5.1), (4.5, 4.6)), health="quorum")
     recovered = make_quorum_event(3, 3, "zk-0", (20.0, 20.1), (19.5, 19.6))
     assert build_report([HEALTHY_EVENT, confirmed, recovered]).outages == ()
-    assert (
-        describe_quorum(QuorumStatus(QuorumHealth.QUORUM, 3, 2))
-        == "2 of 3 voters serve, and a leader that answers late"
-    )
+    assert describe_quorum(QuorumStatus(QuorumHealth.QUORUM, 3, 2)).startswith("2/3 up, leader ")
 
 
 def test_unknown_voter_count_is_not_zero_of_zero() -> None:
-    assert "0 of 0" not in describe_quorum(QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads"))
+    assert "0/0" not in describe_quorum(QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads"))
     report = build_report([with_data(replace(QUORUM_LOST_EVENT, seq=1), serving=0, voters=0)])
     assert "0/0" not in to_markdown(report)
 
@@ -194,5 +191,5 @@ def test_open_client_gap_is_marked() -> None:
 @pytest.mark.parametrize(("message", "cause"), [("HTTP 401", ""), ("Unauthorized", ""), ("no plugin", ": no plugin")])
 def test_eviction_rejected_with_401_is_explained_and_retried_soon(message: str, cause: str) -> None:
     verdict = classify_reply(Rejection(401, "Unauthorized", message, 0.0), attempts=1)
-    assert verdict.message.startswith(f"401, the API server rejected the credentials{cause}. The pod was not evicted.")
+    assert f"(HTTP 401){cause}." in verdict.message and "log in" in verdict.message
     assert verdict.retry_delay == 1.0

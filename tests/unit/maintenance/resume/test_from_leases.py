@@ -267,7 +267,7 @@ async def test_unreadable_lease_is_not_reported_as_deleted(
                 await harness.run_until_complete(action(unfinished))
             assert "Try again" in exc_info.value.hint
     del harness.world.leases[NAMESPACE], harness.world.nodes["node-2"], harness.world.nodes["node-3"]
-    with pytest.raises(RunStartError, match="not there any more"):
+    with pytest.raises(RunStartError, match="not found"):
         await harness.run_until_complete(service.resume(unfinished))
 
 
@@ -284,7 +284,7 @@ async def test_lease_decides_between_concurrent_resumes(tmp_path: Path) -> None:
     runs = await harness.run_until_complete(asyncio.gather(first_service.task, second_service.task))
     assert sorted(run.status for run in runs) == [RunStatus.DONE, RunStatus.FAILED], [run.message for run in runs]
     loser = next(run for run in runs if run.status is RunStatus.FAILED)
-    assert "where this run continues: nothing has to be undone here" in loser.message
+    assert loser.reason_code == "taken-over"
     assert loser.cordoned == () and "kubectl uncordon" not in loser.message, "the winner's cordons must not be undone"
     evicted_uids = [key.uid for key in harness.world.evicted]
     assert len(evicted_uids) == len(set(evicted_uids))
@@ -384,7 +384,7 @@ async def test_abandon_reports_member_still_in_stabilization_period(tmp_path: Pa
     assert service.task is not None
     run = await harness.run_until_complete(service.task)
     member = next(p for p in run.nodes[0].pods if p.member)
-    assert f"Not back yet: {member.pod.name} (serves for 0 s of 2 s)." in run.message, run.message
+    assert f"{member.pod.name} (stabilizing: 0s of 2s)" in run.message, run.message
 
 
 async def test_failed_run_resumes_once_cause_is_fixed(tmp_path: Path) -> None:
@@ -400,7 +400,8 @@ async def test_failed_run_resumes_once_cause_is_fixed(tmp_path: Path) -> None:
     assert run.status is RunStatus.FAILED
     unfinished = await get_unfinished_run(harness, harness.service)
     assert (unfinished.status, unfinished.nodes[0].step, unfinished.free) == (RunStatus.FAILED, NodeStep.STOPPED, True)
-    assert "not permitted" in unfinished.message and unfinished.next_step.startswith("Continue draining node-2")
+    assert run.reason_code == "forbidden" and "pods/eviction" in unfinished.message
+    assert unfinished.next_step.startswith("Continue draining node-2")
     harness.cluster.on_evict = lambda _: None
     await harness.run_until_complete(harness.service.resume(unfinished))
     await assert_run_completes(harness, harness.service)
@@ -412,7 +413,7 @@ async def test_missing_permission_is_reported_before_lease_is_acquired(tmp_path:
     before = harness.world.leases[NAMESPACE]
     harness.cluster.denied = frozenset({"patch nodes"})
     service = make_service(harness, tmp_path)
-    with pytest.raises(RunStartError, match="not permitted: patch nodes"):
+    with pytest.raises(RunStartError, match="patch nodes"):
         await harness.run_until_complete(service.resume(await get_unfinished_run(harness, service)))
     assert harness.world.leases[NAMESPACE] == before
 
@@ -459,7 +460,7 @@ async def test_unfinished_run_blocks_new_run(tmp_path: Path) -> None:
     assert service.task is not None
     run = await harness.run_until_complete(service.task)
     assert run.status is RunStatus.FAILED
-    assert f"has the unfinished run {engine.run.id} of ann@laptop/1" in run.message
+    assert run.reason_code == "unfinished-run" and engine.run.id in run.message and "ann@laptop/1" in run.message
     assert "kubectl" not in run.message, "there is nothing to undo"
     unfinished = await get_unfinished_run(harness, make_service(harness, tmp_path))
     assert unfinished.run_id == engine.run.id, "the unfinished run's record must be preserved"

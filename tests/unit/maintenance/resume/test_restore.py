@@ -120,8 +120,8 @@ def test_run_killed_during_hold_keeps_holding_node(local: bool) -> None:
         kill_at, same_machine=local, options=replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 120.0))
     )
     run_schedule(sim).assert_completed()
-    hold_started_at = float(_find_log_line(sim, "is yours" if local else "taken up").split()[0])
-    uncordoned_at = float(_find_log_line(sim, "uncordon node-1").split()[0])
+    hold_started_at = float(_find_log_line(sim, " hold " if local else "taken up").split()[0])
+    uncordoned_at = float(_find_log_line(sim, "Uncordoning node-1").split()[0])
     # Another machine's clock may be minutes off, so the hold restarts there.
     assert 118 <= uncordoned_at - hold_started_at <= 125, "the hold must keep its duration"
 
