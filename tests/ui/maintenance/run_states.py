@@ -266,24 +266,24 @@ def make_blocked_run(name: GateName) -> Run:
             Action(ActionKind.OVERRIDE, "zk-2", "evict zk-2 anyway"),
         ),
         GateName.RECOVERY: (
-            "a rolling update of zk is under way (1 of 3 updated); it deletes pods without asking any budget",
-            "the rollout ends: kubectl rollout status statefulset/zk",
-            Action(ActionKind.ABORT, "", "stop this run"),
+            "Rolling update in progress (1/3 updated)",
+            "Waiting for the rollout to finish: kubectl rollout status statefulset/zk",
+            Action(ActionKind.ABORT, "", "abort the run"),
         ),
         GateName.PLACEMENT: (
-            "no node can take zk-2: node-4 is cordoned by ann; zk-0 and zk-1 are on node-1 and node-2",
-            "uncordon node-4",
-            Action(ActionKind.UNCORDON, "node-4", "uncordon node-4 so that zk-2 can land there"),
+            "No node fits zk-2: node-4 is cordoned by ann; zk-0 and zk-1 are on node-1 and node-2",
+            "Uncordon node-4",
+            Action(ActionKind.UNCORDON, "node-4", "uncordon node-4 so that zk-2 can be scheduled"),
         ),
         GateName.SETTLED: (
-            "zk-0 came back 6 min ago as a new pod, and looks for a leader since",
-            "zk-0 follows: look at its log (l)",
-            Action(ActionKind.OVERRIDE, "zk-2", "go on without zk-0"),
+            "zk-0 has not rejoined yet: it is looking for a leader",
+            "Waiting for zk-0 to rejoin",
+            Action(ActionKind.OVERRIDE, "zk-2", "continue without zk-0"),
         ),
         GateName.ALONE: (
-            "the lease zktui-zk is held by bob@bastion since 14:11:02",
-            "bob's run ends, or its lease runs out in 14 s",
-            Action(ActionKind.ABORT, "", "stop this run"),
+            "bob@bastion holds Lease default/zktui-maintenance (renewed 1s ago)",
+            "Waiting for that run to finish, or its Lease to expire",
+            Action(ActionKind.ABORT, "", "abort the run"),
         ),
     }
     evidence, remedy, action = details[name]
@@ -299,9 +299,9 @@ def make_run_at_gate(closed_gate: Gate) -> Run:
 
 def make_run_blocked_by_own_cordon() -> Run:
     """Return a run whose member fits on no node, because the run has cordoned one ahead."""
-    action = Action(ActionKind.UNCORDON, "node-1", "uncordon node-1 so that zk-2 can land there")
+    action = Action(ActionKind.UNCORDON, "node-1", "uncordon node-1 so that zk-2 can be scheduled")
     closed_gate = make_gate(
-        GateName.PLACEMENT, GateStatus.BLOCKED, "no node can take zk-2", action=action, closed_since=NOW - 5
+        GateName.PLACEMENT, GateStatus.BLOCKED, "No node fits zk-2", action=action, closed_since=NOW - 5
     )
     run = make_run_at_gate(closed_gate)
     nodes = list(run.nodes)
@@ -312,18 +312,23 @@ def make_run_blocked_by_own_cordon() -> Run:
 def make_run_blocked_without_override() -> Run:
     """Return a run that is blocked by a gate that no confirmation can override."""
     closed_gate = make_gate(
-        GateName.RECOVERY, GateStatus.BLOCKED, "its data is in an emptyDir, and zk-0 does not serve", final=True
+        GateName.RECOVERY, GateStatus.BLOCKED, "The data of zk-2 is in an emptyDir, and zk-0 is down", final=True
     )
     return make_run_at_gate(closed_gate)
 
 
-OUT_OF_SERVICE = Action(ActionKind.OUT_OF_SERVICE, "node-3", "taint node-3 as out of service", POWERED_OFF_CONFIRMATION)
+OUT_OF_SERVICE = Action(
+    ActionKind.OUT_OF_SERVICE,
+    "node-3",
+    "mark node-3 out of service to release its pods (only if it is powered off)",
+    POWERED_OFF_CONFIRMATION,
+)
 
 
 def make_dead_node_run() -> Run:
     """Return a run that is blocked by a dead node. The offered remediation requires a confirmation."""
-    reason = "zk-2 terminates for 75 s on node-3, which is NotReady for 3 min"
-    remedy = "node-3 answers again, or is powered off"
+    reason = "zk-2 is still terminating after 1m15s (grace period 30s): node-3 is NotReady"
+    remedy = OUT_OF_SERVICE.text
     closed_gate = make_gate(
         GateName.RECOVERY, GateStatus.BLOCKED, reason, remedy=remedy, action=OUT_OF_SERVICE, closed_since=NOW - 15
     )
@@ -332,9 +337,13 @@ def make_dead_node_run() -> Run:
 
 def make_stuck_run() -> Run:
     """Return a run whose evicted member is stuck terminating."""
-    reason = "zk-2 terminates for 75 s, and had 30 s: is its node alive?"
+    reason = "zk-2 is still terminating after 1m15s (grace period 30s)"
     closed_gate = make_gate(
-        GateName.RECOVERY, GateStatus.BLOCKED, reason, remedy="kubectl describe pod zk-2", closed_since=NOW - 15
+        GateName.RECOVERY,
+        GateStatus.BLOCKED,
+        reason,
+        remedy="zktui does not force-delete pods. Inspect the pod: kubectl describe pod zk-2",
+        closed_since=NOW - 15,
     )
     return make_member_down_run(PodStep.TERMINATING, gates=(closed_gate,))
 
@@ -372,12 +381,12 @@ def make_rejoined_pod() -> PodRun:
 
 def make_hold_run(*, unschedulable: bool = False) -> Run:
     pod = (
-        make_zk2_run(PodStep.UNSCHEDULABLE, evicted_at=NOW - 60.0, deleted_at=NOW - 57.0, note="nowhere to land")
+        make_zk2_run(PodStep.UNSCHEDULABLE, evicted_at=NOW - 60.0, deleted_at=NOW - 57.0, note="Pending: no node fits")
         if unschedulable
         else make_rejoined_pod()
     )
     run = make_run_at_node_3(NodeStep.HOLD, (*make_drained_pods(), pod))
-    note = "cordoned and empty, it is a candidate for removal by an autoscaler"
+    note = "The cluster autoscaler may delete this node (--keep-node prevents that)"
     run = replace(run, note="swapping the disk, ann, back at 15:00")
     if unschedulable:
         run = replace(run, degraded_since=NOW - 59.0, spare=0)
@@ -418,7 +427,7 @@ def make_ended_run(status: RunStatus) -> Run:
             nodes=nodes,
             current=3,
             ended_at=NOW,
-            message="Done: every node of the plan. Nothing is left cordoned by this run.",
+            message="Done: 4/4 nodes, all uncordoned.",
         )
     if status is RunStatus.ABORTED:
         return make_run_at_node_3(
@@ -426,12 +435,10 @@ def make_ended_run(status: RunStatus) -> Run:
             (*make_drained_pods(), make_rejoined_pod()),
             status=status,
             ended_at=NOW,
-            message="Aborted. Still cordoned: node-3. To undo it: kubectl uncordon node-3",
+            message="Aborted. Still cordoned: node-3.",
             reason="Aborted",
         )
-    pod = make_zk2_run(
-        PodStep.SCHEDULED, evicted_at=NOW - 300, deleted_at=NOW - 290, note="looks for a leader since 4 min 20 s"
-    )
+    pod = make_zk2_run(PodStep.SCHEDULED, evicted_at=NOW - 300, deleted_at=NOW - 290, note="looking for a leader")
     reason = "zk-2 did not rejoin within --timeout 5m"
     return make_run_at_node_3(
         NodeStep.STOPPED, (*make_drained_pods(), pod), status=status, ended_at=NOW, message=f"{reason}.", reason=reason
@@ -513,7 +520,7 @@ def make_unfinished_run(**changes: object) -> UnfinishedRun:
         TIMESTAMP - 7200,
         TIMESTAMP - 620,
         RunStatus.RUNNING,
-        "zk-2 has nowhere to land and waits for the uncordon",
+        "zk-2 is Pending until node-3 is uncordoned",
         run.nodes,
         ("node-3",),
         ("zk-2",),
@@ -522,7 +529,7 @@ def make_unfinished_run(**changes: object) -> UnfinishedRun:
         free=True,
         wait=0.0,
         confirmation="",
-        next_step="zk-2 is awaited, then node-3 is yours again",
+        next_step="Wait for zk-2 to rejoin, then continue the hold on node-3",
         manual_commands=(
             "kubectl uncordon node-3",
             "kubectl wait --for=condition=Ready pod/zk-2 -n default --timeout=10m",
@@ -542,7 +549,7 @@ UNFINISHED: dict[str, Callable[[], UnfinishedRun]] = {
         holder="bob@bastion/77", confirmation="20260921-141008-k7", has_local_journal=False
     ),
     "released": lambda: make_unfinished_run(
-        holder="", status=RunStatus.FAILED, members_down=(), message="zk-2 did not come back", note=""
+        holder="", status=RunStatus.FAILED, members_down=(), message="zk-2 did not rejoin", note=""
     ),
     "not-resumable": lambda: make_unfinished_run(
         blocking_reason="its record was written by a newer zktui", nodes=(), next_step=""
