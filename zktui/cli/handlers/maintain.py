@@ -318,7 +318,7 @@ def format_status(run: Run) -> list[str]:
         return [sanitize(run.message)]
     lines = [f"Waiting to evict {pod.pod.name}. Failing checks:"]
     for gate in (gate for gate in pod.gates if not gate.is_open):
-        lines.append(f"  {gate.name.label}: {gate.evidence}")
+        lines.append(f"  {gate.summary}")
         # An override needs the interactive screen, so it is not a remedy here.
         override = gate.action.text if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE else ""
         if gate.remedy not in ("", override):

@@ -123,7 +123,7 @@ def _evict_members(
             for member in remaining
         ]
         if (gate := closed[0]) is not None and None not in closed:
-            text = f"The run would wait before evicting {remaining[0].pod.name}. {gate.name.label}: {gate.evidence}"
+            text = f"The run would wait before evicting {remaining[0].pod.name}. {gate.summary}"
             return _Obstacle(text, gate.remedy, gate.remedy_kind)
         moved.add(remaining.pop(closed.index(None)).pod.uid)
     moved.update(leaving)

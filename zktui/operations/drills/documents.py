@@ -31,7 +31,7 @@ def format_event(event: JournalEvent) -> str:
 def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> OperationPreview:
     problems = (
         *(Problem("blocker", reason) for reason in review.blockers),
-        *(Problem(gate.name, f"{gate.name.label}: {gate.evidence}", gate.remedy) for gate in review.blocked_gates),
+        *(Problem(gate.name, gate.summary, gate.remedy) for gate in review.blocked_gates),
         *_list_read_only_problems(read_only_reason),
     )
     steps: list[str] = []

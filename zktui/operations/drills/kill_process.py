@@ -224,5 +224,5 @@ class ProcessDrill:
             return review.gates
 
         for gate in await self._monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit("wait", text)):
-            self._emit("gate", f"{gate.name.label}: {gate.evidence}")
+            self._emit("gate", gate.summary)
         return self._review

@@ -50,7 +50,7 @@ def test_explain_adds_rejected_nodes_gates_and_steps():
     member = plan.nodes[1].members[0]
     details = [
         f"node-3: {dict(member.placement.rejections)['node-3']}",
-        *(f"{gate.name.label}: {gate.evidence}" for gate in member.gates),
+        *(gate.summary for gate in member.gates),
         "default/daemon-2",
         "default/web-2",
         "7 evict zk-1 node-2 1 → 0 2/3 up",

@@ -135,7 +135,7 @@ def _describe_member(node: NodePlan, member: PlannedMember) -> Iterator[Block]:
     if member.gates:
         yield Paragraph(Styled("Pre-eviction checks, as of now:", TextStyle.MUTED))
     for gate in member.gates:
-        yield Paragraph(f"{gate.name.label}: {gate.evidence}", _GATE_MARKS[gate.status], 1)
+        yield Paragraph(gate.summary, _GATE_MARKS[gate.status], 1)
         if gate.remedy and not gate.is_open:
             yield Paragraph(gate.remedy, "→", 2)
 
