@@ -133,7 +133,7 @@ async def test_served_session_has_no_exec_field(tmp_path):
 async def test_stored_command_is_shown_before_resume(tmp_path):
     run = run_states.make_unfinished_run(options=replace(OPTIONS, exec=SECRET_COMMAND), needs_command=True)
     async with start_app(tmp_path, run) as wizard:
-        assert "command   curl [b]https://[hidden]@bmc/{node}" in wizard.read_page("progress")
+        assert "curl [b]https://[hidden]@bmc/{node}" in wizard.read_page("progress")
         await wizard.press("r")
         await wizard.wait_for_screen(ConfirmScreen)
         assert "https://[hidden]@bmc/node-1" in read_screen(wizard.pilot)
@@ -181,10 +181,10 @@ async def test_served_session_neither_shows_nor_resumes_a_command(tmp_path):
         await wizard.wait_until(lambda: "not available in zktui serve" in wizard.read_page("progress"))
         assert "sudo reboot" not in wizard.read_page("progress")
         assert "Resume" not in wizard.enabled_hints
-        assert "Abort" in wizard.enabled_hints
+        assert "Discard" in wizard.enabled_hints
 
 
-@pytest.mark.parametrize(("nodes", "expected"), [(("a",), "a stays cordoned"), (("a", "b"), "a and b stay cordoned")])
+@pytest.mark.parametrize(("nodes", "expected"), [(("a",), "a is still"), (("a", "b"), "a and b are still")])
 def test_cordoned_nodes_agree_with_their_verb(nodes, expected):
     run = run_states.make_unfinished_run(status=RunStatus.ABORTED, cordoned=nodes)
-    assert expected in unfinished.build_unfinished_headline(run, 0.0).message
+    assert expected in unfinished.build_unfinished_headline(run).message
