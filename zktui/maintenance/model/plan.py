@@ -354,12 +354,6 @@ class Gate(Struct, frozen=True):
     """Whether the gate cannot be overridden."""
 
     @property
-    def summary(self) -> str:
-        """The evidence after the gate's label, unless it starts with that label itself."""
-        label = self.name.label
-        return self.evidence if self.evidence.startswith(f"{label} ") else f"{label}: {self.evidence}"
-
-    @property
     def is_open(self) -> bool:
         return self.status is GateStatus.OK or self.overridden
 

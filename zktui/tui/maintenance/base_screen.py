@@ -16,11 +16,12 @@ from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
+from zktui.util.short_names import COMPACT_WIDTH
 
 T = TypeVar("T")
 MIN_SPLIT_WIDTH = 100
 MIN_SPLIT_HEIGHT, TALL_HEIGHT = 28, 45
-MIN_HEADING_WIDTH = 26
+MIN_HEADING_WIDTH = 38
 STAGES = ("choose", "review", "run")
 
 
@@ -95,8 +96,8 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
             self.query_one("#heading", Static).update(to_content(*title))
 
     def _render_context(self) -> Content:
-        """Show the context, which has priority over the heading."""
-        room = max(MIN_HEADING_WIDTH, get_app(self).size.width - MIN_HEADING_WIDTH)
+        """Show the context, shortened only if it would leave the heading too little room."""
+        room = max(COMPACT_WIDTH, get_app(self).size.width - MIN_HEADING_WIDTH - 2)
         name = get_context_names(self).shorten(self.session.context.context, room)
         spans = [Span(f" {name} ", Tone.DIM)]
         if self.session.maintenance.read_only:
