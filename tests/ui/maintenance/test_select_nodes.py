@@ -192,9 +192,10 @@ async def test_cursor_starts_on_given_node_whose_full_name_is_shown_and_copied(t
         assert not wizard.app.screen.query_one(Grid).marks
 
 
-async def test_safety_columns_outlast_long_names_and_pressure(tmp_path):
+@pytest.mark.parametrize("ready", [False, None])
+async def test_safety_columns_outlast_long_names_and_pressure(tmp_path, ready):
     async with start_named_wizard(tmp_path, GKE, SIZES[0]) as wizard:
-        node = make_node(GKE.nodes[1], ready=False, unschedulable=True, pressures=("MemoryPressure", "DiskPressure"))
+        node = make_node(GKE.nodes[1], ready=ready, unschedulable=True, pressures=("MemoryPressure", "DiskPressure"))
         wizard.world.upsert(SourceKind.NODES, node)
         await wizard.wait_until(lambda: "NotReady" in read_screen(wizard.pilot))
         row = next(line for line in read_screen(wizard.pilot).splitlines() if "NotReady" in line)

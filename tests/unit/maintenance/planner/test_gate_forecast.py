@@ -99,6 +99,14 @@ def test_node_of_broken_member_is_go_and_comes_first():
     assert get_plan_exit_code(full_plan) == 0
 
 
+def test_threat_to_quorum_is_reported_before_the_closed_pdb():
+    cluster = make_world(ordered=False)
+    cluster.crash(cluster.find_pod("zk-2"), math.inf)
+    cluster.advance(30)
+    plan = make_drain_plan(cluster, ("node-2",))
+    assert f". {GateName.QUORUM.label}: " in index_findings(plan)["gate-closed"].text
+
+
 def test_kured_prefer_no_schedule_taint_is_only_note():
     cluster = make_world()
     cluster.nodes["node-3"].taints = (KURED_TAINT,)
