@@ -164,8 +164,8 @@ def _refresh_pods(ctx: StepContext) -> bool:
 
 
 def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
-    for text in listing.new_pod_messages:
-        ctx.note("new-pod", text)
+    for pod in listing.new_pods:
+        ctx.note("new-pod", f"{pod.name} is new on {ctx.node.name} since the review, and will also be evicted", pod)
 
 
 def _reorder_nodes(ctx: StepContext) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.grace_period import without_zero_grace
 from zktui.maintenance.model.run import DrainAction, NodeRun, Options, PodDrainVerdict, PodRun, PodStep
@@ -26,7 +26,7 @@ class PodListing(Struct, frozen=True):
 
     pods: tuple[PodRun, ...] = ()
     """The pods in eviction order, with members last."""
-    new_pod_messages: tuple[str, ...] = ()
+    new_pods: tuple[PodKey, ...] = ()
     error: str = ""
     """The reason why there is no list."""
     needs_user: bool = False
@@ -80,7 +80,7 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     present = {pod.pod.uid for pod in (*others, *members)}
     deleted = [pod for pod in node.pods if pod.pod.uid not in present]  # deleted in the meantime, but still tracked
     pods = (*(p for p in deleted if not p.member), *others, *(p for p in deleted if p.member), *members)
-    return PodListing(tuple(pods), _describe_new_pods(state, node, (*others, *members), previous))
+    return PodListing(tuple(pods), _find_new_pods(state, node, (*others, *members), previous))
 
 
 def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:
@@ -120,15 +120,13 @@ def _apply_verdict(pod: PodRun, verdict: PodDrainVerdict) -> PodRun:
     return pod
 
 
-def _describe_new_pods(
+def _find_new_pods(
     state: MachineState, node: NodeRun, pods: tuple[PodRun, ...], previous: dict[str, PodRun]
-) -> tuple[str, ...]:
-    """Return a message for each pod that the review did not list and that has not been reported yet."""
+) -> tuple[PodKey, ...]:
+    """Return the pods that the review did not list and that have not been reported yet."""
     plan = next((p for p in state.run.plan.nodes if p.name == node.name), None)
     planned_uids = (
         {m.pod.uid for m in plan.members} | {o.pod.uid for o in plan.others} if plan is not None else set[str]()
     )
-    new_pods = [
-        p for p in pods if p.pod.uid not in planned_uids and p.pod.uid not in previous and p.step is not PodStep.IGNORED
-    ]
-    return tuple(f"{p.pod.name} is new on {node.name} since the review, and will also be evicted" for p in new_pods)
+    known_uids = planned_uids | previous.keys()
+    return tuple(p.pod for p in pods if p.pod.uid not in known_uids and p.step is not PodStep.IGNORED)
