@@ -176,9 +176,8 @@ class JournalFile:
         return False
 
     def mentions(self, write: WriteRequest) -> bool:
-        """Return whether an entry other than an eviction mentions the write's pod."""
-        entries = [line for line in self.lines if line["kind"] != "evict"]
-        return any(line.get("uid") == write.subject or write.name in line["text"] for line in entries)
+        """Return whether an entry other than an eviction or its reply has the UID of the write's pod."""
+        return any(line["kind"] not in ("evict", "reply") and line.get("uid") == write.subject for line in self.lines)
 
 
 def read_journals(state_dirs: Iterable[Path], since: float = 0.0) -> Iterator[JournalFile]:
@@ -335,7 +334,9 @@ class Audit:
             self._add_violation(write, "again after 201")
         if write.subject in self.unknown_outcomes:
             self._add_violation(write, "again, and nothing was read since the answer was lost")
-        if write.subject not in self.planned_uids.get(journal.run_id, ()) and not journal.mentions(write):
+        parts = (part for part in read_journals(self.state_dirs, self.since) if part.run_id == journal.run_id)
+        is_planned = write.subject in self.planned_uids.get(journal.run_id, ())
+        if not is_planned and not any(part.mentions(write) for part in parts):
             self._add_violation(write, "was neither planned nor mentioned in the journal")
         pod = self.cluster.store.find("pods", "default", write.name)
         if pod is None or pod["metadata"]["uid"] != write.subject:

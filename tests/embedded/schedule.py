@@ -305,7 +305,7 @@ class Schedule:
 
     def _assert_report_is_accurate(self, run: Run) -> None:
         """Assert that the run's final report is true and omits nothing."""
-        assert "A defect in zktui" not in run.message, run.message
+        assert run.reason_code != "internal-error", run.message
         still_cordoned = {node for node, run_id in self.audit.cordoned.items() if run_id == run.id}
         assert still_cordoned <= set(run.cordoned), (
             f"{run.id} left {still_cordoned} cordoned, but reports {run.cordoned}"

@@ -44,18 +44,18 @@ def test_context_and_namespace_can_be_switched_in_tui(cluster, contexts_env, tmp
 
         def switch(*keys):
             terminal.press("K")
-            terminal.wait_for_text("Contexts", "● here")
+            terminal.wait_for_text("Contexts", "● current")
             terminal.press(*keys)
 
         terminal.wait_for_text("quorum 3/3")
         switch("Home", "Enter")
         terminal.wait_for_text("a-prod / default / zk", "READ-ONLY")
         switch("End", "Enter")
-        terminal.wait_for_text("Not switched", "a-prod / default / zk", "READ-ONLY")
+        terminal.wait_for_text("Context not switched", "a-prod / default / zk", "READ-ONLY")
         switch("Down", "n")
         terminal.wait_for_text("for all")
         terminal.press("kafka", "Enter")
-        terminal.wait_for_text("no ZooKeeper ensemble in namespace kafka", without="READ-ONLY")
+        terminal.wait_for_text("No ZooKeeper ensemble", "namespace kafka", without="READ-ONLY")
         terminal.press("q")
         assert terminal.wait_for_exit() == 0
 
@@ -73,11 +73,11 @@ def test_read_only_context_rejects_write_commands(cluster, contexts_env, command
 def test_plain_mode_prints_sentences_and_runs_commands(cluster, tmp_path):
     command = ["env", "TERM=dumb", *ZKTUI_COMMAND, "--plain", "--read-only"]
     with closing(Terminal(command, cluster.build_env(), tmp_path, rows=100)) as terminal:
-        terminal.wait_for_text("3 of 3 voters serve", "leader, ready, on node-", "Cordoned nodes: none.")
+        terminal.wait_for_text("3/3 up", "leader, ready, on node-", "Cordoned nodes: none.")
         terminal.press("znode tree /zookeeper", "Enter")
-        terminal.wait_for_text("quota", "exit code 0")
+        terminal.wait_for_text("quota", "exited with code 0")
         terminal.press("znode create /never", "Enter")
-        assert terminal.wait_for_text("--read-only", "exit code 2").isascii()
+        assert terminal.wait_for_text("--read-only", "exited with code 2").isascii()
         terminal.press("quit", "Enter")
         assert terminal.wait_for_exit() == 0
 
@@ -88,7 +88,7 @@ def test_plain_mode_error_names_read_only_config_section(cluster, contexts_env, 
     with closing(Terminal(command, cluster.build_env() | contexts_env, tmp_path, rows=100)) as terminal:
         terminal.wait_for_text("Cordoned nodes: none.")
         terminal.press("rollout pause", "Enter")
-        assert "line3setsread_only" in "".join(terminal.wait_for_text("exit code 3").split())
+        assert "line3setsread_only" in "".join(terminal.wait_for_text("exited with code 3").split())
         terminal.press("quit", "Enter")
         assert terminal.wait_for_exit() == 0
 
@@ -104,13 +104,13 @@ def test_login_grants_access_to_acl_protected_znode(cluster, tmp_path):
         terminal.press("L")
         terminal.wait_for_text("key password")
         terminal.press("zk-2", "Tab", "digest:ann", "Tab", "s3cret", "Enter")
-        terminal.wait_for_text("by zk-2 as ann", "shut")
+        terminal.wait_for_text("via zk-2 as ann", "shut")
         terminal.press("g/shut", "Enter")
         terminal.wait_for_text("for-ann")
         terminal.press("D")
-        terminal.wait_for_text("Delete /shut?")
+        terminal.wait_for_prompt("Delete /shut?")
         terminal.press("/shut", "Enter")
-        terminal.wait_for_text("Deleted 1 znode")
+        terminal.wait_for_text("Deleted /shut")
 
 
 @contextmanager
@@ -158,4 +158,4 @@ async def test_web_server_checks_secret_host_and_origin(cluster, flags):
 def test_web_server_requires_tls_for_non_loopback_address(cluster):
     result = cluster.zktui("serve", "--host", "0.0.0.0")
     assert (result.code, result.out) == (2, "")
-    assert "needs TLS" in result.err
+    assert "requires TLS" in result.err

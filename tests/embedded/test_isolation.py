@@ -66,9 +66,9 @@ async def test_freeze_and_kill_faults_reach_server(cluster: DemoCluster) -> None
     pid, before = cluster.kubelet.get_pid("default", "zk-1"), get_restart_count(cluster, "zk-1")
     assert await cluster.faults.inject("freeze-member", "zk-1") == "zk-1 is frozen"
     await wait_until("the server to freeze", lambda: "\nState:\tT" in Path(f"/proc/{pid}/status").read_text(), DEADLINE)
-    assert await cluster.faults.inject("thaw-member", "zk-1") == "zk-1 goes on"
+    assert await cluster.faults.inject("thaw-member", "zk-1") == "zk-1 is resumed"
     await wait_until("the server to resume", lambda: "\nState:\tS" in Path(f"/proc/{pid}/status").read_text(), DEADLINE)
-    assert await cluster.faults.inject("kill-member", "zk-1") == "zk-1 is killed"
+    assert await cluster.faults.inject("kill-member", "zk-1") == "zk-1 was killed"
     terminated = (await wait_for_restart(cluster, "zk-1", before + 1))["lastState"]["terminated"]
     assert terminated["exitCode"] == 137
     await wait_until("the server to exit", lambda: not Path(f"/proc/{pid}").exists(), DEADLINE)

@@ -78,5 +78,5 @@ async def test_incident_and_logs_handle_backoff_rotation_and_removed_logs(
                 name: [line for line in result.err.splitlines() if f"log of {name}" in line] for name in POD_NAMES
             }
             assert ["unable to retrieve container logs" in line for line in errors["zk-0"]] == [True]
-            assert ["does not serve rotated log files" in line for line in errors["zk-1"]] == [True]
+            assert ["rotated logs" in line for line in errors["zk-1"]] == [True]
             assert errors["zk-2"] == []
