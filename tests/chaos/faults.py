@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from tests.scenarios.fault_proxy import DELAYED, GARBAGE, REPLY_LOST, REQUEST_LOST, STALLED, THROTTLED, TRUNCATED
 
 FAULTS = {
-    "answers come late": DELAYED,
-    "no answer": STALLED,
-    "answers are cut": TRUNCATED,
-    "connections are reset": REQUEST_LOST,
-    "answers are lost": REPLY_LOST,
+    "slow response": DELAYED,
+    "no response": STALLED,
+    "truncated response": TRUNCATED,
+    "connection reset": REQUEST_LOST,
+    "lost response": REPLY_LOST,
     "401": "unauthorized",
     "403": "forbidden",
     "409": "conflict",
@@ -23,7 +23,7 @@ FAULTS = {
     "429": THROTTLED,
     "500": "500",
     "503": "503",
-    "no JSON": GARBAGE,
+    "invalid JSON": GARBAGE,
 }
 """Each fault's display name, mapped to its name in `FaultProxy`."""
 
@@ -44,14 +44,14 @@ class FaultStorm:
     """The number of faults injected, by method and path."""
     started_at: float | None = None
 
+    @property
+    def has_ended(self) -> bool:
+        return self.started_at is not None and time.monotonic() - self.started_at > self.seconds
+
     def __call__(self, line: str) -> str:
         if self.started_at is None and re.search(self.trigger, line):
             self.started_at = time.monotonic()
-        if (
-            self.started_at is None
-            or time.monotonic() - self.started_at > self.seconds
-            or self.rng.random() >= self.share
-        ):
+        if self.started_at is None or self.has_ended or self.rng.random() >= self.share:
             return ""
         self.hits[line.partition("?")[0]] += 1
         return FAULTS[self.fault]

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.chaos.faults import FAULTS, FaultStorm
+from tests.chaos.screen import HEALTHY_QUORUM, is_healthy
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.fault_proxy import FaultProxy
@@ -57,18 +58,14 @@ class SoakResult:
         third = max(1, len(self.samples) // 3)
         rows = ["| | first third | second | last |", "|---|--:|--:|--:|"]
         thirds = (self.samples[:third], self.samples[third:-third], self.samples[-third:])
-        for name, unit in (("megabytes", "MB"), ("descriptors", "file descriptors"), ("threads", "threads")):
+        for name, unit in (("megabytes", "memory (MB)"), ("descriptors", "file descriptors"), ("threads", "threads")):
             cells = [f"{statistics.median(getattr(s, name) for s in part or self.samples):.0f}" for part in thirds]
             rows.append(f"| {unit} | {' | '.join(cells)} |")
-        rows.append(
-            f"| file descriptors after it, all members serving | {' | '.join(map(str, self.idle_descriptors))} |"
-        )
-        fault_summary = (
-            f"{self.storms} storms on the wire and {self.cluster_faults} of members, nodes and the API server itself"
-        )
-        outcome = "; ".join(self.problems) or "The picture was right after each third, and the program left with 0."
+        rows.append(f"| idle file descriptors, all members up | {' | '.join(map(str, self.idle_descriptors))} |")
+        fault_summary = f"{self.storms} network faults, and {self.cluster_faults} member, node or API server faults"
+        outcome = "; ".join(self.problems) or "The screen was correct after each third, and zktui exited with code 0."
         return (
-            f"{self.seconds:.0f} s under one screen (seed {self.seed}): {fault_summary}.\n\n"
+            f"The UI ran for {self.seconds:.0f}s (seed {self.seed}): {fault_summary}.\n\n"
             + "\n".join(rows)
             + f"\n\n{outcome}\n"
         )
@@ -91,7 +88,7 @@ def run_soak(folder: Path, seconds: float, seed: int) -> SoakResult:
             environment = {**cluster.build_env(), "KUBECONFIG": str(proxy.kubeconfig)}
             terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder)
             try:
-                terminal.wait_for_text("quorum 3/3", deadline=CLUSTER_DEADLINE)
+                terminal.wait_for_text(HEALTHY_QUORUM, deadline=CLUSTER_DEADLINE)
                 while len(idle_descriptors) < 3:
                     started_at = time.monotonic()
                     storm = FaultStorm(rng.choice(sorted(FAULTS)), STORM_SECONDS, rng)
@@ -169,7 +166,7 @@ def _check_recovery(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[st
         terminal.press("Escape")
         screen = terminal.read_screen()
         roles_match = all(re.search(rf"{m['pod']} .*{m['role']}", screen) for m in members)
-        return roles_match and "quorum 3/3" in screen and "stale" not in screen
+        return roles_match and is_healthy(screen)
 
     try:
         wait_for("the screen to show the current roles", is_screen_current, interval=0.5)

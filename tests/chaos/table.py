@@ -14,24 +14,30 @@ from tests.chaos.soak import SoakResult
 from tests.chaos.workloads import WORKLOADS, WorkloadResult
 
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "faults.md"
-INTRO_TEMPLATE = """# What zktui does when the way to the cluster is in trouble
+INTRO_TEMPLATE = """# Behavior under network faults
 
-Made by `make chaos`, which plays each line on the embedded cluster with real ZooKeeper servers. Between zktui and the
-API server stands a wire that does this to seven of ten requests, port-forwards among them:
+`make chaos` generates this page. It runs each workload on the demo cluster, with real ZooKeeper servers. A proxy
+between zktui and the API server injects one kind of fault into 70% of the requests, including port-forwards.
 
-| | from | for |
-|---|---|---|
+| workload | faults start at | duration |
+|---|---|--:|
 {method}
 
-Held to in every line: nothing is called a fault of zktui's own; whoever fails says what was not changed or what to do
-next; no member is moved that did not have to be, none twice, never two at once; each cordon is taken back or named; the
-journal says how it ended; and what was left half done can be ended once the trouble is over. A 429 fails no command.
+Every run must meet these conditions:
 
-A soak fails if its last third holds 5 % more memory than its second, or if it ends with over 3 file descriptors more
-than at an earlier rest. Run it on a quiet machine: on a busy one zktui dials ahead, at three descriptors a connection.
+- zktui reports no internal error, and a 429 never makes a command fail.
+- A command that fails says what was not changed, or what to do next.
+- No member is replaced needlessly or twice, and at most one is down at a time.
+- Every cordon is removed or reported, and the journal records the outcome.
+- Interrupted work can be completed after the faults end.
+- The UI keeps running, and shows current data again after the faults end. Its rows quote the first alert.
+
+The soak test fails if its last third uses over 5% more memory than its second, or if it ends with over 3 more idle file
+descriptors than after an earlier third. Run it on an idle machine: on a busy one zktui opens connections in advance,
+and each takes three descriptors.
 """
-TABLE_HEADER = "| trouble | requests hit | exit | after | last words |\n|---|--:|--:|--:|---|"
-SOAK_TITLE = "For longer: `make chaos SOAK=SECONDS`"
+TABLE_HEADER = "| fault | requests hit | exit code | time | last line of output |\n|---|--:|--:|--:|---|"
+SOAK_TITLE = "Soak test: `make chaos SOAK=SECONDS`"
 
 
 def save_results(results: Sequence[WorkloadResult]) -> None:
@@ -57,7 +63,7 @@ def _read_sections() -> dict[str, str]:
 
 def _write_page(sections: dict[str, str]) -> None:
     method = "\n".join(
-        f"| {name} | {_describe_trigger(workload.trigger)} | {workload.seconds:.0f} s |"
+        f"| {name} | {_describe_trigger(workload.trigger)} | {workload.seconds:.0f}s |"
         for name, workload in WORKLOADS.items()
     )
     order = (*map(_format_title, WORKLOADS), SOAK_TITLE)
@@ -71,12 +77,12 @@ def _format_title(name: str) -> str:
 
 def _describe_trigger(trigger: str) -> str:
     descriptions = {
-        "": "its first request",
+        "": "the first request",
         "eviction": "the eviction",
         "watch=true": "the first watch",
-        "limit=": "a list",
+        "limit=": "the first list",
     }
-    return descriptions.get(trigger, "the StatefulSet's turn")
+    return descriptions.get(trigger, "the StatefulSet request")
 
 
 def _format_row(result: WorkloadResult) -> str:
@@ -85,5 +91,5 @@ def _format_row(result: WorkloadResult) -> str:
         .replace("|", "\\|")
         .replace("<", "&lt;")
     )
-    outcome = f"**wrong: {result.problems[0].splitlines()[0]}**" if result.problems else last_line
-    return f"| {result.fault} | {result.hits} | {result.code} | {result.seconds:.0f} s | {outcome} |"
+    outcome = f"**failed: {result.problems[0].splitlines()[0]}**" if result.problems else last_line
+    return f"| {result.fault} | {result.hits} | {result.code} | {result.seconds:.0f}s | {outcome} |"

@@ -11,9 +11,10 @@ import uuid
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from tests.chaos.faults import FaultStorm
+from tests.chaos.screen import find_alert, is_healthy
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster
@@ -21,7 +22,8 @@ from tests.scenarios.fault_proxy import FaultProxy
 from tests.scenarios.terminal import Terminal
 from tests.scenarios.waits import PODS_PATH, clear_leftovers, is_ready, wait_for_serving
 
-CRASH_MARKERS = ("fault of zktui's own", "Traceback", "zktui failed to")
+CRASH_PATTERN = re.compile(r"[Ii]nternal error(?! occurred)|Traceback")
+"""Matches a defect in zktui. An API server's own failure reads "Internal error occurred"."""
 CLIENT_SERVICE_PATH = "/api/v1/namespaces/default/services/zk-cs"
 ALLOWED_EXIT_CODES = (0, 1, 3, 4)
 """The codes of docs/json.md, except those for a usage error and for Ctrl-C."""
@@ -88,6 +90,13 @@ class WorkloadResult:
         return "\n  ".join((f"{head}: {self.last_line}", *self.problems))
 
 
+class TuiResult(NamedTuple):
+    code: int
+    output: str
+    """The last screens. If the TUI recovered, the last line is the first alert that it showed."""
+    problem: str
+
+
 def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, folder: Path) -> WorkloadResult:
     """Run one workload under one fault, check the invariants, and clear its leftovers from the cluster."""
     workload, rng = WORKLOADS[name], random.Random(f"{seed} {name} {fault}")
@@ -108,14 +117,18 @@ def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, fol
         if workload.command:
             args = workload.command.replace("NODE", node).split()
             result = cluster.zktui(*args, **environment)
-            code, output = result.code, f"{result.out}\n{result.err}"
+            code, output, tui_problem = result.code, f"{result.out}\n{result.err}", ""
         else:
-            code, output = _run_tui(cluster, environment, storm, work_dir)
+            code, output, tui_problem = _run_tui(cluster, environment, storm, work_dir)
         elapsed = time.monotonic() - started_at
         problems = [
             *_check_output(code, output, state_dir),
             *_check_invariants(cluster, watcher, workload, output, code, state_dir),
         ]
+        if tui_problem:
+            problems.append(tui_problem)
+        if not storm.hits:
+            problems.append("no request was hit by the fault")
         if code and fault == "429":
             problems.append("the command failed instead of retrying after a 429")
         if code and workload.recovery_command:
@@ -130,7 +143,7 @@ def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, fol
 
 
 def _check_output(code: int, output: str, state_dir: Path) -> Iterator[str]:
-    yield from (marker for marker in CRASH_MARKERS if marker in output)
+    yield from (line.strip() for line in output.splitlines() if CRASH_PATTERN.search(line))
     yield from (f"crash report: {file.read_text()[-1500:]}" for file in state_dir.glob("zktui/fault*"))
     if code not in ALLOWED_EXIT_CODES:
         yield f"exit code {code}"
@@ -150,7 +163,7 @@ def _check_invariants(
         yield "the pod watcher stopped early"
     nodes = watcher.api.get("/api/v1/nodes")["items"]
     cordoned = {node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")}
-    yield from (f"the cordon of {node} is not reported" for node in cordoned if f"cordon {node}" not in output)
+    yield from (f"the cordon of {node} is not reported" for node in cordoned if f"uncordon {node}" not in output)
     if any(state_dir.glob("zktui/runs/*.jsonl")):
         report = cluster.zktui("runs", "last", "-o", "json", XDG_STATE_HOME=str(state_dir)).json()
         if (report["status"] == "done") != (code == 0) or not cordoned <= {*report["cordoned"]}:
@@ -204,26 +217,26 @@ class PodWatcher:
             self.min_ready = min(self.min_ready, ready)
 
 
-def _run_tui(cluster: ScenarioCluster, environment: dict[str, str], storm: FaultStorm, folder: Path) -> tuple[int, str]:
-    """Run the TUI until the storm has ended and the screen is current again. Return its exit code and output."""
+def _run_tui(cluster: ScenarioCluster, environment: dict[str, str], storm: FaultStorm, folder: Path) -> TuiResult:
+    """Run the TUI until the storm has ended and the screen shows a healthy ensemble again, and then quit it."""
     terminal = Terminal([sys.executable, "-m", "zktui"], {**cluster.build_env(), **environment}, folder, 100, 30)
-    screens: list[str] = []
+    alert = ""
     try:
         end = time.monotonic() + CLUSTER_DEADLINE
-        while time.monotonic() < end:
-            screens.append(terminal.read_screen())
-            storm_active = storm.started_at is None or time.monotonic() - storm.started_at < storm.seconds
-            if "EXIT-CODE" in screens[-1] or (
-                not storm_active and "quorum 3/3" in screens[-1] and "stale" not in screens[-1]
-            ):
+        while True:
+            has_storm_ended = storm.has_ended
+            screen = terminal.read_screen()
+            if "EXIT-CODE" in screen:
+                return TuiResult(terminal.wait_for_exit(), screen, "the UI exited by itself")
+            if has_storm_ended and is_healthy(screen):
                 break
+            if time.monotonic() > end:
+                return TuiResult(1, screen, f"the screen did not recover within {CLUSTER_DEADLINE:.0f}s")
+            alert = alert or find_alert(screen)
             time.sleep(0.1)
-        else:
-            return 1, "\n".join((*screens[-1:], "the screen was still out of date at the deadline"))
-        if "EXIT-CODE" not in screens[-1]:
-            terminal.press("q")
+        terminal.press("q")
         code = terminal.wait_for_exit()
-        status_line = next((line for text in screens for line in text.splitlines() if "stale" in line), "quorum 3/3")
-        return code, "\n".join((terminal.read_screen(), " ".join(status_line.split())))
+        output = "\n".join((screen, terminal.read_screen(), alert or "No alert"))
+        return TuiResult(code, output, f"the UI exited with code {code}" if code else "")
     finally:
         terminal.close()
