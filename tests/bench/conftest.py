@@ -26,6 +26,7 @@ BENCH_DIR = Path(__file__).parent
 MODULE_ORDER = (
     "test_start",
     "test_idle",
+    "test_probe",
     "test_latency",
     "test_slow_network",
     "test_requests",

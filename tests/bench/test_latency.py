@@ -19,7 +19,7 @@ SECTION = "Reaction"
 
 def find_row(screen: str, pod: str) -> str:
     """Return the screen's row for the pod, or "" if there is none."""
-    return next((line.strip("│▸ ") for line in screen.splitlines() if line.strip("│▸ ").startswith(f"{pod} ")), "")
+    return next((line for line in screen.splitlines() if line.lstrip("│┃▸ ").startswith(f"{pod} ")), "")
 
 
 def test_member_failure_latency(
@@ -38,15 +38,15 @@ def test_member_failure_latency(
         # Alternate the followers, because the kubelet doubles its back-off for each restart of one container.
         followers = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in find_row(ours.read_screen(), pod)]
         follower = followers[number % 2]
-        restart_count = _parse_restart_count(find_row(ours.read_screen(), follower))
+        restart_count = _parse_restart_count(ours.read_screen(), follower)
         k9s_status = _parse_k9s_status(theirs.read_screen(), follower) if theirs is not None else ""
         start = time.monotonic()
         fault_client.call_fault_api(small_cluster.kubeconfig, {"break": "kill-member", "target": follower})
 
-        def shows_failure(screen: str, pod: str = follower, before: list[str] = restart_count) -> bool:
+        def shows_failure(screen: str, pod: str = follower, before: str = restart_count) -> bool:
             # A first restart can finish between two polls. The restart count then shows it, as in k9s.
             return bool(row := find_row(screen, pod)) and (
-                "● follower" not in row or _parse_restart_count(row) != before
+                "● follower" not in row or _parse_restart_count(screen, pod) != before
             )
 
         kill_latencies.append(ours.wait("the killed follower", shows_failure) - start)
@@ -87,14 +87,15 @@ def wait_for_stable_quorum(program: TerminalProgram) -> None:
         time.sleep(0.5)
 
 
-def _parse_restart_count(line: str) -> list[str]:
-    """Return zktui's RST column from a row."""
-    return line.partition("│")[0].split()[-3:-2]
+def _parse_restart_count(screen: str, pod: str) -> str:
+    """Return zktui's RST column of a pod. It is right-aligned with its header."""
+    end = next(line.index(" RST") for line in screen.splitlines() if " RST" in line) + len(" RST")
+    return find_row(screen, pod)[:end].split()[-1]
 
 
 def _parse_k9s_status(screen: str, pod: str) -> str:
     """Return the READY, STATUS and RESTARTS columns of a pod in k9s."""
-    return " ".join(find_row(screen, pod).split()[2:5])
+    return " ".join(find_row(screen, pod).strip("│ ").split()[2:5])
 
 
 def test_key_latency(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:

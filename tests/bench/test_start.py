@@ -13,7 +13,7 @@ from tests.scenarios.cluster import ScenarioCluster
 
 ROUNDS = 5
 COMMAND_ROUNDS = 9
-ZKTUI_LINE_PATTERN = re.compile(r"^\d\d:\d\d:\d\d\.\d{3} zk-\d", re.MULTILINE)
+ZKTUI_LINE_PATTERN = re.compile(r"^\W*\d\d:\d\d:\d\d\.\d{3} zk-\d", re.MULTILINE)
 """Matches a server's log line in zktui's log pane."""
 
 STERN_LINE_PATTERN = re.compile(r"^zk-\d \S+ \d{4}-\d\d-\d\d ", re.MULTILINE)

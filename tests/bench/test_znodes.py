@@ -148,7 +148,7 @@ def test_znode_browser(server: str, small_cluster: ScenarioCluster, page: Result
         press_and_wait("L", "key password")
         press_and_wait(f"\t\t\t{server}\r", "many")
         press_and_wait("g/many\r", "Znodes  /many")
-        press_and_wait("l", "lists all")
+        press_and_wait("l", "to list all")
         list_times.append(press_and_wait("j\r", "child-000000"))
         press_and_wait("g/many/child-000000\r", "/many/child-000000")
         time.sleep(1)  # the prompt shows the path before the cursor has moved there
@@ -161,7 +161,7 @@ def test_znode_browser(server: str, small_cluster: ScenarioCluster, page: Result
                 1000 * press_and_wait("j", "▸ /all/0001/0099"),
                 1000 * press_and_wait("k", "▸ /all/0000/0099"),
             ]
-        assert "a second" in program.read_screen(), "the search finished before the measurement did"
+        assert "per second" in program.read_screen(), "the search finished before the measurement did"
         program.close("q")
     print_row = page.rows.get(SECTION, [None])[0]
     page.add(SECTION, "100,000 children on screen", "s", list_times, print_row and print_row.baselines)

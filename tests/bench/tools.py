@@ -16,7 +16,7 @@ from tests.scenarios.latency_proxy import SimulatedLink
 GO_MODULES = {"kubectl": "kubernetes", "k9s": "k9s", "stern": "stern"}
 ZKTUI_COMMAND = (sys.executable, "-m", "zktui")
 CTRL_C = "\x03"
-ZKTUI_HELP_TEXT, K9S_HELP_TEXT = "Keys and marks", "GENERAL"
+ZKTUI_HELP_TEXT, K9S_HELP_TEXT = "Keys and symbols", "GENERAL"
 GO_MISSING_MESSAGE = "left out: this machine has no Go to build it with"
 
 K9S_CONFIG = """\

@@ -186,7 +186,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
 
     def _update_title(self) -> None:
         elapsed = max(0.1, time.monotonic() - self._started_at)
-        state = self._end_message or f"{self._progress.znode_count / elapsed:,.0f} a second"
+        state = self._end_message or f"{self._progress.znode_count / elapsed:,.0f} per second"
         if self._end_message and not self._progress.stop.is_set():
             self._progress.stop.set()
         denied_count = self._progress.denied_count
