@@ -94,10 +94,10 @@ def _build_partial_result(plan: DeployPlan, result: DeployResult) -> OperationRe
     else:
         text = f"Deploy failed: {failed.title} was rejected. {to_sentence(failed.error)}"
     applied = sum(outcome.status.is_accepted for outcome in result.results)
-    notes = [
-        f"Applied {'at least ' * result.is_unknown}{applied} of {len(plan.results)} objects. They are kept.",
-        "It is safe to run the same deploy again.",
-    ]
+    progress = f"Applied {'at least ' * result.is_unknown}{applied} of {len(plan.results)} objects. They are kept."
+    if not applied:
+        progress = "No other object was applied." if result.is_unknown else "No object was applied."
+    notes = [progress, "It is safe to run the same deploy again."]
     steps: list[tuple[str, str]] = []
     if plan.replaces_members:
         notes.append("The rollout is paused. No member will be restarted.")
