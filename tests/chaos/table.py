@@ -36,7 +36,7 @@ The soak test fails if its last third uses over 5% more memory than its second, 
 descriptors than after an earlier third. Run it on an idle machine: on a busy one zktui opens connections in advance,
 and each takes three descriptors.
 """
-TABLE_HEADER = "| fault | requests hit | exit code | time | last line of output |\n|---|--:|--:|--:|---|"
+TABLE_HEADER = "| fault | requests hit | exit code | time | outcome |\n|---|--:|--:|--:|---|"
 SOAK_TITLE = "Soak test: `make chaos SOAK=SECONDS`"
 
 
@@ -86,10 +86,8 @@ def _describe_trigger(trigger: str) -> str:
 
 
 def _format_row(result: WorkloadResult) -> str:
-    last_line = (
-        re.sub(r" --kubeconfig \S+|(?<=127\.0\.0\.1):\d+", "", result.last_line)
-        .replace("|", "\\|")
-        .replace("<", "&lt;")
+    quoted = (
+        re.sub(r" --kubeconfig \S+|(?<=127\.0\.0\.1):\d+", "", result.outcome).replace("|", "\\|").replace("<", "&lt;")
     )
-    outcome = f"**failed: {result.problems[0].splitlines()[0]}**" if result.problems else last_line
+    outcome = f"**failed: {result.problems[0].splitlines()[0]}**" if result.problems else quoted
     return f"| {result.fault} | {result.hits} | {result.code} | {result.seconds:.0f}s | {outcome} |"

@@ -28,7 +28,8 @@ CLIENT_SERVICE_PATH = "/api/v1/namespaces/default/services/zk-cs"
 ALLOWED_EXIT_CODES = (0, 1, 3, 4)
 """The codes of docs/json.md, except those for a usage error and for Ctrl-C."""
 GUIDANCE_PATTERN = (
-    r"(?i)not known|nothing (was|is left|had)|try |check |log in|ask for|look |see |kubectl |zktui (resume|rollout)"
+    r"(?i)(quorum|outcome|state) unknown|nothing was |no (object was applied|nodes left cordoned)"
+    r"|\b(try|check|ask|see) |log in|safe to run|kubectl |zktui (resume|rollout)"
 )
 """Matches output that states what was not changed, what is unknown, or what to do next."""
 
@@ -79,15 +80,15 @@ class WorkloadResult:
     seconds: float
     hits: int
     code: int
-    last_line: str
-    """The last line of the command's output."""
+    outcome: str
+    """The line of the command's output that says how it ended."""
     problems: tuple[str, ...]
 
     def __str__(self) -> str:
         head = (
             f"{self.workload}, {self.fault}, seed {self.seed}: {self.code} after {self.seconds:.0f} s, {self.hits} hit"
         )
-        return "\n  ".join((f"{head}: {self.last_line}", *self.problems))
+        return "\n  ".join((f"{head}: {self.outcome}", *self.problems))
 
 
 class TuiResult(NamedTuple):
@@ -136,10 +137,13 @@ def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, fol
     if problems:
         problems.append(output[-3000:])
     clear_leftovers(cluster)
-    lines = [line.strip() for line in output.splitlines() if line.strip()]
-    return WorkloadResult(
-        name, fault, seed, elapsed, storm.hits.total(), code, lines[-1] if lines else "", tuple(problems)
-    )
+    return WorkloadResult(name, fault, seed, elapsed, storm.hits.total(), code, find_outcome(output), tuple(problems))
+
+
+def find_outcome(output: str) -> str:
+    """Return the last line that is neither an indented detail nor the title of the next steps."""
+    lines = [line.rstrip() for line in output.splitlines() if line[:1].strip() and line != "Next steps"]
+    return lines[-1] if lines else ""
 
 
 def _check_output(code: int, output: str, state_dir: Path) -> Iterator[str]:
