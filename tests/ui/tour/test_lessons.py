@@ -5,6 +5,7 @@ tests/tour runs every lesson on real servers.
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from msgspec import structs
@@ -15,6 +16,9 @@ from tests.ui.maintenance.test_wizard import FakeMaintenanceService
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import ExecCommand
 from zktui.tui.app import ZktuiApp
+from zktui.tui.ensemble.alerts import MINOR_ALERT_DELAY
+from zktui.tui.tour.lessons import LESSONS
+from zktui.tui.tour.panel import LessonPanel
 
 
 class FakeFaultInjector:
@@ -29,10 +33,78 @@ class FakeFaultInjector:
         return f"break {fault}={{node}}"
 
 
+def run_lesson(session, number, injector=None, **options):
+    """Start the app at 80x23 with the stored progress at this lesson."""
+    (session.settings.state_dir / "lesson").write_text(str(number - 1))
+    session = replace(session, settings=replace(session.settings, lessons=True))
+    return ZktuiApp(session, fault_injector=injector or FakeFaultInjector()).run_test(size=(80, 23), **options)
+
+
+def read_panel(pilot):
+    region = pilot.app.screen.query_one(LessonPanel).region
+    return "\n".join(line.rstrip() for line in read_screen(pilot).splitlines()[region.y : region.bottom])
+
+
+async def test_every_step_fits_in_six_lines(session, snapshot):
+    panels = []
+    async with run_lesson(session, 1) as pilot:
+        await wait_for_paint(pilot)
+        panel = pilot.app.screen.query_one(LessonPanel)
+        for lesson in LESSONS:
+            for panel._step_index in range(len(lesson.steps) + (lesson is LESSONS[-1])):
+                panel._paint()
+                await wait_for_paint(pilot)
+                panels.append(read_panel(pilot))
+            await pilot.press(">")
+    assert max(len(text.splitlines()) for text in panels) <= 6
+    assert "\n".join(panels) == snapshot
+
+
+async def test_kubectl_command_names_the_member_that_is_killed(world, session):
+    injector = FakeFaultInjector()
+    async with run_lesson(session, 9, injector) as pilot:
+        await wait_until(pilot, lambda: "exec zk-0 " in read_panel(pilot))
+        world.poll(ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER)
+        await wait_until(pilot, lambda: "exec zk-1 " in read_panel(pilot))
+        await pilot.press("!")
+        await wait_until(pilot, lambda: injector.applied == [("kill-member", "zk-1")])
+        world.poll(ServerMode.LEADER, ServerMode.UNREACHABLE, ServerMode.FOLLOWER)
+        await wait_until(pilot, lambda: "quorum 2/3" in read_screen(pilot))
+        assert "exec zk-1 " in read_panel(pilot)
+
+
+async def test_quorum_loss_lesson_leaves_the_advice_and_the_members_in_view(world, session):
+    injector = FakeFaultInjector()
+    async with run_lesson(session, 15, injector) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("!")
+        await wait_until(pilot, lambda: len(injector.applied) == 2)
+        world.poll(ServerMode.UNREACHABLE, ServerMode.LOOKING, ServerMode.UNREACHABLE)
+        await wait_until(pilot, lambda: "▸ 2/3" in read_panel(pilot))
+        world.clock.advance(MINOR_ALERT_DELAY)
+        world.poll(ServerMode.UNREACHABLE, ServerMode.LOOKING, ServerMode.UNREACHABLE)
+        await wait_until(pilot, lambda: "Next: bring back zk-" in read_screen(pilot))
+        await wait_for_paint(pilot)
+        assert len(re.findall(r"zk-\d +(✗ unreachable|◌ looking)", read_screen(pilot))) == 3
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE)
+        await wait_until(pilot, lambda: "▸ 3/3" in read_panel(pilot))
+
+
+async def test_toast_does_not_cover_the_lesson(session):
+    async with run_lesson(session, 1, notifications=True) as pilot:
+        await wait_for_paint(pilot)
+        panel = pilot.app.screen.query_one(LessonPanel)
+        await pilot.press("ctrl+y")
+        await wait_until(pilot, lambda: any(toast.region for toast in pilot.app.screen.query("Toast")))
+        toast, top = pilot.app.screen.query_one("Toast"), panel.region.y
+        assert toast.region.bottom <= top
+        await pilot.press("ctrl+t")
+        await wait_until(pilot, lambda: toast.region.bottom > top)
+
+
 async def test_incident_lesson_resumes_from_saved_progress_and_follows_cluster(world, session):
-    (session.settings.state_dir / "lesson").write_text("11")
-    injector, lesson_session = FakeFaultInjector(), replace(session, settings=replace(session.settings, lessons=True))
-    async with ZktuiApp(lesson_session, fault_injector=injector).run_test(size=(80, 23)) as pilot:
+    injector = FakeFaultInjector()
+    async with run_lesson(session, 12, injector) as pilot:
         await wait_for_paint(pilot)
         assert "Lesson 12 of 16: Incident: a frozen leader" in read_screen(pilot)
         await pilot.press("!", "!")
@@ -51,10 +123,8 @@ async def test_incident_lesson_resumes_from_saved_progress_and_follows_cluster(w
 
 
 async def test_reboot_lesson_presets_the_wizard_and_needs_a_reboot_for_each_member(world, tmp_path):
-    (tmp_path / "lesson").write_text("15")
     service = FakeMaintenanceService()
     session = world.make_session(tmp_path, maintenance=service)
-    session = replace(session, settings=replace(session.settings, lessons=True))
 
     async def finish_run(rebooted_nodes):
         run = work_states.make_done_run()
@@ -62,7 +132,7 @@ async def test_reboot_lesson_presets_the_wizard_and_needs_a_reboot_for_each_memb
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
         await wait_for_paint(pilot)
 
-    async with ZktuiApp(session, fault_injector=FakeFaultInjector()).run_test(size=(80, 23)) as pilot:
+    async with run_lesson(session, 16) as pilot:
         await wait_for_paint(pilot)
         assert "Lesson 16 of 16: Reboot every node" in read_screen(pilot)
         await pilot.press("!", "escape", "!", "enter")

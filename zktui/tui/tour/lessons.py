@@ -7,7 +7,8 @@ from typing import Literal, NamedTuple
 
 from msgspec import Struct
 
-from zktui.core.cache.view import EnsembleView
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.model import Chapter
@@ -38,6 +39,7 @@ class LessonStep(Struct, frozen=True):
     """One step of a lesson.
 
     `instruction` has its keys in backticks. If there is an `action`, the key ! first applies it to the cluster.
+    `kubectl` has the arguments of the equivalent command, and may use the fields of `find_targets`.
     """
 
     instruction: str
@@ -54,6 +56,21 @@ class Lesson(NamedTuple):
 
 def is_healthy(ensemble: EnsembleView) -> bool:
     return ensemble.quorum.is_fully_serving
+
+
+def list_follower_pods(ensemble: EnsembleView) -> list[Pod]:
+    """Return the followers' pods. An action that needs only one uses the first."""
+    return [member.pod for member in ensemble.members if member.role is ServerMode.FOLLOWER]
+
+
+def find_targets(view: ClusterView, ensemble: EnsembleView) -> dict[str, str]:
+    """Return the names to insert into a step's kubectl command. A name that does not exist now is omitted."""
+    targets: dict[str, str] = {}
+    if node := next((node for node in view.nodes if node.unschedulable), None):
+        targets["cordoned_node"] = node.name
+    for pod in list_follower_pods(ensemble)[:1]:
+        targets |= {"follower": pod.name, "follower_node": pod.node}
+    return targets
 
 
 def _get_pod_uids(ensemble: EnsembleView) -> set[str]:
@@ -74,52 +91,60 @@ def _build_screen_step(screen_name: str, instruction: str, kubectl: str) -> Less
 
 def _build_check_step(chapter: Chapter, kubectl: str) -> LessonStep:
     return LessonStep(
-        f"Press `:`, type `checks: {chapter.value} {chapter.title.split()[0]}`, press `enter`.",
+        f"Press `:`, type `checks: {chapter.value} {chapter.title.split()[0]}` and press `enter` to run the checks.",
         kubectl,
         lambda state: chapter in state.checked,
     )
 
 
+def _build_repair_step(purpose: str) -> LessonStep:
+    return LessonStep(
+        f"Press `!` to {purpose}. Wait until all members are up.",
+        _WATCH_COMMAND,
+        lambda state: is_healthy(state.current),
+        "repair",
+    )
+
+
 _WATCH_COMMAND = "get pods -w -l app=zk"
 _CONFIG_COMMAND = "exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg"
-_REPAIR_STEP = LessonStep(
-    "Press `!` to repair it, and wait until all members serve.",
-    _WATCH_COMMAND,
-    lambda state: is_healthy(state.current),
-    "repair",
-)
+_DRAIN_COMMAND = "drain {follower_node} --ignore-daemonsets"
 
 # The stored progress is an index into this tuple, so new lessons go at the end.
 LESSONS = (
     Lesson(
         Chapter.DEPLOY.title,
-        "An ensemble is a StatefulSet, two Services and a PodDisruptionBudget. "
-        "It serves while a majority follows one leader (★).",
+        "This ensemble consists of a StatefulSet, two Services and a PodDisruptionBudget (PDB). "
+        "One member is the leader (★), and the rest follow.",
         (
             _build_screen_step(
-                "DetailsScreen", "Press `1`, then `enter` to open a member. `esc` comes back.", "describe pod zk-0"
+                "DetailsScreen",
+                "Press `1`, then `enter` to see a member's details. Press `esc` to return.",
+                "describe pod zk-0",
             ),
             _build_check_step(Chapter.DEPLOY, "get statefulset,service,pdb"),
         ),
     ),
     Lesson(
         Chapter.IDENTITY.title,
-        "Each server needs an id that never changes. "
-        "The StatefulSet gives each pod a number, and myid is that number plus one.",
+        "Leader election requires a unique, stable ID for each server. "
+        "Each pod writes its StatefulSet ordinal plus one to the myid file, so zk-0 has ID 1.",
         (_build_check_step(Chapter.IDENTITY, "exec zk-0 -- cat /var/lib/zookeeper/data/myid"),),
     ),
     Lesson(
         Chapter.DISCOVERY.title,
-        "A new pod has a new address. "
-        "Servers find each other by DNS names, which the headless Service keeps up to date.",
+        "A replacement pod gets a new IP address. "
+        "The headless Service gives each pod a stable DNS name, and zoo.cfg lists the servers by these names.",
         (_build_check_step(Chapter.DISCOVERY, "exec zk-0 -- hostname -f"),),
     ),
     Lesson(
         Chapter.SANITY.title,
-        "A write succeeds once a majority has it on disk. Then it can be read through any member.",
+        "ZooKeeper commits a write after a quorum (more than half of the voters) has logged it to disk. "
+        "Create the znode /hello to test this.",
         (
             LessonStep(
-                "Press `3`, `home`, `C`; type `hello`, `tab`, `world`, `enter`.",
+                "Press `3` for the znodes, `home` to select /, and `C` to create a znode. "
+                "Type `hello`, press `tab`, type `world` and press `enter`.",
                 "exec zk-0 -- zkCli.sh create /hello world",
                 lambda state: state.znode == ("/hello", b"world"),
             ),
@@ -127,31 +152,36 @@ LESSONS = (
     ),
     Lesson(
         Chapter.STORAGE.title,
-        "Each member has its own PersistentVolumeClaim. "
-        "The claim outlives the pod, so /hello survives every lesson that follows.",
+        "Each member stores its data on its own PersistentVolumeClaim (PVC). "
+        "A replacement pod mounts the same PVC, so /hello survives the next lessons.",
         (_build_check_step(Chapter.STORAGE, "get pvc -l app=zk"),),
     ),
     Lesson(
         Chapter.CONFIGURATION.title,
-        "Servers that disagree on the voters disagree on what a majority is. "
-        "All of them need the same server lines and ticks.",
+        "All members need the same server list and tick settings in zoo.cfg. "
+        "Members with different server lists can disagree on whether a quorum exists.",
         (_build_check_step(Chapter.CONFIGURATION, _CONFIG_COMMAND),),
     ),
     Lesson(
         Chapter.LOGGING.title,
-        "An election shows in every member's log. zktui merges the logs by time, and picks out what happened.",
+        "Each member logs to stdout. zktui merges the logs in time order. "
+        "The incident summary extracts the key events, such as elections and restarts.",
         (
             _build_screen_step(
-                "IncidentScreen", "Press `2` for the logs, then `i`. `esc` comes back.", "logs zk-0 --tail 20"
+                "IncidentScreen",
+                "Press `2` for the logs, then `i` for the summary. Press `esc` to return.",
+                "logs zk-0 --tail 20",
             ),
         ),
     ),
     Lesson(
         Chapter.PROCESS.title,
-        "A rolling update replaces one pod at a time. zktui lets the next one go only when the last one serves again.",
+        "A rolling update replaces one pod at a time, so the ensemble keeps its quorum. "
+        "zktui waits for each member to rejoin before it restarts the next one.",
         (
             LessonStep(
-                "Press `:`, type `restart`, `enter`; `s` and `y` start it. `esc` comes back.",
+                "Press `:`, type `restart` and press `enter`. "
+                "In the preview, press `enter` to start and `y` to confirm. When the restart is done, press `esc`.",
                 "rollout restart statefulset/zk",
                 _are_all_replaced,
             ),
@@ -159,11 +189,12 @@ LESSONS = (
     ),
     Lesson(
         Chapter.PROCESS_FAILURE.title,
-        "When a server dies, the kubelet restarts its container in the same pod. The others are a majority meanwhile.",
+        "When the ZooKeeper process exits, the kubelet restarts the container in the same pod. "
+        "Meanwhile, the other members keep the quorum.",
         (
             LessonStep(
-                "Press `1`, then `!` to kill a follower, and watch it come back.",
-                "exec zk-0 -- pkill java",
+                "Press `1`, then `!` to kill a follower's process. Watch it rejoin.",
+                "exec {follower} -- pkill java",
                 lambda state: (
                     _count_restarts(state.current) > _count_restarts(state.initial) and is_healthy(state.current)
                 ),
@@ -173,38 +204,41 @@ LESSONS = (
     ),
     Lesson(
         Chapter.NODE_FAILURE.title,
-        "Two members on one node would fail together. Anti-affinity keeps each on a node of its own.",
+        "If two of three members share a node, a failure of that node loses quorum. "
+        "Pod anti-affinity makes the scheduler put each member on a different node.",
         (_build_check_step(Chapter.NODE_FAILURE, "get pods -o wide -l app=zk"),),
     ),
     Lesson(
         Chapter.MAINTENANCE.title,
-        "The budget counts Ready pods. "
-        "zktui also asks each server before an eviction, and waits for the moved one to catch up.",
+        "A PDB limits evictions, but it only counts Ready pods. "
+        "zktui also checks the quorum before each eviction, and waits until the evicted member is in sync.",
         (
             LessonStep(
-                "Press `m`, `space`, `enter`, `s`, `y`. At YOURS press `u`; at DONE, `enter`.",
-                "drain node-1 --ignore-daemonsets",
+                "Press `m`, then `enter` to review a drain. Press `enter` to start and `y` to confirm. "
+                "At DRAINED, press `u` to uncordon. At DONE, press `enter`.",
+                _DRAIN_COMMAND,
                 lambda state: state.maintained,
             ),
         ),
     ),
     Lesson(
         "Incident: a frozen leader",
-        "A frozen leader keeps its connections open. Its followers wait for syncLimit ticks before they elect another.",
+        "A frozen leader keeps its connections open, but does not respond. "
+        "The followers time out after syncLimit ticks (10s here) and elect a new leader.",
         (
             LessonStep(
-                "Press `1`, then `!` to freeze the leader, and watch the ★ move.",
+                "Press `1`, then `!` to freeze the leader. Watch ★ move to a new leader.",
                 _WATCH_COMMAND,
                 lambda state: state.current.quorum.leader not in ("", state.initial.quorum.leader),
                 "freeze-leader",
             ),
-            _REPAIR_STEP,
+            _build_repair_step("resume the old leader"),
         ),
     ),
     Lesson(
-        "Incident: a lost node",
-        "Kubernetes calls a dead node's pod Ready for almost a minute, and the budget still allows an eviction. "
-        "Trust the banner.",
+        "Incident: a failed node",
+        "After a node fails, its pods stay Ready for about 50s, so the PDB still allows an eviction. "
+        "zktui polls the members and shows the real quorum in the banner.",
         (
             LessonStep(
                 "Press `!` to power off a follower's node.",
@@ -214,51 +248,62 @@ LESSONS = (
                 ),
                 "stop-node",
             ),
-            _REPAIR_STEP,
+            LessonStep(
+                "Compare the PDB with the quorum in the banner. "
+                "Then press `!` to start the node, and wait until all members are up.",
+                "get nodes,pdb",
+                lambda state: is_healthy(state.current),
+                "repair",
+            ),
         ),
     ),
     Lesson(
-        "Incident: a drain by somebody else",
-        "A colleague drains a node and forgets it. With that node cordoned, the next member may have nowhere to go.",
+        "Incident: a forgotten cordon",
+        "A colleague drains a node and forgets to uncordon it. "
+        "Without a spare node, the next evicted member would stay Pending.",
         (
             LessonStep(
-                "Press `!` to let them drain it, and watch the member move.",
-                "drain node-1 --ignore-daemonsets",
+                "Press `!` to drain a follower's node. Watch the member move.",
+                _DRAIN_COMMAND,
                 lambda state: state.cordoned and _get_pod_uids(state.current) != _get_pod_uids(state.initial),
                 "drain",
             ),
             LessonStep(
-                "Press `n`, go to the ⊘ node, `enter`; `c` and `y` uncordon it. Then `esc`.",
-                "uncordon node-1",
+                "Press `n`, select the cordoned node (⊘) and press `enter`. "
+                "Press `c` to uncordon, `y` to confirm and `esc` to return.",
+                "uncordon {cordoned_node}",
                 lambda state: not state.cordoned and is_healthy(state.current),
             ),
         ),
     ),
     Lesson(
-        "Incident: bring a quorum back",
-        "Without a majority no member serves, though no data is lost. "
-        "Do not restart the survivor: bring the others back.",
+        "Incident: quorum loss",
+        "Without a quorum, ZooKeeper rejects all requests, but committed data is safe. "
+        "The banner then shows the likely cause and the next action.",
         (
             LessonStep(
-                "Press `!` to freeze a majority, and read the red banner.",
+                "Press `1`, then `!` to freeze enough followers to lose quorum.",
                 _WATCH_COMMAND,
                 lambda state: state.current.quorum.health is QuorumHealth.NO_QUORUM,
                 "freeze-majority",
             ),
             LessonStep(
-                "Press `b`, choose `thaw-member` for each one that is frozen, then `esc`.",
+                "The banner's Next line names the member to bring back. "
+                "Press `b`, select `thaw-member` for that member, and press `enter`. Press `esc` to return.",
                 _WATCH_COMMAND,
-                lambda state: is_healthy(state.current),
+                lambda state: state.current.quorum.health is QuorumHealth.QUORUM,
             ),
+            _build_repair_step("clear all faults"),
         ),
     ),
     Lesson(
         "Reboot every node",
-        "--exec runs a command for each drained node, and --until rebooted waits for its new boot ID. "
-        "Here ! fills in both; x in the review edits them.",
+        "--exec runs a command for each drained node, and --until rebooted waits for a new boot ID. "
+        "This lesson sets both. Press x in the review to edit them.",
         (
             LessonStep(
-                "Press `!`, `e`, `enter`, `s`, `y`, and watch. At DONE, press `enter`.",
+                "Press `!`, then `e` to select the nodes and `enter` to review. "
+                "Press `enter` to start and `y` to confirm. At DONE, press `enter`.",
                 "get nodes -o wide -w",
                 lambda state: state.rebooted_nodes >= max(1, len(state.current.members)),
                 "open-wizard",

@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 
+from textual import events, on
 from textual.content import Content
 from textual.widgets import Static
 
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultChoice, FaultInjector, Success
-from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
 from zktui.maintenance.model.run import RunStatus
 from zktui.operations.checks.model import Chapter
@@ -21,38 +21,59 @@ from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.tour.lessons import LESSONS, LessonAction, LessonState, LessonStep, is_healthy
+from zktui.tui.tour.lessons import (
+    LESSONS,
+    LessonAction,
+    LessonState,
+    LessonStep,
+    find_targets,
+    is_healthy,
+    list_follower_pods,
+)
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.pane import Pane
 from zktui.util.errors import ZktuiError
 
 PROGRESS_FILE = "lesson"
 """The file in the state directory that stores the current lesson."""
+LAST_LESSON_HINT = "The tour is complete. Press `b` to try other faults, or `q` to quit."
 
 
 class LessonPanel(CancelOnRemoveMixin, Pane):
     """Shows the current lesson. It needs a `FaultInjector`, which only the demo cluster has."""
 
     ERROR_SUBJECT = "The lesson"
+    SCOPED_CSS = False  # one rule depends on a class of the screen
     DEFAULT_CSS = """
-    LessonPanel { height: auto; min-height: 6; padding: 0 1; background: $surface; border-top: solid $primary; }
+    LessonPanel { height: auto; padding: 0 1; background: $surface; border: none; border-top: solid $primary; }
     LessonPanel > Static { height: auto; }
+    .-low LessonPanel.-later-step > #explanation { display: none; }  /* an incident's alerts need the lines */
     """
 
     def __init__(self, session: Session, injector: FaultInjector) -> None:
-        self._body = Static()
-        super().__init__(self._body)
+        self._explanation, self._body = Static(id="explanation"), Static()
+        super().__init__(self._explanation, self._body)
         self._session, self._injector = session, injector
         self._lesson_index = self._step_index = 0
         self._triggered = False
         self._started_at = session.clock.now()
         self._initial: EnsembleView | None = None
         self._current: EnsembleView | None = None
+        self._targets = {"follower": "POD", "follower_node": "NODE", "cordoned_node": "NODE"}
+        """The names in the kubectl command. They follow the cluster until the step's action is applied."""
         with suppress(OSError, ValueError):
             self._lesson_index = int((session.settings.state_dir / PROGRESS_FILE).read_text("ascii")) % len(LESSONS)
 
     def on_mount(self) -> None:
         self._paint()
+
+    @on(events.Resize)
+    @on(events.Show)
+    @on(events.Hide)
+    def _move_toasts_above(self) -> None:
+        """Keep notifications from covering the instruction. They normally appear just above the key bar."""
+        for rack in self.screen.query("ToastRack"):
+            rack.styles.margin = (0, 0, 1 + (self.outer_size.height if self.display else 0), 0)
 
     @property
     def step(self) -> LessonStep | None:
@@ -73,6 +94,8 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         """
         self._current, self._initial = ensemble, self._initial or ensemble
         step, engine = self.step, self._session.engine
+        if step is not None and not self._triggered:
+            self._update_targets(find_targets(view, ensemble))
         if step is None or (step.action not in (None, "open-wizard") and not self._triggered):
             return
         maintained = (
@@ -91,6 +114,12 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             self._step_index, self._triggered = self._step_index + 1, False
             self._paint()
 
+    def _update_targets(self, targets: Mapping[str, str]) -> None:
+        command = self._kubectl_command
+        self._targets.update(targets)
+        if command != self._kubectl_command:
+            self._paint()
+
     def run_command(self, command: str) -> None:
         match command:
             case "next" | "back":
@@ -99,7 +128,7 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
                 self.display = not self.display
             case "copy":
                 get_app(self).copy_to_clipboard(self._kubectl_command)
-                self.notify("Copied kubectl's command.")
+                self.notify("Copied the kubectl command.")
             case _:
                 self._trigger_action()
 
@@ -117,14 +146,16 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
     @property
     def _kubectl_command(self) -> str:
         """The step's kubectl command. It targets the demo cluster, regardless of the user's current context."""
-        return command_hints.format_kubectl(*(self.step or LESSONS[self._lesson_index].steps[-1]).kubectl.split())
+        step = self.step or LESSONS[self._lesson_index].steps[-1]
+        return command_hints.format_kubectl(*step.kubectl.format_map(self._targets).split())
 
     def _trigger_action(self) -> None:
         step, current = self.step, self._current
         if step is None or step.action is None or current is None or self._triggered or not self.display:
             return
         if step.action != "repair" and not (is_healthy(current) and current.quorum.failure_tolerance):
-            self.notify("Wait until all members serve. b, then enter, repairs what is broken.", severity="warning")
+            message = "This step needs all members up. Wait, or press b and then enter to clear all faults."
+            self.notify(message, severity="warning")
             return
         if step.action == "open-wizard":  # It changes nothing, so it can be repeated.
             self._open_reboot_wizard(current)
@@ -140,7 +171,7 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         open_wizard(get_app(self), self._session, ensemble.key, options)
 
     async def _apply_action(self, action: LessonAction, current: EnsembleView) -> None:
-        followers = [member.pod for member in current.members if member.role is ServerMode.FOLLOWER]
+        followers = list_follower_pods(current)
         faults = {
             "kill": [("kill-member", pod.name) for pod in followers[:1]],
             "stop-node": [("stop-node", pod.node) for pod in followers[:1]],
@@ -156,17 +187,15 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
                 node = await cluster.get_node(pod.node)
                 cordoned = isinstance(node, Success) and isinstance(await cluster.cordon(node.value, True), Success)
                 if not cordoned or not isinstance(await cluster.evict(pod.key), Success):
-                    raise ZktuiError(f"The API server refused to drain {pod.node}.")
+                    raise ZktuiError(f"Cannot drain {pod.node}: the cordon or the eviction failed.")
         except ZktuiError as error:
             self._triggered = False
-            self.notify(f"{error} Press ! again.", severity="warning", markup=False)
+            self.notify(f"{error} Press ! to retry.", severity="warning", markup=False)
 
     def _paint(self) -> None:
         lesson, step, is_last = LESSONS[self._lesson_index], self.step, self._lesson_index == len(LESSONS) - 1
         self.set_title_spans(Span(f"Lesson {self._lesson_index + 1} of {len(LESSONS)}: {lesson.title}", Tone.KEY))
-        next_hint = (
-            "That was the last lesson. `b` breaks more; `q` ends it all." if is_last else "Press `>` for the next one."
-        )
+        next_hint = LAST_LESSON_HINT if is_last else "Press `>` for the next lesson."
         mark = (
             Span(f"▸ {self._step_index + 1}/{len(lesson.steps)} ", Tone.WAITING)
             if step
@@ -175,4 +204,6 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         parts = enumerate((step.instruction if step else next_hint).split("`"))
         instruction = to_content(mark, *(Span(text, Tone.KEY if n % 2 else Tone.STRONG) for n, text in parts))
         command = to_content(Span(self._kubectl_command, Tone.DIM))
-        self._body.update(Content("\n").join([to_content(lesson.explanation), instruction, command]))
+        self.set_class(step is not None and self._step_index > 0, "-later-step")
+        self._explanation.update(to_content(lesson.explanation))
+        self._body.update(Content("\n").join([instruction, command]))
