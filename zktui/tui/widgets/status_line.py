@@ -113,6 +113,9 @@ class StatusBar(Widget):
             self._lines = lines
             if height_changed:
                 self.styles.height = len(lines)
+                if self.is_attached:
+                    # After a scroll, Textual can miss that the widgets below have moved, and leave an old line there.
+                    self.call_after_refresh(self.screen.refresh)
             self.refresh(layout=height_changed)
 
     def render(self) -> Content:
