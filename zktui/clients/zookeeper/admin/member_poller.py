@@ -56,7 +56,7 @@ _REFUSAL_TIMEOUT = 0.2
 _TLS_RETRY_INTERVAL = 30.0
 """Seconds between TLS handshakes with a server that has never answered, once the quick retries are used up."""
 REFUSED_MESSAGE = "connection refused"
-LEADER_NOT_SERVING_NOTE = "the leader accepts no clients (leaderServes=no)"
+LEADER_NOT_SERVING_NOTE = "the leader accepts no clients (just elected, or leaderServes=no)"
 # Dial errors that prove that the pod was reached. After any other error, that is unknown.
 _POD_SIDE_ERRNOS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET})
 
