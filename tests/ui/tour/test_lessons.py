@@ -13,6 +13,7 @@ from msgspec import structs
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import work_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import ExecCommand
 from zktui.tui.app import ZktuiApp
@@ -60,7 +61,7 @@ async def test_every_step_fits_in_six_lines(session, snapshot):
     assert "\n".join(panels) == snapshot
 
 
-async def test_kubectl_command_names_the_member_that_is_killed(world, session):
+async def test_process_failure_lesson_names_the_killed_member_and_waits_until_it_is_ready(world, session):
     injector = FakeFaultInjector()
     async with run_lesson(session, 9, injector) as pilot:
         await wait_until(pilot, lambda: "exec zk-0 " in read_panel(pilot))
@@ -71,6 +72,12 @@ async def test_kubectl_command_names_the_member_that_is_killed(world, session):
         world.poll(ServerMode.LEADER, ServerMode.UNREACHABLE, ServerMode.FOLLOWER)
         await wait_until(pilot, lambda: "quorum 2/3" in read_screen(pilot))
         assert "exec zk-1 " in read_panel(pilot)
+        for ready, mark in ((False, "▸ 1/1"), (True, "✓ Done")):
+            world.upsert(SourceKind.PODS, world.make_pod(1, "node-2", restarts=1, ready=ready))
+            world.poll(ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER)
+            await wait_until(pilot, lambda: "quorum 3/3" in read_screen(pilot))
+            await wait_for_paint(pilot)
+            assert mark in read_panel(pilot)
 
 
 async def test_quorum_loss_lesson_leaves_the_advice_and_the_members_in_view(world, session):

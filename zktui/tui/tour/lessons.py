@@ -85,6 +85,12 @@ def _are_all_replaced(state: LessonState) -> bool:
     return is_healthy(state.current) and _get_pod_uids(state.current).isdisjoint(_get_pod_uids(state.initial))
 
 
+def _has_restarted_and_rejoined(state: LessonState) -> bool:
+    """Also require Ready pods, because the restart can be seen before a poll has noticed that the member is down."""
+    is_back = is_healthy(state.current) and all(member.pod.ready for member in state.current.members)
+    return is_back and _count_restarts(state.current) > _count_restarts(state.initial)
+
+
 def _build_screen_step(screen_name: str, instruction: str, kubectl: str) -> LessonStep:
     return LessonStep(instruction, kubectl, lambda state: state.screen_name == screen_name)
 
@@ -195,9 +201,7 @@ LESSONS = (
             LessonStep(
                 "Press `1`, then `!` to kill a follower's process. Watch it rejoin.",
                 "exec {follower} -- pkill java",
-                lambda state: (
-                    _count_restarts(state.current) > _count_restarts(state.initial) and is_healthy(state.current)
-                ),
+                _has_restarted_and_rejoined,
                 "kill",
             ),
         ),
