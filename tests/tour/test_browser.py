@@ -76,7 +76,7 @@ async def test_served_screen_works_in_browser(cluster, tls_flags, tmp_path):
             await call("Page.navigate", url=str(page_url))
             await wait_for_text(b"quorum 3/3")
             await call("Input.insertText", text="?")
-            await wait_for_text(b"Keys and marks")
+            await wait_for_text(b"Keys and symbols")
             (tmp_path / "page.png").write_bytes(base64.b64decode((await call("Page.captureScreenshot"))["data"]))
             await page.close()
     assert page_url.scheme == "https"

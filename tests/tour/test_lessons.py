@@ -8,12 +8,14 @@ import sys
 
 import pytest
 
-from tests.deadline import CLUSTER_DEADLINE
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.cluster import has_tool, wait_for
-from tests.scenarios.terminal import Terminal, move_cursor_to_node
+from tests.scenarios.terminal import Terminal, start_reviewed_plan
 from zktui.tui.tour.lessons import LESSONS
+from zktui.tui.tour.panel import LAST_LESSON_HINT, PROGRESS_FILE
 
 HEALTHY_TEXTS = ("quorum 3/3", "allows 1")
+PICKER_TITLE = "Select the nodes"
 
 
 def start_tour(tmp_path):
@@ -26,22 +28,147 @@ def start_tour(tmp_path):
     return Terminal([sys.executable, "-m", "zktui", "demo", "--lessons"], inherited_env | test_env, tmp_path, 80, 23)
 
 
-def complete_reboot_lesson(terminal):
+def press_and_wait(terminal, keys, *texts):
+    terminal.press(*keys.split())
+    return terminal.wait_for_text(*texts, deadline=CLUSTER_DEADLINE)
+
+
+def answer_prompt(terminal, text, key):
+    terminal.wait_for_prompt(text, deadline=CLUSTER_DEADLINE)
+    terminal.press(key)
+
+
+def run_palette_command(terminal, query, title):
+    press_and_wait(terminal, ":", "Search for commands")
+    terminal.type(query)
+    terminal.wait_for_text(title, without="Maintain ", deadline=CLUSTER_DEADLINE)
+    terminal.press("Enter")
+
+
+def inject_fault(terminal, expected):
+    """Press `!` until `expected` appears. The fault is rejected until the previous lesson has settled."""
+    press_and_wait(terminal, "1", *HEALTHY_TEXTS)
+
+    def try_inject():
+        if expected in (screen := terminal.read_screen()):
+            return True
+        return terminal.press("!") if "quorum 3/3" in screen else None
+
+    wait_for(expected, try_inject, interval=1.0)
+
+
+def move_cursor_to_row(terminal, pattern):
+    """Move the cursor of the focused table down to the row that matches. The row may be scrolled out of view."""
+
+    def read_cursor_row():
+        # The cursor of the table behind a menu can be visible too, but not its row.
+        match = re.search(r"┃▸ (\w[^┃▁-█]*)", terminal.read_screen())
+        return match[1].strip() if match else ""
+
+    while not re.search(pattern, row := wait_for("the cursor", read_cursor_row, DEADLINE, 0.05)):
+        terminal.press("Down")
+        wait_for(f"the cursor to leave {row}", lambda: read_cursor_row() not in ("", row), DEADLINE, 0.05)
+
+
+def run_chapter_checks(terminal):
+    query = re.search(r"type (checks: \d+ \w+)", press_and_wait(terminal, "", "type checks: "))[1]
+    run_palette_command(terminal, query, f"Run {query}")
+
+
+def inspect_deployment(terminal):
+    press_and_wait(terminal, "1 Enter", "Container")
+    terminal.press("Escape")
+    run_chapter_checks(terminal)
+
+
+def create_znode(terminal):
+    press_and_wait(terminal, "3", "zookeeper")
+    press_and_wait(terminal, "Home C", "Create a znode")
+    terminal.press("hello", "Tab", "world", "Enter")
+
+
+def read_incident_summary(terminal):
+    press_and_wait(terminal, "2", "lines")
+    press_and_wait(terminal, "i", "Incident summary", "Timeline")
+    terminal.press("Escape")
+
+
+def restart_members(terminal):
+    run_palette_command(terminal, "restart", "Restart all members")
+    answer_prompt(terminal, "nothing changed yet", "Enter")
+    answer_prompt(terminal, "y restart", "y")
+    press_and_wait(terminal, "", "x stop")
+    press_and_wait(terminal, "", "✓ done")
+    terminal.press("Escape")
+
+
+def kill_follower(terminal):
+    inject_fault(terminal, "✓ Done")
+
+
+def drain_node(terminal):
+    press_and_wait(terminal, "", *HEALTHY_TEXTS)
+    press_and_wait(terminal, "m", PICKER_TITLE, "node-4")
+    terminal.press("Enter")
+    start_reviewed_plan(terminal)
+    answer_prompt(terminal, "DRAINED", "u")
+    answer_prompt(terminal, "DONE", "Enter")
+
+
+def inject_and_clear_fault(terminal):
+    inject_fault(terminal, "▸ 2/2")
+    terminal.press("!")
+
+
+def uncordon_forgotten_node(terminal):
+    inject_fault(terminal, "▸ 2/2")
+    command = re.compile(r"uncordon\s+(node-\d)")
+    node = command.search(press_and_wait(terminal, "n", command, "┏━ Nodes"))[1]
+    move_cursor_to_row(terminal, rf"{node} .*⊘")
+    press_and_wait(terminal, "Enter", "c uncordon")
+    terminal.press("c")
+    answer_prompt(terminal, f"Uncordon {node}?", "y")
+    press_and_wait(terminal, "", "c cordon")
+    terminal.press("Escape")
+
+
+def restore_quorum(terminal):
+    """Follow the banner's advice. The one member that it names must be enough for a quorum."""
+    inject_fault(terminal, "▸ 2/3")
+    advice = re.compile(r"Next: bring back (zk-\d)\.")
+    member = advice.search(press_and_wait(terminal, "", "Likely cause", advice, "Do not restart"))[1]
+    press_and_wait(terminal, "b", "active: frozen")
+    move_cursor_to_row(terminal, rf"thaw-member +{member}")
+    press_and_wait(terminal, "Enter", f"{member} is resumed")
+    press_and_wait(terminal, "Escape", "▸ 3/3", "quorum 2/3")
+    terminal.press("!")
+
+
+def reboot_all_nodes(terminal):
     """Reboot all four nodes. No key is pressed between the start of the run and its end."""
-    steps = [
-        ("", ("Reboot every node", *HEALTHY_TEXTS)),
-        ("!", ("Which nodes?",)),
-        ("e Enter", ("READY", "reboot-node=node-4", "Wait until rebooted")),
-        ("s", ("y start",)),
-        ("y", ("node 2 of 4",)),
-        ("", ("node 3 of 4",)),
-        ("", ("node 4 of 4",)),
-        ("", ("✔ DONE", "No node is left cordoned", "rebooted · kernel")),
-        ("Enter", ("That was the last lesson",)),
-    ]
-    for keys, texts in steps:
-        terminal.press(*keys.split())
-        terminal.wait_for_text(*texts, deadline=CLUSTER_DEADLINE)
+    press_and_wait(terminal, "", *HEALTHY_TEXTS)
+    press_and_wait(terminal, "!", PICKER_TITLE, "node-4")
+    terminal.press("e", "Enter")
+    start_reviewed_plan(terminal, "reboot-node=", "rebooted")
+    for finished in range(1, 4):
+        press_and_wait(terminal, "", f"{finished}/4 nodes")
+    terminal.wait_for_prompt("DONE", "4/4 nodes, all uncordoned", "kernel", deadline=CLUSTER_DEADLINE)
+    press_and_wait(terminal, "Enter", LAST_LESSON_HINT.partition(".")[0])
+
+
+SOLUTIONS = {
+    1: inspect_deployment,
+    **dict.fromkeys((2, 3, 5, 6, 10), run_chapter_checks),
+    4: create_znode,
+    7: read_incident_summary,
+    8: restart_members,
+    9: kill_follower,
+    11: drain_node,
+    **dict.fromkeys((12, 13), inject_and_clear_fault),
+    14: uncordon_forgotten_node,
+    15: restore_quorum,
+    16: reboot_all_nodes,
+}
 
 
 @pytest.mark.sample
@@ -55,95 +182,23 @@ def test_tour_starts_at_first_lesson(tmp_path):
         terminal.close()
 
 
-def test_every_lesson_can_be_completed(tmp_path):  # noqa: PLR0915  # one user, from the first key to the last
+@pytest.mark.parametrize(("first", "last"), [(1, 8), (9, 14), (15, len(LESSONS))])
+def test_lessons_can_be_completed_in_order(tmp_path, first, last):
+    progress = tmp_path / "zktui" / PROGRESS_FILE
+    progress.parent.mkdir(mode=0o700)
+    progress.write_text(str(first - 1))
     terminal = start_tour(tmp_path)
-    lesson_numbers = iter(range(2, len(LESSONS) + 1))
-
-    def press_and_wait(keys, *texts):
-        terminal.press(*keys.split())
-        return terminal.wait_for_text(*texts, deadline=CLUSTER_DEADLINE)
-
-    def run_palette_command(query, title):
-        press_and_wait(":", "Search for commands")
-        terminal.type(query)
-        wait_for(title, lambda: title in terminal.read_screen() and "Maintain " not in terminal.read_screen())
-        terminal.press("Enter")
-
-    def go_to_next_lesson():
-        press_and_wait("", "✓ Done")
-        assert "✓ Done" not in press_and_wait(">", f"Lesson {next(lesson_numbers)} of", "▸ 1/")
-
-    def complete_checks_lesson():
-        query = re.search(r"type (checks: \d+ \w+)", press_and_wait("", "type checks: "))[1]
-        run_palette_command(query, f"Run {query}")
-        go_to_next_lesson()
-
-    def inject_fault(expected):
-        """Press `!` until `expected` appears. The fault is rejected until the previous lesson has settled."""
-        press_and_wait("1", *HEALTHY_TEXTS)
-
-        def try_inject():
-            if expected in terminal.read_screen():
-                return True
-            return terminal.press("!") if "quorum 3/3" in terminal.read_screen() else None
-
-        wait_for(expected, try_inject, interval=1.0)
-
     try:
-        assert "kubectl --kubeconfig" in press_and_wait("", "Lesson 1 of", *HEALTHY_TEXTS)
-        press_and_wait("1 Enter", "Container")
-        press_and_wait("Escape")
-        for _ in range(3):
-            complete_checks_lesson()
-        press_and_wait("3", "zookeeper")
-        press_and_wait("Home C", "Create a znode")
-        press_and_wait("hello Tab world Enter")
-        go_to_next_lesson()
-        complete_checks_lesson()
-        complete_checks_lesson()
-        press_and_wait("2", "lines")
-        press_and_wait("i", "What happened")
-        press_and_wait("Escape")
-        go_to_next_lesson()
-        run_palette_command("restart", "Restart every member")
-        press_and_wait("", "s starts it")  # the footer shows the key before the review has enabled it
-        press_and_wait("s", "y restart")
-        press_and_wait("y", "x stop")
-        press_and_wait("", "r read again")
-        press_and_wait("Escape")
-        go_to_next_lesson()
-        inject_fault("✓ Done")
-        go_to_next_lesson()
-        complete_checks_lesson()
-        press_and_wait("", *HEALTHY_TEXTS)
-        press_and_wait("m", "Which nodes?")
-        press_and_wait("Space Enter", "READY")
-        press_and_wait("s", "Drain")
-        press_and_wait("y", "YOURS")
-        press_and_wait("u", "DONE")
-        press_and_wait("Enter")
-        go_to_next_lesson()
-        for _ in range(2):
-            inject_fault("▸ 2/2")
-            press_and_wait("!")
-            go_to_next_lesson()
-        inject_fault("▸ 2/2")
-        node = re.search(r"(node-\d) +.*⊘", press_and_wait("n z", "⊘ cordoned", "node-4"))[1]
-        move_cursor_to_node(terminal, node)
-        press_and_wait("Enter", "c uncordon")
-        press_and_wait("c", f"Uncordon {node}?")
-        press_and_wait("y", "c cordon")
-        press_and_wait("Escape")
-        go_to_next_lesson()
-        inject_fault("▸ 2/2")
-        press_and_wait("b", "broken now: frozen")
-        press_and_wait("Enter", "in this rehearsal")
-        press_and_wait("Escape")
-        go_to_next_lesson()
-        complete_reboot_lesson(terminal)
-        press_and_wait("<", f"Lesson {len(LESSONS) - 1} of")
-        press_and_wait("q")
+        press_and_wait(terminal, "", *HEALTHY_TEXTS)
+        for number in range(first, last + 1):
+            terminal.wait_for_text(f"Lesson {number} of", "▸ 1/", without="✓ Done")
+            SOLUTIONS[number](terminal)
+            press_and_wait(terminal, "", "✓ Done")
+            terminal.press(">")
+        press_and_wait(terminal, "", f"Lesson {last % len(LESSONS) + 1} of")
+        press_and_wait(terminal, "<", f"Lesson {last} of")
+        terminal.press("q")
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0
-        assert (tmp_path / "zktui" / "lesson").read_text() == str(len(LESSONS) - 2)
+        assert progress.read_text() == str(last - 1)
     finally:
         terminal.close()
