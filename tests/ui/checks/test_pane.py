@@ -332,3 +332,14 @@ def test_no_title_is_truncated_at_120_columns() -> None:
     titles = [check.title for check in (*report.checks, *report.skipped)]
     assert len(titles) > 40
     assert [title for title in titles if len(title) > 39] == []
+
+
+async def test_running_one_chapter_selects_it(world: FakeWorld, session: Session) -> None:
+    async with ZktuiApp(session).run_test(size=NARROW) as pilot:
+        await run_checks_in_pane(pilot, world)
+        get_pane(pilot).run_checks((Chapter.NODE_FAILURE,))
+        await wait_until(pilot, lambda: not get_pane(pilot).is_checking)
+        await wait_for_paint(pilot)
+        grid = get_pane(pilot).query_one(ChecksGrid)
+        assert grid.cursor_uid == check_rows.get_heading_uid(Chapter.NODE_FAILURE)
+        assert Chapter.NODE_FAILURE.heading in "".join(read_screen(pilot).splitlines()[: grid.region.bottom])

@@ -217,6 +217,8 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._active_run = ActiveCheckRun(self._view.key, tuple(chapters), self._clock.now())
         self.run_worker(partial(self._inspect, self._view, self._active_run), name="checks", exclusive=True)
         self._paint()
+        if len(chapters) == 1:
+            self._select_chapter(*chapters)
         self.refresh_bindings()
 
     async def _inspect(self, view: EnsembleView, active_run: ActiveCheckRun) -> None:
@@ -228,6 +230,13 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             self._active_run = None
         self._paint()
         self.refresh_bindings()
+
+    def _select_chapter(self, chapter: Chapter) -> None:
+        """Move the cursor to the chapter's heading, unless it is already in that chapter."""
+        if self._selected_chapter is not chapter and self._grid.move_to(uid := rows.get_heading_uid(chapter)):
+            # Put the heading at the top, so that its checks appear below it.
+            line = [row.uid for row in self._grid.rows].index(uid)
+            self.call_after_refresh(self._grid.scroll_to, y=line, animate=False, force=True)
 
     # -- keys
 

@@ -10,6 +10,7 @@ from textual.app import ComposeResult, SystemCommand
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
+from textual.geometry import Size
 from textual.screen import Screen
 from textual.widgets import Static
 
@@ -177,6 +178,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
+        self._set_size_classes(get_app(self).size)  # the first frame can be painted before the first resize
         self.add_cleanup(self._painter.subscribe(self._paint))
         if self._empty_state is None:
             self._ensemble_pane.grid.focus()
@@ -355,10 +357,12 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     # -- layout
 
+    def _set_size_classes(self, size: Size) -> None:
+        self.set_class(size.width < MIN_SPLIT_SIZE[0] or size.height < MIN_SPLIT_SIZE[1], "-tabbed")
+        self.set_class(size.height >= TALL_HEIGHT, "-tall")
+
     def on_resize(self, event: events.Resize) -> None:
-        tabbed = event.size.width < MIN_SPLIT_SIZE[0] or event.size.height < MIN_SPLIT_SIZE[1]
-        self.set_class(tabbed, "-tabbed")
-        self.set_class(event.size.height >= TALL_HEIGHT, "-tall")
+        self._set_size_classes(event.size)
         self._update_pane_visibility()
         self._paint(self._painter.view)
 
