@@ -139,7 +139,7 @@ def test_rollout_of_five_voters_replaces_frozen_member_first(empty_cluster: Scen
             empty_cluster, shape, "rollout", "restart", *QUICK_FLAGS, "--override", "zk", "--timeout", "5s"
         )
         assert blocked.code == EXIT_NO_GO, blocked
-        assert "3 of 5 serve without zk-4, majority is 3 and 1 to spare" in blocked.out, blocked
+        assert all(text in blocked.out for text in ("zk-4", "3/5 up", "1 spare")), blocked
         assert list_uids(empty_cluster, shape) == before
 
         on_delete = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 
@@ -50,8 +51,9 @@ def test_status_agrees_with_kubectl(cluster: ScenarioCluster) -> None:
 def test_status_text_shows_quorum_and_pdb(cluster: ScenarioCluster) -> None:
     result = cluster.zktui("status")
     assert result.code == 0
-    assert "default/zk   quorum, 3/3 voters serve, can lose 1 more member" in result.out
-    assert "zk-pdb allows 1 (3 healthy, 2 needed, 3 expected)" in result.out
+    assert re.search(rf"default/zk .*3/3 up, leader {cluster.read_ensemble()['leader']}\b", result.out), result
+    (pdb_line,) = (line for line in result.out.splitlines() if "zk-pdb" in line)
+    assert re.findall(r"\d+", pdb_line) == ["1", "3", "2", "3"], "allowed disruptions; healthy, required, expected pods"
     assert result.err == ""
 
 

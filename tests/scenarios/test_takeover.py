@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
-from tests.scenarios.terminal import Terminal, move_cursor_to_node
+from tests.scenarios.terminal import Terminal, open_review, start_reviewed_plan
 from tests.scenarios.test_resume import (
     find_holding_run,
     find_newest_run,
@@ -20,6 +21,7 @@ from tests.scenarios.test_resume import (
     shorten_lease,
 )
 from tests.scenarios.waits import index_members, read_nodes, wait_for_healthy, wait_for_serving
+from zktui.maintenance.resume.document import UnfinishedState
 
 WRONG_RUN_ID = "19700101-000000-0000"
 
@@ -33,19 +35,14 @@ def start_tui_as(cluster: ScenarioCluster, user: str, folder: Path) -> Terminal:
 def drain_by_keys(terminal: Terminal, node: str, note: str) -> None:
     """Start a run for this node from the main screen, adding a note in the review."""
     terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
-    terminal.press("m")
-    terminal.wait_for_text("Which nodes?", node)
-    move_cursor_to_node(terminal, node)
-    terminal.press("Space", "Enter")
+    open_review(terminal, node)
     terminal.wait_for_text("READY")
     terminal.press("n")
-    terminal.wait_for_text("wherever this run is listed")
+    terminal.wait_for_text("Shown in the journal")
     terminal.type(note)
     terminal.press("Enter")
-    terminal.wait_for_text(f"note  {note}")
-    terminal.press("s")
-    terminal.wait_for_text(f"Drain {node}?", note)
-    terminal.press("y")
+    terminal.wait_for_text(f"Note: {note}")
+    start_reviewed_plan(terminal, node, note)
 
 
 def wait_for_pod_deletion(cluster: ScenarioCluster, user: str, pod: str) -> str:
@@ -91,15 +88,15 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
         shorten_lease(api)
 
         bob = start_tui_as(cluster, "bob", folder)
-        bob.wait_for_text("HELD", "ann@", "Its lease expires in", run_id, "new disk", node)
-        bob.wait_for_text("UNATTENDED", "resume:", deadline=CLUSTER_DEADLINE)
+        bob.wait_for_text(UnfinishedState.LOCKED.value, "ann@", "Lease expires in", run_id, "new disk", node)
+        bob.wait_for_text(UnfinishedState.INTERRUPTED.value, deadline=CLUSTER_DEADLINE)
         bob.press("r")
-        bob.wait_for_text("Resume this run?", "may still be working on it", f"type {run_id} to resume it")
+        bob.wait_for_prompt("Resume this run?", re.compile(r"ann@\S+ may still"), f"Type {run_id}")
         assert_wrong_run_id_is_rejected(bob)
         bob.type(run_id)
-        bob.wait_for_text("enter resume it")
+        bob.wait_for_text(f"> {run_id}")
         bob.press("Enter")
-        bob.wait_for_text("YOURS", f"{node} is drained", "new disk", deadline=CLUSTER_DEADLINE)
+        bob.wait_for_text(re.compile(rf"DRAINED +{node}"), "new disk", deadline=CLUSTER_DEADLINE)
         new_uid = index_members(wait_for_serving(cluster))[victim["pod"]]["uid"]
         evicted_uids = list_evicted_uids(read_journal(cluster.folder / "ann", run_id))
         evicted_uids += list_evicted_uids(read_journal(cluster.folder / "bob", run_id, 2))
@@ -109,11 +106,11 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
 
         # On the same machine the process is known to be dead, so no run ID and no waiting are needed.
         bob_again = start_tui_as(cluster, "bob", folder)
-        bob_again.wait_for_text("UNATTENDED", "bob@", "from this machine", f"Hold {node}")
+        bob_again.wait_for_text(UnfinishedState.INTERRUPTED.value, "bob@", "process exited", re.compile(rf"{node} +on hold"))
         bob_again.press("a")
-        bob_again.wait_for_text("End this run?", f"{node} stays cordoned")
+        bob_again.wait_for_prompt("Discard this run?", f"{node} stays cordoned")
         bob_again.press("y")
-        bob_again.wait_for_text("ABORTED", f"kubectl uncordon {node}")
+        bob_again.wait_for_prompt("ABORTED", f"kubectl uncordon {node}")
         assert read_nodes(cluster)[node]["unschedulable"] is True, "an abort must not uncordon the node"
         bob_again.press("Enter")
         bob_again.wait_for_text("Znodes", "quorum 3/3")

@@ -24,6 +24,10 @@ def wait_for_plan(cluster, shape, node, *options):
     return wait_for("a healthy ensemble", read_plan)
 
 
+def list_journal_codes(result):
+    return [event.get("data", {}).get("code") for event in result.json_lines()]
+
+
 def test_single_server_with_log_outside_volume_requires_acknowledgment(empty_cluster, folder):
     shape = make_single_server_shape(dataLogDir="/txn")
     with deploy_shape(empty_cluster, shape, folder):
@@ -34,11 +38,11 @@ def test_single_server_with_log_outside_volume_requires_acknowledgment(empty_clu
         maintain = ("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT_WAIT_FLAGS)
         rejected = empty_cluster.zktui(*maintain)
         assert rejected.code == EXIT_NO_GO, rejected
-        assert "/txn is on no volume" in rejected.out
+        assert "/txn is not on a volume" in rejected.out
         assert list_pods(empty_cluster, shape)[0]["metadata"]["uid"] == pod["metadata"]["uid"]
-        accepted = empty_cluster.zktui(*maintain, "--acknowledge", code)
+        accepted = empty_cluster.zktui(*maintain, "--acknowledge", code, "-o", "jsonl")
         assert accepted.code == 0, accepted
-        assert "lost data, as acknowledged" in accepted.out
+        assert "data-loss-accepted" in list_journal_codes(accepted), accepted
 
 
 def test_single_server_with_data_on_pvc_keeps_data(empty_cluster, folder):
@@ -47,9 +51,10 @@ def test_single_server_with_data_on_pvc_keeps_data(empty_cluster, folder):
         node = list_pods(empty_cluster, shape)[0]["spec"]["nodeName"]
         assert wait_for_plan(empty_cluster, shape, node, "--accept-outage")["go"]
         assert empty_cluster.zktui("-n", shape.name, "znode", "create", "/kept", "data").code == 0
-        result = empty_cluster.zktui("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT_WAIT_FLAGS)
+        maintain = ("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT_WAIT_FLAGS)
+        result = empty_cluster.zktui(*maintain, "-o", "jsonl")
         assert result.code == 0, result
-        assert "lost data" not in result.out
+        assert "data-loss-accepted" not in list_journal_codes(result)
         assert "kept" in empty_cluster.zktui("-n", shape.name, "znode", "ls", "/").out
 
 

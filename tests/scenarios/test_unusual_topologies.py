@@ -166,18 +166,18 @@ def test_standalone_servers_and_split_brain_are_reported(empty_cluster: Scenario
     separate = make_shape("split", make_zoo_cfg({}, clientPort="2181"))
     lines = {n + 1: f"{format_host('split', n)}:{PEER_PORTS}" for n in range(3)}
     with deploy_shape(empty_cluster, separate, folder) as apply_shape:
-        message = "zk-0, zk-1 and zk-2 run in standalone mode: they are separate servers with separate data"
+        message = "zk-0, zk-1 and zk-2 run in standalone mode"
         wait_for("three separate servers", lambda: message in empty_cluster.zktui("-n", "split", "status").out)
         plan = empty_cluster.zktui(
             "-n", "split", "maintain", list_pods(empty_cluster, separate)[0]["spec"]["nodeName"], "--plan"
         )
         assert plan.code == EXIT_NO_GO, plan
-        assert "separate servers with separate data" in " ".join(plan.out.split())
-        assert "can't be read" not in plan.out, plan
+        assert message in " ".join(plan.out.split()), plan
+        assert "cannot read" not in plan.out.lower(), plan
 
         apply_shape(make_shape("split", make_zoo_cfg(lines, clientPort="2181")), 3)
         run_kubectl(empty_cluster, "-n", "split", "delete", "pod", "zk-1", "zk-2", "--wait=false")
         (ensemble,) = wait_for_voters(empty_cluster, 2, "-n", "split")
         (warning,) = ensemble["warnings"]
-        assert warning.startswith("zk-0 runs in standalone mode and holds separate data")
+        assert warning.startswith("zk-0 ") and "split brain" in warning
         assert warning in empty_cluster.zktui("-n", "split", "status").out

@@ -50,7 +50,7 @@ def test_no_eviction_while_only_three_of_five_voters_serve(empty_cluster: Scenar
         for name, node in before.values():
             plan = empty_cluster.zktui("-n", "grown", "maintain", node, "--plan")
             assert plan.code == EXIT_NO_GO, plan
-            assert name in plan.out and "3 of 5 voters serve" in plan.out
+            assert name in plan.out and "3/5 up" in plan.out, plan
         result = empty_cluster.zktui(
             "-n", "grown", "maintain", node, "--yes", "--timeout", "6", *SHORT_WAIT_FLAGS, "-o", "jsonl"
         )

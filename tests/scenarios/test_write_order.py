@@ -119,9 +119,8 @@ def test_eviction_404_counts_as_deleted(cluster: ScenarioCluster, api: RawApiCli
             result = cluster.zktui(*drain, KUBECONFIG=str(proxy.kubeconfig))
     assert result.code == 0, result
     lines = result.json_lines()
-    messages = [line["text"] for line in lines if name in line.get("text", "")]
-    assert any("404" in text for text in messages), messages
-    assert f"{name} is gone" in messages
+    outcomes = [(line["kind"], line["data"]) for line in lines if line["kind"] in ("reply", "gone") and line["pod"] == name]
+    assert outcomes == [("reply", {"outcome": "gone"}), ("gone", {"evicted": True})], result
     assert len(proxy.find_requests(EVICT_REQUEST)) == 1
     assert (lines[-1]["status"], lines[-1]["cordoned"]) == ("done", [])
     wait_for_healthy(cluster)
@@ -131,10 +130,10 @@ def test_foreign_uncordon_during_drain_pauses_run(cluster: ScenarioCluster, api:
     """The node is uncordoned while a pod terminates. The run changes nothing more, and its abort undoes nothing."""
     node, previous_run = find_empty_node(cluster), find_newest_run(cluster.folder)
 
-    def list_pause_messages() -> list[str]:
+    def list_pauses() -> list[Any]:
         run_id = find_newest_run(cluster.folder)
         lines = read_journal(cluster.folder, run_id) if run_id != previous_run else []
-        return [line["text"] for line in lines if line["kind"] == "pause"]
+        return [line for line in lines if line["kind"] == "pause"]
 
     with (
         run_sleeper_pod(api, node, 60) as (_, path),
@@ -142,8 +141,9 @@ def test_foreign_uncordon_during_drain_pauses_run(cluster: ScenarioCluster, api:
     ):
         wait_for("the pod to start terminating", lambda: "deletionTimestamp" in api.get(path)["metadata"])
         api.patch(f"/api/v1/nodes/{node}", {"spec": {"unschedulable": None}})
-        messages = wait_for("the run to pause", list_pause_messages)
-        assert messages == [f"someone uncordoned {node} while it was drained. Resume to cordon it again"]
+        (pause,) = wait_for("the run to pause", list_pauses)
+        assert pause["data"]["code"] == "foreign-uncordon"
+        assert node in pause["text"]
         process.send_signal(signal.SIGINT)
         assert process.wait(CLUSTER_DEADLINE) == 130
     lines = read_journal(cluster.folder, find_newest_run(cluster.folder))

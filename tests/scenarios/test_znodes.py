@@ -26,7 +26,7 @@ def test_browser_distinguishes_null_from_empty_data(
     znodes.create(member, f"{base}/empty", b"")
     terminal = Terminal([sys.executable, "-m", "zktui"], cluster.build_env(), folder)
     try:
-        terminal.wait_for_text("quorum 3/3", "by zk-")
+        terminal.wait_for_text("quorum 3/3", "via zk-")
         terminal.press("3")
         terminal.wait_for_text("g go to")
         terminal.press("g")
@@ -59,7 +59,7 @@ def test_value_is_edited_in_external_editor_and_undone(
     editor.chmod(0o755)
     terminal = Terminal([sys.executable, "-m", "zktui"], {**cluster.build_env(), "EDITOR": str(editor)}, folder)
     try:
-        terminal.wait_for_text("quorum 3/3", "by zk-")
+        terminal.wait_for_text("quorum 3/3", "via zk-")
         terminal.press("3", "g")
         terminal.wait_for_text("go to /")
         terminal.type(base)
@@ -69,13 +69,13 @@ def test_value_is_edited_in_external_editor_and_undone(
         terminal.wait_for_text("editing here")
         terminal.type("white")
         terminal.press("Enter")
-        terminal.wait_for_text("-red", "+white")
+        terminal.wait_for_prompt("-red", "+white")
         assert znodes.get(member, base) == b"red\nwine"
         terminal.press("y")
         terminal.wait_for_text(f"{base} · text · v1")
         assert znodes.get(member, base) == b"white\nwine"
         terminal.press("U")
-        terminal.wait_for_text("Undo the last change?")
+        terminal.wait_for_prompt("Undo '", "y undo")
         terminal.press("y")
         terminal.wait_for_text(f"{base} · text · v2")
         assert znodes.get(member, base) == b"red\nwine"
