@@ -106,7 +106,9 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
 
         # On the same machine the process is known to be dead, so no run ID and no waiting are needed.
         bob_again = start_tui_as(cluster, "bob", folder)
-        bob_again.wait_for_text(UnfinishedState.INTERRUPTED.value, "bob@", "process exited", re.compile(rf"{node} +on hold"))
+        bob_again.wait_for_text(
+            UnfinishedState.INTERRUPTED.value, "bob@", "process exited", re.compile(rf"{node} +on hold")
+        )
         bob_again.press("a")
         bob_again.wait_for_prompt("Discard this run?", f"{node} stays cordoned")
         bob_again.press("y")

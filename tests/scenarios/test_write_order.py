@@ -119,7 +119,8 @@ def test_eviction_404_counts_as_deleted(cluster: ScenarioCluster, api: RawApiCli
             result = cluster.zktui(*drain, KUBECONFIG=str(proxy.kubeconfig))
     assert result.code == 0, result
     lines = result.json_lines()
-    outcomes = [(line["kind"], line["data"]) for line in lines if line["kind"] in ("reply", "gone") and line["pod"] == name]
+    pod_lines = [line for line in lines if line.get("pod") == name]
+    outcomes = [(line["kind"], line["data"]) for line in pod_lines if line["kind"] in ("reply", "gone")]
     assert outcomes == [("reply", {"outcome": "gone"}), ("gone", {"evicted": True})], result
     assert len(proxy.find_requests(EVICT_REQUEST)) == 1
     assert (lines[-1]["status"], lines[-1]["cordoned"]) == ("done", [])
