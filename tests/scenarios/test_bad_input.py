@@ -77,8 +77,10 @@ def test_invalid_yaml_kubeconfig_is_usage_error(folder: Path) -> None:
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_unknown_context_is_usage_error(folder: Path, command: tuple[str, ...]) -> None:
-    path = write_kubeconfig(folder, "http://127.0.0.1:9")
-    assert_one_line_error(run_zktui(folder, "--context", "prod", *command, kubeconfig=path), 2, "prod", "here")
+    with socket.socket() as sock:
+        sock.bind(("127.0.0.1", 0))
+        path = write_kubeconfig(folder, f"http://127.0.0.1:{sock.getsockname()[1]}")
+        assert_one_line_error(run_zktui(folder, "--context", "prod", *command, kubeconfig=path), 2, "prod", "here")
 
 
 @pytest.mark.parametrize("command", COMMANDS)

@@ -75,8 +75,8 @@ def test_healthy_ensemble_has_only_environment_warnings(healthy_checks: dict[str
         "sanity",
     }
     myid = checks["identity.myid"]
-    assert [(e["member"], e["message"]) for e in myid["evidence"]] == [
-        (f"zk-{n}", f"myid {n + 1}, as the configuration says") for n in range(3)
+    assert [(e["member"], e["message"].split()[:2]) for e in myid["evidence"]] == [
+        (f"zk-{n}", ["myid", str(n + 1)]) for n in range(3)
     ]
     assert "kubectl exec" in myid["byHand"]
     assert myid["patch"] == []
@@ -89,23 +89,23 @@ def test_chapter_can_be_selected_by_name_or_number(cluster: ScenarioCluster) -> 
     assert by_name.keys() == run_checks(cluster, "2").keys()
 
 
-def test_text_output_lists_checks_with_evidence(cluster: ScenarioCluster) -> None:
+def test_text_output_lists_passing_checks_only_when_verbose(cluster: ScenarioCluster) -> None:
     wait_for_healthy(cluster)
-    result = cluster.zktui("check", "identity")
-    assert (result.code, result.err) == (0, "")
-    assert result.out.splitlines()[:5] == [
-        "default/zk   4 pass",
-        "",
-        "2. Identity",
-        "  ✓ Host name is the pod's",
-        "      zk-0: its host name is zk-0, its ordinal 0",
-    ]
+    brief, verbose = cluster.zktui("check", "identity"), cluster.zktui("check", "identity", "--verbose")
+    for result in (brief, verbose):
+        assert (result.code, result.err) == (0, "")
+        assert result.out.splitlines()[0] == "default/zk: 4 passed"
+    assert "--verbose" in brief.out
+    for text in ("identity.hostname", "zk-0.zk-hs.default.svc.cluster.local"):
+        assert text in verbose.out
+        assert text not in brief.out
 
 
 def test_unknown_chapter_is_usage_error(cluster: ScenarioCluster) -> None:
     result = cluster.zktui("check", "weather")
     assert result.code == 2
-    assert "There is no chapter weather." in result.err
+    assert "weather" in result.err
+    assert "2 identity" in result.err, "the error must list the chapters"
 
 
 @contextmanager

@@ -28,33 +28,33 @@ def test_checks_pane_runs_filters_and_resizes_by_keys(
     try:
         terminal.wait_for_text("quorum 3/3", "follower")
         terminal.press("4")
-        terminal.wait_for_text("· not run  11 Maintenance", "Not run yet: c runs this chapter, r runs all.")
+        terminal.wait_for_text("· not run  11 Maintenance", "Not run yet")
         terminal.press("r")
         screen = terminal.wait_for_text(
-            "looked at", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
+            "Checked ", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
         )
         assert "✗" not in screen, "no check may fail on a healthy ensemble"
         terminal.press("End")
-        terminal.wait_for_text("11 Maintenance · maintenance.order", "first: zktui maintain", "lands on")
+        terminal.wait_for_text("(maintenance.order)", "zktui maintain", "can move to")
         with patch_nodes(api, "spec", {name: {"unschedulable": True} for name in list_spare_nodes(api, member_nodes)}):
             terminal.press("c")
-            terminal.wait_for_text("! warn", "nowhere to land", deadline=CLUSTER_DEADLINE)
+            terminal.wait_for_text(re.compile(r"! warn +11 Maintenance"), "Pending", without="can move to", deadline=CLUSTER_DEADLINE)
         terminal.resize(80, 24)
         terminal.wait_for_text("▸4 Checks", "! warn")
         terminal.press("/")
-        terminal.wait_for_text("filter: type words")
+        terminal.wait_for_text("Filter (")
         terminal.type("identity.myid")
         terminal.press("Enter")
-        terminal.wait_for_text("zk-2  myid 3, as the configuration says")
+        terminal.wait_for_text("zk-2: myid 3")
         terminal.press(":")
         terminal.wait_for_text("Search for commands")
         terminal.type("Run checks: 10")
         terminal.wait_for_text("zktui check 10")
         terminal.press("Enter")
         wait_for("the palette to close", lambda: "zktui check 10" not in terminal.read_screen(), DEADLINE)
-        terminal.wait_for_text("looked at")
+        terminal.wait_for_text("Checked ")
         terminal.press("?")
-        terminal.wait_for_text("Keys and marks")
+        terminal.wait_for_text("Keys and symbols")
         terminal.press("Escape", "q")
         assert terminal.wait_for_exit() == 0
     finally:

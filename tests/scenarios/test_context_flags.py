@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import socket
+from collections.abc import Generator
 from pathlib import Path
 from typing import Any
 
@@ -14,11 +16,18 @@ from tests.scenarios.waits import restore_cluster
 
 
 @pytest.fixture
-def two_context_kubeconfig(cluster: ScenarioCluster, folder: Path) -> Path:
+def refusing_server() -> Generator[str]:
+    with socket.socket() as sock:
+        sock.bind(("127.0.0.1", 0))  # bound and not listening: every connection is refused
+        yield f"http://127.0.0.1:{sock.getsockname()[1]}"
+
+
+@pytest.fixture
+def two_context_kubeconfig(cluster: ScenarioCluster, folder: Path, refusing_server: str) -> Path:
     """A kubeconfig whose current context points at a missing server, and whose `prod` points at the test cluster."""
     config: Any = yaml.safe_load(cluster.kubeconfig.read_text())
     config["contexts"] = [{**config["contexts"][0], "name": "prod"}]
-    config["clusters"].append({"name": "nowhere", "cluster": {"server": "http://127.0.0.1:1"}})
+    config["clusters"].append({"name": "nowhere", "cluster": {"server": refusing_server}})
     unreachable_context = {"cluster": "nowhere", "user": config["contexts"][0]["context"]["user"]}
     config["contexts"].append({"name": "staging", "context": unreachable_context})
     config["current-context"] = "staging"
@@ -36,6 +45,7 @@ def test_every_suggested_command_names_its_context(cluster: ScenarioCluster, two
     for args in (
         ("status",),
         ("check",),
+        ("check", "--verbose"),
         ("check", "-o", "json"),
         ("maintain", "--ensemble-nodes", "--plan", "--explain"),
         ("maintain", "node-4", "--plan", "-o", "json"),
@@ -57,7 +67,7 @@ def test_every_suggested_command_names_its_context(cluster: ScenarioCluster, two
     finally:
         restore_cluster(cluster)
     assert {label: lines for label, text in outputs.items() if (lines := find_bare_commands(text))} == {}
-    assert "- context prod, " in outputs["report"], "the report must name its context"
+    assert "Context: prod\n" in outputs["report"], "the report must name its context"
     undo = f"--context prod uncordon {member['node']}"
     assert all(undo in outputs[label] for label in ("maintain", "second plan", "runs last", "report"))
     assert "kubectl --context prod exec" in outputs["check -o json"]

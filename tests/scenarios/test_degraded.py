@@ -10,6 +10,7 @@ import pytest
 from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
 from tests.scenarios.faults import FaultInjector
 from tests.scenarios.terminal import Terminal
+from zktui.core.zookeeper.types import ServerMode
 
 
 @pytest.mark.sample
@@ -41,10 +42,11 @@ async def test_maintain_without_write_permission_changes_nothing(
 async def test_missing_events_permission_does_not_stop_run(injector: FaultInjector) -> None:
     injector.deny("create", "events")
     node = injector.get_node_name("zk-0")
-    result = await injector.zktui("maintain", node, "--yes", "--dwell", "2s")
+    result = await injector.zktui("maintain", node, "--yes", "--dwell", "2s", "-o", "jsonl")
     assert result.code == 0, result
-    assert result.out.count("could not be written") == 1, "the failure must be reported once"
-    assert "events" in next(line for line in result.out.splitlines() if "could not be written" in line)
+    failures = [event for event in result.json_lines() if event.get("data", {}).get("code") == "event-failed"]
+    assert len(failures) == 1, "the failure must be reported once"
+    assert "events" in failures[0]["text"]
     assert injector.list_cordoned_nodes() == []
 
 
@@ -61,14 +63,15 @@ async def test_frozen_leader_means_no_quorum_despite_followers(injector: FaultIn
         follower = next(m for m in observed["members"] if m["pod"] != ensemble["leader"])
         plan = await injector.zktui("maintain", follower["node"], "--plan")
         assert plan.code == 3, plan
-        assert "no-go" in plan.out
+        assert plan.out.startswith("Blocked"), plan
 
 
 async def test_status_reports_when_all_members_are_unresponsive(injector: FaultInjector) -> None:
     with injector.freeze("zk-0", "zk-1", "zk-2"):
         result = await injector.zktui("status")
         assert result.code == 3, result
-        assert "silent" in result.out
+        assert "NO QUORUM" in result.out
+        assert ServerMode.SILENT.label in result.out
         assert "Traceback" not in result.err
 
 
@@ -77,11 +80,11 @@ def test_tui_reports_terminal_below_minimum_size(cluster: ScenarioCluster, folde
         pytest.skip("tmux is not on the PATH")
     terminal = Terminal([sys.executable, "-m", "zktui"], cluster.build_env(), folder, 60, 19)
     try:
-        terminal.wait_for_text("too small: 60 x 19", "60 x 20")
+        terminal.wait_for_text("too small: 60x19", "60x20")
         terminal.resize(60, 20)
-        terminal.wait_for_text("quorum 3/3", "zk-pdb", "allows 1", "zk-0", "zk-1", "zk-2", without="too small")
+        terminal.wait_for_text("quorum 3/3", "PDB allows 1", "zk-0", "zk-1", "zk-2", without="too small")
         terminal.resize(59, 24)
-        terminal.wait_for_text("too small: 59 x 24")
+        terminal.wait_for_text("too small: 59x24")
         terminal.resize(120, 36)
         terminal.wait_for_text("Ensemble zk", "Nodes", "Znodes")
         terminal.press("q")

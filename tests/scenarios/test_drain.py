@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sys
 import uuid
 from pathlib import Path
@@ -12,7 +13,7 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import ScenarioCluster, has_tool
-from tests.scenarios.terminal import Terminal, move_cursor_to_node
+from tests.scenarios.terminal import Terminal, open_review, start_reviewed_plan
 from tests.scenarios.waits import SHORT_DWELL, index_members, read_nodes, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
 from zktui.clients.kube.connect import connect
@@ -127,21 +128,16 @@ def test_tui_drains_leader_node_by_keys(cluster: ScenarioCluster, znodes: ZnodeT
 
     terminal = Terminal([sys.executable, "-m", "zktui"], cluster.build_env(), folder)
     try:
-        terminal.wait_for_text("quorum 3/3", f"★ {leader['pod']}", "zk-pdb allows 1")
-        terminal.press("m")
-        terminal.wait_for_text("Which nodes?", leader["node"])
-        move_cursor_to_node(terminal, leader["node"])
-        terminal.press("Space", "Enter")
+        terminal.wait_for_text("quorum 3/3", f"★ {leader['pod']}", "allows 1")
+        open_review(terminal, leader["node"])
         terminal.wait_for_text("READY", "1 election", leader["pod"])
-        terminal.press("s")
-        terminal.wait_for_text(f"Drain {leader['node']}?")
-        terminal.press("y")
+        start_reviewed_plan(terminal, "Context: ")
         # The screen must show that the member is down, and then that it has rejoined.
-        terminal.wait_for_text("budget allows 0", f"{leader['pod']} is on its way")
-        terminal.wait_for_text("YOURS", f"{leader['node']} is drained", "quorum 3/3", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text(re.compile("0 +disruptions allowed"), f"◌ {leader['pod']}", "2/3 up")
+        terminal.wait_for_prompt("DRAINED", "3/3 up", deadline=CLUSTER_DEADLINE)
         assert read_nodes(cluster)[leader["node"]]["unschedulable"] is True
         terminal.press("u")
-        terminal.wait_for_text("DONE", "No node is left cordoned")
+        terminal.wait_for_text("DONE", "all uncordoned")
         terminal.press("Enter")
         terminal.wait_for_text("Znodes", "quorum 3/3")  # only the main screen shows "Znodes"
         terminal.press("q")

@@ -36,11 +36,11 @@ class ShellCase(NamedTuple):
 
 
 CASES = {
-    "no terminal": ShellCase("zktui > out; code=$?; test ! -s out && exit $code", 2, "no terminal, and"),
+    "no terminal": ShellCase("zktui > out; code=$?; test ! -s out && exit $code", 2, "needs a terminal"),
     "no terminal for the demo": ShellCase("zktui demo > out", 2, "zktui demo --serve"),
-    "ascii": ShellCase("zktui check deploy", 0, "  ok ", {"PYTHONIOENCODING": "ascii"}),
-    "ascii locale": ShellCase("zktui check deploy", 0, "  ok ", ASCII_LOCALE),
-    "latin-1": ShellCase("zktui check deploy", 0, "  ok ", {"PYTHONIOENCODING": "latin-1"}),
+    "ascii": ShellCase("zktui check deploy -v", 0, "  ok ", {"PYTHONIOENCODING": "ascii"}),
+    "ascii locale": ShellCase("zktui check deploy -v", 0, "  ok ", ASCII_LOCALE),
+    "latin-1": ShellCase("zktui check deploy -v", 0, "  ok ", {"PYTHONIOENCODING": "latin-1"}),
     "non-ascii names": ShellCase("zktui --kubeconfig jürgen --context küche where", 0, "küche"),
     "non-ascii names in an ascii locale": ShellCase(
         "zktui --kubeconfig jürgen --context küche where", 0, "k\\xfcche", ASCII_LOCALE
@@ -55,10 +55,10 @@ CASES = {
         "zktui maintain node-4 --plan --note $'\\xf6'", 2, "encoding of your terminal"
     ),
     "undecodable kubeconfig name": ShellCase("zktui --kubeconfig $'\\xfc' maintain node-4 --yes", 0, "Done"),
-    "closed stdin": ShellCase("zktui status <&-", 0, "quorum"),
+    "closed stdin": ShellCase("zktui status <&-", 0, "3/3 up"),
     "closed stdout": ShellCase("zktui status >&-", 0, ""),
     "all streams closed": ShellCase("zktui status <&- >&- 2>&-", 0, ""),
-    "prompt with closed streams": ShellCase("zktui maintain node-4 <&- >&-", 2, "no terminal to ask"),
+    "prompt with closed streams": ShellCase("zktui maintain node-4 <&- >&-", 2, "no terminal"),
     "stdout full": ShellCase("zktui status > /dev/full", 1, "No space left on device"),
     "stdout full for help": ShellCase("zktui --help > /dev/full", 1, "No space left on device"),
     "broken pipe": ShellCase("set -o pipefail; zktui status | true", 1, ""),
@@ -66,18 +66,18 @@ CASES = {
     "broken pipe during a run": ShellCase(
         "set -o pipefail; zktui maintain node-4 --yes | true; zktui runs last", 0, "done"
     ),
-    "unwritable temp directory": ShellCase("zktui status", 0, "quorum", {"TMPDIR": "/proc"}),
-    "unwritable state directory": ShellCase("zktui where", 0, "Nothing is unfinished", UNWRITABLE_STATE_DIR),
-    "unwritable state directory for a plan": ShellCase("zktui maintain node-4 --plan", 0, "go: ", UNWRITABLE_STATE_DIR),
+    "unwritable temp directory": ShellCase("zktui status", 0, "3/3 up", {"TMPDIR": "/proc"}),
+    "unwritable state directory": ShellCase("zktui where", 0, "No unfinished runs", UNWRITABLE_STATE_DIR),
+    "unwritable state directory for a plan": ShellCase("zktui maintain node-4 --plan", 0, "OK to drain", UNWRITABLE_STATE_DIR),
     "unwritable state directory for a run": ShellCase(
         "zktui maintain node-4 --yes", 3, "set XDG_STATE_HOME", {"XDG_STATE_HOME": "/proc"}
     ),
     "state directory is a file": ShellCase(
         "XDG_STATE_HOME=$PWD/jürgen zktui maintain node-4 --yes", 3, "Not a directory"
     ),
-    "disk full": ShellCase("ulimit -f 0; zktui maintain node-4 --yes", 1, "Nothing is left cordoned"),
+    "disk full": ShellCase("ulimit -f 0; zktui maintain node-4 --yes", 1, "No nodes left cordoned"),
     "kubeconfig is a directory": ShellCase("zktui --kubeconfig . status", 2, "Is a directory"),
-    "deleted working directory": ShellCase("mkdir a; cd a; rmdir ../a; zktui status", 0, "quorum"),
+    "deleted working directory": ShellCase("mkdir a; cd a; rmdir ../a; zktui status", 0, "3/3 up"),
 }
 
 
@@ -120,8 +120,8 @@ def run_shell(cluster: ScenarioCluster, folder: Path, line: str, environment: Ma
 
 
 def assert_no_crash(cluster: ScenarioCluster, result: CommandResult) -> None:
-    for marker in ("Traceback", "fault of zktui", "Exception ignored", "UnicodeEncodeError"):
-        assert marker not in result.out + result.err, result
+    for marker in ("traceback", "internal error", "exception ignored", "unicodeencodeerror"):
+        assert marker not in (result.out + result.err).lower(), result
     assert [file.read_text() for file in (cluster.folder / "state" / "zktui").glob("fault-*")] == []
 
 
