@@ -19,9 +19,10 @@ ENVIRONMENT_WARNINGS = {
     "storage.movable": "warn",
     "storage.room": "warn",
     "process-failure.exits": "warn",
+    "maintenance.start": "warn",
 }
 """Warnings that the test environment can cause: nodes without zones, node-local volumes, a shared disk that fills up,
-and servers that another scenario has killed.
+servers that another scenario has killed, and a spare node in the same zone as a member.
 """
 HEADLESS_SERVICE_PATH = "/api/v1/namespaces/default/services/zk-hs"
 
@@ -64,6 +65,8 @@ def filter_by_chapter(results: dict[str, str], *chapters: str) -> dict[str, str]
 def test_healthy_ensemble_has_only_environment_warnings(healthy_checks: dict[str, Any]) -> None:
     checks = healthy_checks
     assert find_not_passing(checks).items() <= ENVIRONMENT_WARNINGS.items()
+    warnings = [e["message"] for e in checks["maintenance.start"]["evidence"] if e["result"] != "pass"]
+    assert [text for text in warnings if "2 of 3 voters of default/zk in zone" not in text] == []
     assert {code.partition(".")[0] for code in checks} >= {
         "identity",
         "discovery",

@@ -38,7 +38,9 @@ def test_checks_pane_runs_filters_and_resizes_by_keys(
         terminal.wait_for_text("(maintenance.order)", "zktui maintain", "can move to")
         with patch_nodes(api, "spec", {name: {"unschedulable": True} for name in list_spare_nodes(api, member_nodes)}):
             terminal.press("c")
-            terminal.wait_for_text(re.compile(r"! warn +11 Maintenance"), "Pending", without="can move to", deadline=CLUSTER_DEADLINE)
+            terminal.wait_for_text(
+                re.compile(r"! warn +11 Maintenance"), "Pending", without="can move to", deadline=CLUSTER_DEADLINE
+            )
         terminal.resize(80, 24)
         terminal.wait_for_text("▸4 Checks", "! warn")
         terminal.press("/")

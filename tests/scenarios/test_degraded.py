@@ -71,7 +71,7 @@ async def test_status_reports_when_all_members_are_unresponsive(injector: FaultI
         result = await injector.zktui("status")
         assert result.code == 3, result
         assert "NO QUORUM" in result.out
-        assert ServerMode.SILENT.label in result.out
+        assert ServerMode.UNREACHABLE.label in result.out
         assert "Traceback" not in result.err
 
 

@@ -68,7 +68,9 @@ CASES = {
     ),
     "unwritable temp directory": ShellCase("zktui status", 0, "3/3 up", {"TMPDIR": "/proc"}),
     "unwritable state directory": ShellCase("zktui where", 0, "No unfinished runs", UNWRITABLE_STATE_DIR),
-    "unwritable state directory for a plan": ShellCase("zktui maintain node-4 --plan", 0, "OK to drain", UNWRITABLE_STATE_DIR),
+    "unwritable state directory for a plan": ShellCase(
+        "zktui maintain node-4 --plan", 0, "OK to drain", UNWRITABLE_STATE_DIR
+    ),
     "unwritable state directory for a run": ShellCase(
         "zktui maintain node-4 --yes", 3, "set XDG_STATE_HOME", {"XDG_STATE_HOME": "/proc"}
     ),
