@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import importlib
 import os
 import signal
 import sys
@@ -17,6 +18,8 @@ def main() -> int:
     try:
         atexit.register(lambda: code is None or _exit_immediately(code))  # registered first, so it runs last
         gc_tuning.defer_collection()
+        # If Ctrl-C interrupts msgspec's own import of datetime, msgspec ignores the error and later segfaults.
+        importlib.import_module("datetime")
         from zktui.cli import main as cli  # noqa: PLC0415  # inside the try, to catch Ctrl-C
 
         code = cli.main()
