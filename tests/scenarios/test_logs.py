@@ -99,9 +99,9 @@ def test_log_pane_announces_replacement_pod(cluster: ScenarioCluster, api: RawAp
     try:
         terminal.wait_for_text("quorum 3/3", "Logs  zk-0 zk-1 zk-2 · follow", "INFO")
         api.delete(f"{PODS_PATH}/{name}")
-        screen = terminal.wait_for_text(re.compile(rf"{name} has a new pod.*\(uid \w+\)"), deadline=CLUSTER_DEADLINE)
+        screen = terminal.wait_for_text(re.compile(rf"Pod {name} .*\(UID \w+\)"), deadline=CLUSTER_DEADLINE)
         uid = get_pod(api, name)["metadata"]["uid"]
-        assert f"(uid {uid[:8]})" in screen
+        assert f"(UID {uid[:8]})" in screen
         terminal.wait_for_text("quorum 3/3", deadline=CLUSTER_DEADLINE)
         terminal.press("q")
         assert terminal.wait_for_exit() == 0

@@ -41,7 +41,8 @@ def test_maintenance_repeats_no_write_after_lost_response(cluster: ScenarioClust
     assert len(proxy.find_requests(EVICT_REQUEST)) == 2, "one throttled and one accepted eviction"
     eviction_times = [line["time"] for line in lines if line["kind"] == "evict"]
     assert eviction_times[1] - eviction_times[0] >= RETRY_AFTER, "the retry must honor Retry-After"
-    messages = [line["text"] for line in lines if line["kind"] in ("reply", "note")]
-    assert any("429" in text and "try again later" in text for text in messages), messages
-    assert any("is cordoned, by this run" in text for text in messages), messages
+    throttled, lost = (line for line in lines if line["kind"] == "reply" and line.get("pod"))
+    assert (throttled["data"]["outcome"], lost["data"]["outcome"]) == ("throttled", "unknown")
+    assert "429" in throttled["text"] and "try again later" in throttled["text"], "the server's reply must be quoted"
+    assert "own-cordon-confirmed" in [line["data"]["code"] for line in lines if line["kind"] == "note"]
     assert list_replaced_members(before, wait_for_healthy(cluster)) == [victim["pod"]]

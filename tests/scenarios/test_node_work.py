@@ -134,7 +134,7 @@ def test_failure_without_terminal_exits_1_and_resume_tries_again(
     result = empty_node.maintain("--exec", gated.build(f"cat {shlex.quote(str(fixed))}", gated=False))
     assert (result.code, empty_node.is_cordoned) == (1, True), result
     assert f"{empty_node.name} | cat: " in result.out and "zktui resume" in result.err
-    assert "cat: " in Path(result.err.split("Output of the command: ")[1].splitlines()[0]).read_text()
+    assert "cat: " in Path(result.err.split("Command output: ")[1].splitlines()[0]).read_text()
 
     fixed.touch()
     assert cluster.zktui("resume", "--yes").code == 0
@@ -145,7 +145,7 @@ def test_terminal_offers_retry_and_continue(
     cluster: ScenarioCluster, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
     with open_terminal(cluster, "maintain", empty_node.name, "--exec", gated.build("exit 7", gated=False)) as terminal:
-        terminal.wait_for_text("run the command for each? Type yes")
+        terminal.wait_for_text("--exec command? Type yes")
         terminal.press("yes", "Enter")
         answer(terminal, "y")  # not a choice
         answer(terminal, "retry", 2)
@@ -163,7 +163,7 @@ def test_terminal_offers_to_leave_the_node_cordoned_and_go_on(
     command = gated.build(f"test {{node}} = {second}", gated=False)
     with open_terminal(cluster, "maintain", first, second, "--exec", command, "--yes", *SHORT_DWELL) as terminal:
         answer(terminal, "leave")
-        terminal.wait_for_text(f"{second} is next", without="Press Enter")
+        terminal.wait_for_text(f"Starting {second}", without="Press Enter")
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0
     assert empty_node.is_cordoned
     uncordon(api, first)
@@ -246,12 +246,12 @@ def test_doubled_enter_does_not_release_the_next_node(
     first, second = empty_node.name, cluster.find_member("follower")["node"]
     arguments = ("--exec", gated.build(gated=False), "--hold", "ask", "--yes", *SHORT_DWELL)
     with open_terminal(cluster, "maintain", first, second, *arguments) as terminal:
-        terminal.wait_for_text(f"{first} is drained. Press Enter", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text(f"{first} is ready for maintenance. Press Enter", deadline=CLUSTER_DEADLINE)
         assert gated.started == [first]
         terminal.press("Enter", "Enter")
-        terminal.wait_for_text(f"{second} is drained. Press Enter", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text(f"{second} is ready for maintenance. Press Enter", deadline=CLUSTER_DEADLINE)
         # A release would have been journaled long before the run prints its periodic status.
-        terminal.wait_for_text(f"{second} is held until you uncordon it")
+        terminal.wait_for_text(f"Holding {second}")
         assert (is_cordoned(api, first), is_cordoned(api, second)) == (False, True)
         terminal.press("Enter")
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0

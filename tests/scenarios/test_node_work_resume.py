@@ -72,7 +72,7 @@ def test_unknown_outcome_is_repeated_only_on_request(
     for arguments in ((), ("--exec", gated.build())):
         result = cluster.zktui("resume", "--yes", *arguments)
         assert (result.code, len(gated.started), empty_node.is_cordoned) == (3, 1, True), result
-        assert "in a terminal" in result.err
+        assert "needs a terminal" in result.err
 
     with open_terminal(cluster, "resume", "--yes") as terminal:
         terminal.wait_for_text("is unknown", "retry")
@@ -134,6 +134,7 @@ def test_abort_ends_the_command_that_survived(
 
     result = cluster.zktui("abort", "--yes")
 
-    assert result.code == 0 and "remote work may continue" in result.out and "zktui resume" not in result.err, result
+    assert result.code == 0 and "remote work may continue" in result.out.lower(), result
+    assert "zktui resume" not in result.err
     assert not is_group_alive(group) and empty_node.is_cordoned
     uncordon(api, empty_node.name)

@@ -38,7 +38,7 @@ def test_outage_in_progress_at_abort_is_reported_as_open(cluster: ScenarioCluste
         assert report["belowMajority"]["atMost"] is None
         assert [outage["over"] for outage in report["outages"] if outage["what"] == "below majority"][-1] is False
         markdown = cluster.zktui("runs", "last").out
-        assert "s at least, not over when the journal ended" in markdown
+        assert "at least" in markdown and "ongoing" in markdown, markdown
     finally:
         api.patch(STATEFUL_SET_PATH, {"spec": {"replicas": 3}})
         restore_cluster(cluster)

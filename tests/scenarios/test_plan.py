@@ -42,10 +42,10 @@ def test_plan_combines_named_nodes_with_selector_and_explains(cluster: ScenarioC
         "maintain", "node-1", "-l", "kubernetes.io/hostname in (node-2,node-3)", "--plan", "--explain"
     )
     assert result.code == 0, result
-    for expected in ("3 nodes in this order", "gates as of now:", "Step by step, as simulated:", "anti-affinity keeps"):
+    for expected in ("3 nodes", "Simulation", "Pre-eviction checks", "anti-affinity with zk-"):
         assert expected in result.out
     no_match = cluster.zktui("maintain", "-l", "zone=moon", "--plan")
-    assert no_match.code == 3 and "No node has the labels zone=moon" in no_match.err
+    assert no_match.code == 3 and "zone=moon" in no_match.err
 
 
 def test_ensemble_without_pdb_requires_acknowledgment(cluster: ScenarioCluster, api: RawApiClient) -> None:
@@ -79,7 +79,7 @@ def test_plan_rejects_member_covered_by_two_pdbs(cluster: ScenarioCluster, api: 
         (planned,) = plan.json()["nodes"][0]["members"]
         assert "two-budgets" in [finding["code"] for finding in planned["findings"]]
         rejected = cluster.zktui("maintain", member["node"], "--yes", *SHORT_DWELL)
-        assert rejected.code == 3 and "covered by more than one budget" in rejected.out
+        assert rejected.code == 3 and "(another, zk-pdb)" in rejected.out
     finally:
         api.delete(f"{PDBS_PATH}/another")
         api.wait_for_deletion(f"{PDBS_PATH}/another")

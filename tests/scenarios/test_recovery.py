@@ -56,7 +56,7 @@ def test_maintain_rejects_expired_quorum_certificate(empty_cluster: ScenarioClus
         maintain = ("-n", shape.name, "maintain", wait_for_all_serving(empty_cluster, shape))
         rejected = empty_cluster.zktui(*maintain, "--yes", "--accept-outage", *SHORT_WAIT_FLAGS)
         assert rejected.code == EXIT_NO_GO, rejected
-        assert "expired on 2023-11-14 22:13:20 UTC in /tls/store (zk-0, zk-1 and zk-2)" in rejected.out
+        assert "2023-11-14 22:13:20 UTC in /tls/store (zk-0, zk-1 and zk-2)" in rejected.out
         assert "SchedulingDisabled" not in run_kubectl(empty_cluster, "get", "nodes")
         accepted = empty_cluster.zktui(*maintain, "--plan", "--acknowledge", "expired-certificate")
         assert accepted.code == 0 and "expired on" in accepted.out, accepted

@@ -131,7 +131,7 @@ def assert_finished(cluster: ScenarioCluster, before: Any, victim: Any, run_id: 
         assert new[other]["uid"] == old[other]["uid"], f"{other} was also replaced"
     assert run_where(cluster, code=0)["runs"] == []
     assert_kubectl_sees_cordon(cluster, victim["node"], False)
-    assert f"run {run_id}" not in cluster.zktui("where").out
+    assert run_id not in cluster.zktui("where").out
 
 
 @pytest.mark.parametrize("kind", ["evict", "gone"])
@@ -159,7 +159,7 @@ def test_run_killed_during_drain_is_found_and_resumed(
     assert_kubectl_sees_cordon(cluster, victim["node"], True)
     where_result = cluster.zktui("where")
     assert where_result.code == 3
-    for text in (run_id, "is gone", "To continue: zktui resume", f"kubectl uncordon {victim['node']}", "new kernel"):
+    for text in (run_id, "exited", f"zktui resume {run_id}", f"kubectl uncordon {victim['node']}", "new kernel"):
         assert text in where_result.out, where_result.out
     plan = cluster.zktui("maintain", victim["node"], "--plan", "-o", "json")
     assert plan.code == 3, "an unfinished run must block a new one"
@@ -241,7 +241,7 @@ def test_takeover_from_another_machine_requires_run_id(cluster: ScenarioCluster,
 
     result = cluster.zktui("resume", "--take-over", run_id, "-o", "jsonl", XDG_STATE_HOME=elsewhere)
 
-    assert "Watching its lease" in result.err
+    assert "Lease to expire" in result.err
     assert_finished(cluster, before, victim, run_id, result)
     evicted_uids = list_evicted_uids(read_journal(cluster.folder, run_id))
     evicted_uids += list_evicted_uids(read_journal(cluster.folder / "elsewhere", run_id, 2))
@@ -264,7 +264,7 @@ def test_live_run_cannot_be_taken_over(cluster: ScenarioCluster) -> None:
         (unfinished,) = run_where(cluster)["runs"]
         assert (unfinished["free"], unfinished["wait"]) == (False, None)
         rejected = cluster.zktui("resume", "--take-over", unfinished["run"])
-        assert rejected.code == 3 and "under way" in rejected.err
+        assert rejected.code == 3 and "active on this machine" in rejected.err
         os.kill(process.pid, signal.SIGINT)
         assert process.wait(DEADLINE) == 130
     # The interrupted run recorded its cordon, so resuming it uncordons the node.

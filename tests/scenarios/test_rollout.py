@@ -64,8 +64,7 @@ def test_rolling_update_and_undo(cluster: ScenarioCluster, api: RawApiClient, zn
     revisions = list_revision_numbers(cluster)
 
     assert patch_container(cluster, ("resources/requests/cpu", "0.3")) == "statefulset.apps/zk patched\n"
-    plan = wait_for("the update to begin", lambda: find_no_go_plan(cluster), DEADLINE)
-    assert "update" in plan.lower()
+    wait_for("the update to block a plan", lambda: is_plan_blocked_by_update(cluster), DEADLINE)
     output = kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=240s")
     new = api.get(STATEFUL_SET_PATH)["status"]["updateRevision"]
     assert new != old
@@ -95,10 +94,9 @@ def list_revision_numbers(cluster: ScenarioCluster) -> list[int]:
     return [int(line.split()[0]) for line in lines if line[:1].isdigit()]
 
 
-def find_no_go_plan(cluster: ScenarioCluster) -> str | None:
-    """Return the text of the plan for three nodes if it is a no-go, else None."""
-    result = cluster.zktui("maintain", "node-1", "node-2", "node-3", "--plan")
-    return result.out if result.code == 3 and "no-go" in result.out else None
+def is_plan_blocked_by_update(cluster: ScenarioCluster) -> bool:
+    result = cluster.zktui("maintain", "node-1", "node-2", "node-3", "--plan", "-o", "json")
+    return result.code == 3 and ("stop", "updating") in [(f["level"], f["code"]) for f in result.json()["findings"]]
 
 
 @pytest.mark.usefixtures("restored_template")
@@ -131,7 +129,7 @@ def test_failing_probes_stop_update_at_one_member_until_undo(cluster: ScenarioCl
     assert ("Killing", kill_message) in events
     status = api.get(PDB_PATH)["status"]
     assert (status["currentHealthy"], status["desiredHealthy"], status["disruptionsAllowed"]) == (2, 2, 0)
-    assert find_no_go_plan(cluster) is not None
+    assert is_plan_blocked_by_update(cluster)
     output = kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=2s", code=1)
     assert "Waiting for" in output
     current, old = index_members(cluster.read_ensemble()), index_members(before)

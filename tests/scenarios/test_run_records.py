@@ -74,7 +74,7 @@ def assert_matches_api(cluster: ScenarioCluster, api: RawApiClient, report: Any,
         assert (move["uid"], move["from"]) == (before[name]["uid"], before[name]["node"])
         assert pod["metadata"]["uid"] != move["uid"]
         assert move["to"] == pod["spec"]["nodeName"]
-        assert move["replies"] == [f"evict {name}: 201"]
+        assert move["replies"] == [f"Eviction of {name} accepted"]
         assert move["evicted"] < move["gone"] < move["verified"]
     assert not [node for node in read_nodes(cluster).values() if node["unschedulable"]]
     assert api.get(LEASE_PATH)["spec"].get("holderIdentity", "") == ""
@@ -111,7 +111,7 @@ def assert_report_files(cluster: ScenarioCluster, report: Any) -> None:
     runs = Path(cluster.build_env()["XDG_STATE_HOME"]) / "zktui" / "runs"
     text = (runs / f"{report['run']}.md").read_text()
     assert text == cluster.zktui("runs", report["run"]).out
-    assert report["notes"][0] in text and "| left cordoned | none |" in text
+    assert report["notes"][0] in text and "Left cordoned: none" in text
     lines = [json.loads(line) for line in (runs / f"{report['run']}.report.jsonl").read_text().splitlines()]
     assert (lines[0]["run"], lines[0]["membersMoved"]) == (report["run"], 2)
     newest = cluster.zktui("runs", "-o", "json").json()["runs"][0]
