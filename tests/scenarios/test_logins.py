@@ -114,7 +114,7 @@ def test_tui_shows_login_advice_and_recovers_after_login(cluster: ScenarioCluste
             terminal.wait_for_text("quorum 3/3")
             expired.touch()
             proxy.token_first_seen.update(dict.fromkeys(proxy.token_first_seen, -math.inf))
-            terminal.wait_for_text("quorum unknown", "(401)", "my-company-production)")
+            terminal.wait_for_text("quorum unknown", "(401)", "my-company-production")
             expired.unlink()
             terminal.wait_for_text("quorum 3/3", without="(401)", deadline=CLUSTER_DEADLINE)
             terminal.press("q")
