@@ -8,6 +8,7 @@ import re
 import shlex
 import signal
 import subprocess
+import time
 import uuid
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -15,6 +16,12 @@ from pathlib import Path
 from tests.deadline import DEADLINE
 from tests.scenarios.cleanup import CleanupGuard
 from tests.scenarios.cluster import wait_for
+from zktui.tui.maintenance.key_guard import OPENING_DELAY
+from zktui.tui.maintenance.review import ENTER_DELAY
+from zktui.tui.widgets.type_ahead import REPEAT_INTERVAL
+
+KEY_GUARD_PERIOD = max(OPENING_DELAY, ENTER_DELAY, REPEAT_INTERVAL) + 0.1
+"""The seconds after which a new screen accepts every key."""
 
 
 class Terminal:
@@ -77,6 +84,17 @@ class Terminal:
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.read_screen()}") from None
 
+    def wait_for_prompt(
+        self, *texts: str | re.Pattern[str], without: str | None = None, deadline: float = DEADLINE
+    ) -> str:
+        """Wait for the texts, and then until the screen accepts keys that change the cluster. Return the screen.
+
+        The guards against typing ahead are timers that the screen does not show, so this has to wait for a period.
+        """
+        self.wait_for_text(*texts, without=without, deadline=deadline)
+        time.sleep(KEY_GUARD_PERIOD)
+        return self.wait_for_text(*texts, without=without)
+
     def wait_for_exit(self, deadline: float = DEADLINE) -> int:
         screen = self.wait_for_text("EXIT-CODE", deadline=deadline)
         code = int(screen.split("EXIT-CODE")[1].split()[0])
@@ -104,18 +122,37 @@ class Terminal:
 
 
 def move_cursor_to_node(terminal: Terminal, node: str) -> None:
-    """Move the cursor down to this node in the wizard's node list, checking the screen after each key."""
+    """Move the cursor to this node in a list of nodes, checking the screen after each key."""
 
     def read_cursor_node() -> str:
-        # A selected node has a mark between the cursor and its name.
-        match = re.search(r"^▸\W*([\w.-]+)", terminal.read_screen(), re.MULTILINE)
+        # The list may have a frame, and a selected node has a mark between the cursor and its name.
+        match = re.search(r"^[┃│]?▸\W*([\w.-]+)", terminal.read_screen(), re.MULTILINE)
         return match[1] if match is not None else ""
 
     while (current := wait_for("the cursor", read_cursor_node, DEADLINE, 0.05)) != node:
-        terminal.press("Down")
+        above_cursor = re.split(r"^[┃│]?▸", terminal.read_screen(), maxsplit=1, flags=re.MULTILINE)[0]
+        terminal.press("Up" if re.search(rf"^\W*{re.escape(node)} ", above_cursor, re.MULTILINE) else "Down")
         wait_for(
             f"the cursor to leave {current}",
             lambda previous=current: read_cursor_node() not in ("", previous),
             DEADLINE,
             0.05,
         )
+
+
+def open_review(terminal: Terminal, *nodes: str) -> None:
+    """Open the wizard from the main screen, select these nodes, and go on to the review."""
+    terminal.press("m")
+    terminal.wait_for_text("Select the nodes to drain", *nodes)
+    for node in nodes:
+        move_cursor_to_node(terminal, node)
+        terminal.press("Space")
+    terminal.press("Enter")
+
+
+def start_reviewed_plan(terminal: Terminal, *texts: str) -> None:
+    """Start the plan in the review, and confirm with `y` once the dialog shows the texts."""
+    terminal.wait_for_prompt("READY")
+    terminal.press("Enter")
+    terminal.wait_for_prompt("Start maintenance?", *texts)
+    terminal.press("y")
