@@ -17,7 +17,7 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e.quorum_monitor import query_srvr
 from tests.e2e.quorum_stats import LEADER_MODES, SERVING_MODES
 from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
-from tests.scenarios.terminal import Terminal, move_cursor_to_node
+from tests.scenarios.terminal import Terminal, open_review
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
 STABILIZATION_SECONDS = 10.0
@@ -201,21 +201,15 @@ def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
     terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder, 160, 45)
     try:
         terminal.wait_for_text("quorum 3/3", "allows 1", deadline=CLUSTER_DEADLINE)
-        terminal.press("m")
-        terminal.wait_for_text("Which nodes?", *NODES)
-        for node in NODES:
-            move_cursor_to_node(terminal, node)
-            terminal.press("Space")
-        terminal.wait_for_text("4 nodes, 3 members to move")
-        terminal.press("Enter")
+        open_review(terminal, *NODES)
         # The neighbour pods belong to a DaemonSet, and ignoring those is the first option.
-        terminal.wait_for_text("STOP", "--ignore-daemonsets")
+        terminal.wait_for_text("BLOCKED", "--ignore-daemonsets")
         terminal.press("o")
         terminal.wait_for_text(re.compile(r"▸.*ignore-daemonsets"))
         terminal.press("Space", "Enter")
-        terminal.wait_for_text("READY", "1 election")
+        terminal.wait_for_text("READY", "4 nodes", "3 member evictions", "1 election")
         terminal.press("s")
-        terminal.wait_for_text("Drain ", "y ")
+        terminal.wait_for_prompt("Start maintenance?")
         started_at = time.monotonic()
         terminal.press("y")
         _uncordon_until_done(terminal)
@@ -232,15 +226,17 @@ def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
 
 def _uncordon_until_done(terminal: Terminal) -> None:
     uncordoned: set[str] = set()
+    # The empty node can be drained while the run screen still ignores keys.
+    terminal.wait_for_prompt("3 PDB", without="Start maintenance?")
 
     def is_done() -> bool:
         screen = terminal.read_screen()
-        assert not re.search(r"✖ +(FAILED|ABORTED)", screen), "the run failed or was aborted"
-        drained = re.search(r"(node-\d) is drained and yours", screen)
+        assert not re.search(r"\b(FAILED|ABORTED)\b", screen), "the run failed or was aborted"
+        drained = re.search(r"DRAINED +(node-\d) ", screen)
         if drained is not None and drained[1] not in uncordoned:
             uncordoned.add(drained[1])
             terminal.press("u")
-        return "✔ DONE" in screen and "No node is left cordoned" in screen
+        return "DONE" in screen and "all uncordoned" in screen
 
     try:
         wait_for("the run to finish", is_done, 4 * CLUSTER_DEADLINE, 0.1)

@@ -18,7 +18,7 @@ class PodOutcome(enum.StrEnum):
     """What happened to one pod, determined from its UID after the drain and from the program's output."""
 
     EVICTED = "evicted"
-    REMAINS = "left alone"
+    REMAINS = "kept"
     REFUSED = "refused"
     """The program reported that this pod blocks the drain. All pods on the node remain."""
     TERMINATING = "still terminating"
@@ -28,7 +28,7 @@ class PodOutcome(enum.StrEnum):
 class DrainOutcome(enum.StrEnum):
     DONE = "drained"
     REFUSED = "nothing evicted"
-    GAVE_UP = "gives up"
+    GAVE_UP = "failed"
     """The drain started and then failed, because of a timeout or a rejection by the API server."""
 
 
@@ -80,7 +80,10 @@ class ParityCase:
     options: tuple[str, ...] = ()
     """Flags passed to both programs."""
     kubectl_messages: tuple[str, ...] = ()
-    zktui_messages: tuple[str, ...] = ()
+    zktui_codes: tuple[str, ...] = ()
+    """The codes that zktui must report: `LEVEL:CODE` for a finding of the plan, and `KIND:CODE` for a journal line."""
+    zktui_terms: tuple[str, ...] = ()
+    """The flags and names that zktui's output must contain."""
     grace_period: int | None = None
     """The expected deletionGracePeriodSeconds of the evicted pods."""
     dry_run: bool = False
@@ -117,7 +120,7 @@ EMPTY_DIR = CasePod("emptydir", "a pod with an emptyDir", empty_dir=True)
 DAEMON = CasePod("daemon", "a DaemonSet's pod", OwnerKind.DAEMONSET)
 ORPHAN = CasePod("orphan", "a pod whose DaemonSet does not exist", OwnerKind.ABSENT_DAEMONSET)
 FOREIGN = CasePod("foreign", "a pod of a DaemonSet of another API group", OwnerKind.FOREIGN_DAEMONSET)
-MIRROR = CasePod("mirror", "a static pod's mirror", static=True)
+MIRROR = CasePod("mirror", "a mirror pod", static=True)
 SUCCEEDED = CasePod(
     "succeeded",
     "a Succeeded pod (no controller, emptyDir)",
@@ -137,13 +140,13 @@ FAILED = CasePod(
 UNMANAGED_EMPTY_DIR = CasePod(
     "dirty", "a pod without a controller and with an emptyDir", OwnerKind.NONE, empty_dir=True
 )
-WITH_FINALIZER = CasePod("held", "a pod that a finalizer will hold", has_finalizer=True)
+WITH_FINALIZER = CasePod("held", "a pod with a finalizer", has_finalizer=True)
 STUCK_TERMINATING = CasePod(
-    "ending", "a pod that terminates for long, held by a finalizer", has_finalizer=True, deleted=True
+    "ending", "a pod that is stuck terminating on a finalizer", has_finalizer=True, deleted=True
 )
 STUCK_UNMANAGED = CasePod(
     "dead",
-    "the same, its containers ended, without a controller and with an emptyDir",
+    "a pod that is stuck terminating (containers exited, no controller, emptyDir)",
     OwnerKind.NONE,
     empty_dir=True,
     has_finalizer=True,
@@ -151,8 +154,8 @@ STUCK_UNMANAGED = CasePod(
 )
 LONG_GRACE = CasePod("patient", "a pod with terminationGracePeriodSeconds 7", grace_period=7)
 HIGH_TIER = CasePod("upper", "a pod labelled tier=5", tier="5")
-WITH_PDB = CasePod("guarded", "a pod whose budget allows 0", budgets=1)
-WITH_TWO_PDBS = CasePod("twice", "a pod that two budgets cover", budgets=2)
+WITH_PDB = CasePod("guarded", "a pod whose PDB allows 0 disruptions", budgets=1)
+WITH_TWO_PDBS = CasePod("twice", "a pod that matches two PDBs", budgets=2)
 
 DOZEN = (
     MANAGED,
@@ -204,7 +207,7 @@ DOZEN_REFUSED = (
     TERMINATING,
 )
 
-GARBAGE_COLLECTED_REASON = "the garbage collector deletes such a pod at once, and can't be stopped alone"
+GARBAGE_COLLECTED_REASON = "the demo's garbage collector cannot be paused"
 
 UNMANAGED_MESSAGE = "cannot delete Pods that declare no controller (use --force to override)"
 LOCAL_STORAGE_MESSAGE = "cannot delete Pods with local storage (use --delete-emptydir-data to override)"
@@ -214,7 +217,7 @@ CASES = (
     ParityCase("an empty node", (), ()),
     ParityCase("managed", (MANAGED,), (EVICTED,)),
     ParityCase("node selector", (MANAGED,), (EVICTED,), by_label=True),
-    ParityCase("cordoned before", (MANAGED,), (EVICTED,), cordoned_before=True, zktui_messages=("cordoned already",)),
+    ParityCase("cordoned before", (MANAGED,), (EVICTED,), cordoned_before=True, zktui_codes=("warn:was-cordoned",)),
     ParityCase(
         "unmanaged",
         (UNMANAGED,),
@@ -222,14 +225,15 @@ CASES = (
         DrainOutcome.REFUSED,
         (),
         (UNMANAGED_MESSAGE,),
-        ("no controller", "--force"),
+        ("stop:unmanaged",),
+        ("--force",),
     ),
     ParityCase(
         "unmanaged, forced",
         (UNMANAGED,),
         (EVICTED,),
         options=("--force",),
-        zktui_messages=("it will not be recreated",),
+        zktui_codes=("warn:unmanaged",),
     ),
     ParityCase(
         "emptyDir",
@@ -238,6 +242,7 @@ CASES = (
         DrainOutcome.REFUSED,
         (),
         (LOCAL_STORAGE_MESSAGE,),
+        ("stop:emptydir",),
         ("--delete-emptydir-data",),
     ),
     ParityCase("emptyDir, allowed", (EMPTY_DIR,), (EVICTED,), options=("--delete-emptydir-data",)),
@@ -248,7 +253,8 @@ CASES = (
         DrainOutcome.REFUSED,
         (),
         (DAEMONSET_MESSAGE,),
-        ("managed by DaemonSet daemon",),
+        ("stop:daemonset",),
+        ("DaemonSet daemon", "--ignore-daemonsets"),
     ),
     ParityCase(
         "DaemonSet, ignored",
@@ -256,7 +262,7 @@ CASES = (
         (REMAINS, EVICTED),
         options=("--ignore-daemonsets",),
         kubectl_messages=("ignoring DaemonSet-managed Pods",),
-        zktui_messages=("managed by DaemonSet daemon: ignored",),
+        zktui_codes=("info:daemonset",),
     ),
     ParityCase(
         "DaemonSet that does not exist",
@@ -265,7 +271,8 @@ CASES = (
         DrainOutcome.REFUSED,
         ("--ignore-daemonsets",),
         ('daemonsets.apps "absent" not found',),
-        ("its DaemonSet absent does not exist", "--force"),
+        ("stop:orphan",),
+        ("DaemonSet absent", "--force"),
         real_only_reason=GARBAGE_COLLECTED_REASON,
     ),
     ParityCase(
@@ -273,16 +280,17 @@ CASES = (
         (ORPHAN,),
         (EVICTED,),
         options=("--ignore-daemonsets", "--force"),
-        zktui_messages=("evicted by --force",),
+        zktui_codes=("warn:orphan",),
         real_only_reason=GARBAGE_COLLECTED_REASON,
     ),
     ParityCase("another group's DaemonSet", (FOREIGN,), (EVICTED,)),
-    ParityCase("mirror pod", (MIRROR, MANAGED), (REMAINS, EVICTED), zktui_messages=("a mirror pod",)),
+    ParityCase("mirror pod", (MIRROR, MANAGED), (REMAINS, EVICTED), zktui_codes=("info:mirror",)),
     ParityCase(
         "finished",
         (SUCCEEDED, FAILED),
         (EVICTED, EVICTED),
-        zktui_messages=("finished (Succeeded)", "finished (Failed)"),
+        zktui_codes=("info:finished",),
+        zktui_terms=("(Succeeded)", "(Failed)"),
     ),
     ParityCase(
         "two reasons",
@@ -291,15 +299,16 @@ CASES = (
         DrainOutcome.REFUSED,
         (),
         (LOCAL_STORAGE_MESSAGE,),
-        ("its emptyDir scratch would be deleted", "no controller"),
-        difference_reason="kubectl names the first reason only; zktui names both, and every option that is missing",
+        ("stop:emptydir", "stop:unmanaged"),
+        ("scratch", "--delete-emptydir-data", "--force"),
+        difference_reason="kubectl reports only the first problem. zktui reports both, each with its flag.",
     ),
     ParityCase(
         "pod selector",
         (HIGH_TIER, UNMANAGED),
         (EVICTED, REMAINS),
         options=("--pod-selector=tier in (5,6),parity!=other",),
-        zktui_messages=("not selected by --pod-selector",),
+        zktui_codes=("info:not-selected",),
     ),
     ParityCase("pod selector, compared", (HIGH_TIER, MANAGED), (EVICTED, REMAINS), options=("--pod-selector=tier>3",)),
     ParityCase("the pod's own grace", (LONG_GRACE,), (EVICTED,), grace_period=7),
@@ -312,7 +321,8 @@ CASES = (
         DrainOutcome.GAVE_UP,
         ("--timeout=4s",),
         ('error when waiting for pod "held"',),
-        ("did not leave for longer than --timeout",),
+        ("failed:timeout",),
+        ("held to terminate",),
     ),
     ParityCase(
         "does not end, not waited for",
@@ -320,7 +330,7 @@ CASES = (
         (TERMINATING,),
         options=("--skip-wait-for-delete-timeout=2",),
         kubectl_messages=("has DeletionTimestamp older than 2 seconds, skipping",),
-        zktui_messages=("not waited for",),
+        zktui_codes=("note:delete-timeout",),
     ),
     ParityCase("terminates for long", (STUCK_TERMINATING,), (TERMINATING,), DrainOutcome.GAVE_UP, ("--timeout=3s",)),
     ParityCase(
@@ -328,7 +338,7 @@ CASES = (
         (STUCK_TERMINATING, MANAGED),
         (TERMINATING, EVICTED),
         options=("--skip-wait-for-delete-timeout=1",),
-        zktui_messages=("past its deletionTimestamp: not waited for",),
+        zktui_codes=("warn:terminating",),
     ),
     ParityCase("dying and finished", (STUCK_UNMANAGED,), (TERMINATING,), DrainOutcome.GAVE_UP, ("--timeout=3s",)),
     ParityCase(
@@ -338,7 +348,8 @@ CASES = (
         DrainOutcome.GAVE_UP,
         ("--timeout=3s",),
         ("Cannot evict pod as it would violate the pod's disruption budget.",),
-        ("guarded could not be evicted for longer than --timeout",),
+        ("failed:timeout",),
+        ("guarded to be evicted",),
     ),
     ParityCase(
         "two budgets",
@@ -347,8 +358,8 @@ CASES = (
         DrainOutcome.GAVE_UP,
         (),
         ("This pod has more than one PodDisruptionBudget",),
-        ("covered by more than one budget",),
-        difference_reason="the server will answer 500, which no waiting mends: zktui says so before it begins",
+        ("stop:two-budgets",),
+        difference_reason="The API server always rejects the eviction with 500. zktui reports that before it starts.",
         zktui_outcome=DrainOutcome.REFUSED,
         zktui_pod_outcomes=(REFUSED, REMAINS),
     ),
@@ -360,6 +371,7 @@ CASES = (
         DrainOutcome.REFUSED,
         (),
         (UNMANAGED_MESSAGE,),
+        ("stop:unmanaged",),
         ("--force",),
         dry_run=True,
     ),
@@ -370,65 +382,65 @@ CASES = (
 
 INTENDED_DIFFERENCES = (
     (
-        "Before the first change",
-        "kubectl cordons, then finds what forbids the drain, and leaves the node cordoned. zktui reviews first: what "
-        "is refused has changed nothing, and the node is as it was.",
+        "Checks come first",
+        "kubectl cordons the node before it checks the pods, and leaves it cordoned if a pod blocks the drain. zktui "
+        "checks first, so a blocked drain changes nothing.",
     ),
     (
         "All findings",
-        "kubectl keeps the last warning of a pod and the first reason against it. zktui keeps every one, with the "
-        "option that would change it.",
+        "kubectl reports a pod's last warning and its first error. zktui reports all of them, each with the flag that "
+        "resolves it.",
     ),
     (
-        "A cordon that fails",
-        "kubectl says so and evicts all the same, from a node that is still open. zktui stops; a missing permission "
-        "is found in the review (exit code 4). Both are run in the test as a user who may evict and not patch nodes.",
+        "A failed cordon",
+        "kubectl reports the error, and still evicts from the schedulable node. zktui stops, and detects a missing "
+        "permission in the review (exit code 4). The test runs both as a user who can evict pods but not patch nodes.",
     ),
     (
-        "Which pod is meant",
-        "kubectl evicts by name: after a refusal it may take a pod that was made again under that name. zktui sends "
-        "the UID as a precondition.",
+        "Pod identity",
+        "kubectl evicts by name, so a retry can evict a new pod with the same name. zktui sends the UID as a "
+        "precondition.",
     ),
     (
-        "A pod that terminates already",
-        "kubectl asks for its eviction once more, to which the server says yes whatever the budget. zktui sends "
-        "nothing and waits for it.",
+        "A pod that is already terminating",
+        "kubectl evicts it again, which the API server accepts regardless of the PDB. zktui only waits for it.",
     ),
     (
-        "Members of an ensemble",
-        "kubectl evicts all pods of a node at once, as far as the budget lets them. zktui evicts the others first and "
-        "members last, one after another, each behind its gates; what fails a gate waits and says why.",
+        "ZooKeeper members",
+        "kubectl evicts all pods of a node at once, as far as their PDBs allow. zktui evicts the other pods first, and "
+        "then one member at a time. A member waits until its pre-eviction checks pass, and zktui shows which fail.",
     ),
     (
         "Several nodes",
-        "kubectl cordons all, then drains one after another, and goes on after a failure. zktui takes one node at a "
-        "time to its end, members verified, and stops at a failure.",
+        "kubectl cordons all nodes, drains them in turn, and continues after a failure. zktui completes one node and "
+        "verifies its members before it drains the next, and stops at a failure.",
     ),
     (
         "--timeout",
-        "kubectl's is for a node's whole drain; zktui's is for each pod's leaving and each gate, as a member's return "
-        "takes its time.",
+        "In kubectl, it limits the whole drain of a node. In zktui, it limits each pod's eviction and each check, "
+        "because a member needs time to rejoin.",
     ),
     (
-        "A node that is not Ready",
-        "kubectl evicts and waits for what never ends. zktui refuses, since a dead kubelet ends no pod.",
+        "A NotReady node",
+        "kubectl evicts the pods and waits forever, because no kubelet stops them. zktui refuses to drain the node.",
     ),
     (
-        "Unknown is no",
-        "When it can't be read whether a pod's DaemonSet exists, both refuse it; when budgets, pods or members can't "
-        "be read, zktui refuses as well.",
+        "Failed reads",
+        "Both refuse a pod if they cannot read whether its DaemonSet exists. zktui also refuses if it cannot read the "
+        "PDBs, pods or members.",
     ),
     (
         "--dry-run",
-        "server and client are both --plan, which asks the server, changes nothing, and ends with 3 for a no-go.",
+        "`server` and `client` both mean `--plan`, which reads from the API server and changes nothing. It exits with "
+        "3 if the plan is blocked.",
     ),
     (
         "--disable-eviction",
-        "zktui knows it and refuses it (exit code 2): it never deletes past a budget.",
+        "zktui rejects this flag (exit code 2), because it never bypasses a PDB.",
     ),
     (
         "--chunk-size",
-        "zktui takes it and reads lists in chunks of 500 all the same.",
+        "zktui accepts this flag, but always lists in chunks of 500.",
     ),
 )
 
@@ -436,25 +448,22 @@ INTENDED_DIFFERENCES = (
 def render_page() -> str:
     """Return the text of docs/drain.md."""
     lines = [
-        "# As kubectl drain does",
+        "# Comparison with kubectl drain",
         "",
-        "`zktui maintain` moves the pods of a node by the rules of `kubectl drain`, with the same options under the "
-        "same names. Every line below is run with both programs on a real Kubernetes 1.37, and on the embedded "
-        "cluster (test_parity.py in tests/e2e and in tests/embedded): by the UIDs that are gone afterwards both must "
-        "have done the same, and both must have named the same pods. This page is made from the test's own data.",
+        "`zktui maintain` evicts a node's pods by the rules of `kubectl drain`, and has the same flags. Each row below "
+        "is a test that runs both programs on a real Kubernetes 1.37 and on the demo cluster (test_parity.py in "
+        "tests/e2e and tests/embedded). Both must delete the same pods, compared by UID, and report the same pods. "
+        "`make drain-table` generates this page from the test cases.",
         "",
         "| On the node | Options | Drain | Pods |",
         "| --- | --- | --- | --- |",
     ]
     lines += [_format_row(case) for case in CASES]
-    lines += ["", "Where both gave up, the node stays cordoned, and so it does with `--hold leave` after a drain.", ""]
-    lines += ["## Where zktui differs on purpose", ""]
+    lines += ["", "The node stays cordoned after a failed drain, and after any drain with `--hold leave`.", ""]
+    lines += ["## Intended differences", ""]
     lines += [f"- **{topic}.** {explanation}" for topic, explanation in INTENDED_DIFFERENCES]
     differing = [case for case in CASES if case.difference_reason]
-    lines += [
-        f"- **{case.key[0].upper()}{case.key[1:]}** (above). {_to_sentence(case.difference_reason)}"
-        for case in differing
-    ]
+    lines += [f"- **{_capitalize_first(case.pods[0].description)}.** {case.difference_reason}" for case in differing]
     return "\n".join(lines) + "\n"
 
 
@@ -471,12 +480,8 @@ def _format_pods(case: ParityCase) -> str:
     if case.pods == DOZEN:
         member_note = ", and a member of the ensemble" if case.with_member else ""
         return f"{case.key}: {', '.join(pod.key for pod in DOZEN)}{member_note}"
-    cordon_note = "; cordoned before" if case.cordoned_before else ""
-    cluster_note = (
-        f" (run on the real cluster only: of the embedded one, {case.real_only_reason})"
-        if case.real_only_reason
-        else ""
-    )
+    cordon_note = "; already cordoned" if case.cordoned_before else ""
+    cluster_note = f" (real cluster only: {case.real_only_reason})" if case.real_only_reason else ""
     return ("; ".join(pod.description for pod in case.pods) or "nothing") + cordon_note + cluster_note
 
 
@@ -493,17 +498,17 @@ def _format_pod_outcomes(case: ParityCase) -> str:
     for pod_outcome in PodOutcome:
         if keys := [key for key, value in kubectl_outcomes.items() if value is pod_outcome]:
             label = "to be evicted" if case.dry_run and pod_outcome is PodOutcome.EVICTED else pod_outcome.value
-            grace_note = f" with a grace of {case.grace_period} s" if case.grace_period is not None else ""
+            grace_note = f" with a grace period of {case.grace_period}s" if case.grace_period is not None else ""
             parts.append(f"{', '.join(keys)}: {label}{grace_note}")
     if case.with_member:
-        parts.append("the member: evicted last, back on another node")
+        parts.append("the member: evicted last, rejoins on another node")
     if zktui_outcomes != kubectl_outcomes:
         parts.append(f"zktui: {', '.join(f'{key} {value.value}' for key, value in zktui_outcomes.items())}")
     return "; ".join(parts) or "–"
 
 
-def _to_sentence(text: str) -> str:
-    return f"{text[0].upper()}{text[1:]}."
+def _capitalize_first(text: str) -> str:
+    return text[0].upper() + text[1:]
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import images
@@ -50,6 +50,18 @@ class DrainResult:
     grace_periods: dict[str, int]
     """The deletionGracePeriodSeconds of each deleted pod, by key."""
     output: str
+    codes: frozenset[str]
+    """The codes that zktui reported, in the form of `ParityCase.zktui_codes`. kubectl has none."""
+
+
+class DrainReport(NamedTuple):
+    """What a program says that it did."""
+
+    outcome: DrainOutcome
+    pods: set[str]
+    """The keys of the pods that block the drain if it was refused, and otherwise of those that it evicts."""
+    output: str
+    codes: frozenset[str] = frozenset()
 
 
 class ParityRig:
@@ -219,7 +231,7 @@ class ParityRig:
         pod_list = self.api.get(API_PATHS["Pod"])
         before, member = _index_by_key(pod_list), self.list_members().get(node)
         run = self._kubectl_drain if program == "kubectl" else self._zktui_maintain
-        outcome, reported, output = run(case, node)
+        outcome, reported, output, codes = run(case, node)
         after = self.list_pods()
         grace_periods = self._read_grace_periods(pod_list["metadata"]["resourceVersion"], before, after)
         pod_outcomes = {
@@ -236,22 +248,22 @@ class ParityRig:
             assert reply.code == 404 or reply.body["metadata"]["uid"] != member["uid"], (
                 f"{program} did not move {member['name']}: {output}"
             )
-        return DrainResult(outcome, pod_outcomes, grace_periods, output)
+        return DrainResult(outcome, pod_outcomes, grace_periods, output, codes)
 
-    def _kubectl_drain(self, case: ParityCase, node: str) -> tuple[DrainOutcome, set[str], str]:
+    def _kubectl_drain(self, case: ParityCase, node: str) -> DrainReport:
         target = f"--selector={HOSTNAME_LABEL}={node}" if case.by_label else node
         dry_run_flags = ["--dry-run=server"] if case.dry_run else []
         result = self.kubectl("drain", target, *case.options, *dry_run_flags)
         output = result.out + result.err
         evicting = self._to_keys(re.findall(rf"evicting pod {NAMESPACE}/(\S+)", output))
         if result.code == 0:
-            return DrainOutcome.DONE, evicting, output
+            return DrainReport(DrainOutcome.DONE, evicting, output)
         assert result.code == 1, result
         if evicting:
-            return DrainOutcome.GAVE_UP, evicting, output
-        return DrainOutcome.REFUSED, self._to_keys(re.findall(rf"{NAMESPACE}/([\w-]+)", output)), output
+            return DrainReport(DrainOutcome.GAVE_UP, evicting, output)
+        return DrainReport(DrainOutcome.REFUSED, self._to_keys(re.findall(rf"{NAMESPACE}/([\w-]+)", output)), output)
 
-    def _zktui_maintain(self, case: ParityCase, node: str) -> tuple[DrainOutcome, set[str], str]:
+    def _zktui_maintain(self, case: ParityCase, node: str) -> DrainReport:
         target = f"--selector={HOSTNAME_LABEL}={node}" if case.by_label else node
         mode_flags = ["--plan", "-o", "json"] if case.dry_run else ["--yes", "--hold", "leave", "-o", "jsonl"]
         result = self.cluster.zktui("maintain", target, *case.options, *mode_flags)
@@ -259,16 +271,19 @@ class ParityRig:
         documents = [result.json()] if case.dry_run else result.json_lines()
         plan, journal = documents[0], documents[1:]
         verdicts = {other["pod"]: other["verdict"] for other in plan["nodes"][0]["others"]}
-        if not plan["go"] and not journal:  # A run that would only wait is a no-go, but it still starts.
+        codes = _collect_codes(plan, journal)
+        if not plan["go"] and not journal:  # `go` is also false for a run that would only wait, but that one starts.
             assert result.code == 3, result
-            return DrainOutcome.REFUSED, self._to_keys(n for n, v in verdicts.items() if v == "refuse"), output
+            refused = self._to_keys(n for n, v in verdicts.items() if v == "refuse")
+            return DrainReport(DrainOutcome.REFUSED, refused, output, codes)
         if case.dry_run:
             assert result.code == 0, result
-            return DrainOutcome.DONE, self._to_keys(n for n, v in verdicts.items() if v == "evict"), output
+            planned = self._to_keys(n for n, v in verdicts.items() if v == "evict")
+            return DrainReport(DrainOutcome.DONE, planned, output, codes)
         evicting = self._to_keys(event["pod"].rpartition("/")[2] for event in journal if event["kind"] == "evict")
         status = journal[-1]["status"]
         assert (result.code == 0) == (status == "done"), result
-        return (DrainOutcome.DONE if result.code == 0 else DrainOutcome.GAVE_UP), evicting, output
+        return DrainReport(DrainOutcome.DONE if result.code == 0 else DrainOutcome.GAVE_UP, evicting, output, codes)
 
     def _to_keys(self, names: Iterable[str]) -> set[str]:
         """Convert pod names to keys. The name of a DaemonSet's pod or a static pod only starts with its key."""
@@ -341,6 +356,16 @@ class ParityRig:
             yield
         finally:
             os.kill(manager.pid, signal.SIGCONT)
+
+
+def _collect_codes(plan: Any, journal: list[Any]) -> frozenset[str]:
+    """Return the codes of the findings about the drained node and its other pods, and those of the journal."""
+    node = plan["nodes"][0]
+    findings = [finding for subject in (node, *node["others"]) for finding in subject["findings"]]
+    return frozenset(
+        [f"{finding['level']}:{finding['code']}" for finding in findings]
+        + [f"{event['kind']}:{event['data']['code']}" for event in journal if "code" in event.get("data", {})]
+    )
 
 
 def _make_object(api_version: str, kind: str, name: str) -> dict[str, Any]:

@@ -23,8 +23,9 @@ def assert_parity(rig: ParityRig, case: ParityCase) -> None:
     if not case.difference_reason and "kubectl" in results:
         assert results["kubectl"].pod_outcomes == results["zktui"].pod_outcomes
     for program, result in results.items():
-        for message in case.kubectl_messages if program == "kubectl" else case.zktui_messages:
-            assert message in result.output
+        for text in case.kubectl_messages if program == "kubectl" else case.zktui_terms:
+            assert text in result.output
+    assert set(case.zktui_codes) <= results["zktui"].codes, results["zktui"].output
     if case.grace_period is not None:
         for program, result in results.items():
             evicted = [key for key, outcome in result.pod_outcomes.items() if outcome is PodOutcome.EVICTED]
@@ -63,7 +64,7 @@ def run_case(rig: ParityRig, case: ParityCase, programs: tuple[str, ...]) -> dic
 
 
 def should_leave_cordoned(case: ParityCase, program: str, outcome: DrainOutcome) -> bool:
-    """Return whether the node stays cordoned. kubectl cordons first; zktui changes nothing after a no-go review."""
+    """Return whether the node stays cordoned. kubectl cordons first; zktui changes nothing if the review is blocked."""
     if case.dry_run:
         return False
     return case.cordoned_before or program == "kubectl" or outcome is not DrainOutcome.REFUSED

@@ -49,7 +49,7 @@ def test_denied_cordon_stops_zktui_but_not_kubectl(rig: ParityRig) -> None:
         before = rig.list_pods()
         result = rig.cluster.zktui("maintain", node, "--yes", "--hold", "leave", kubeconfig_flag)
         assert result.code == 4, result
-        assert "not permitted: patch nodes" in result.out
+        assert "patch nodes" in result.out
         assert rig.list_pods().keys() == before.keys() and not rig.is_cordoned(node)
 
         drained = rig.kubectl("drain", node, kubeconfig_flag)

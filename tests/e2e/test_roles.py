@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator
 from contextlib import contextmanager
 
@@ -34,7 +35,7 @@ async def test_view_role_can_read_but_not_maintain(live_cluster: RealCluster) ->
         before = viewer.list_pod_uids()
         denied = await viewer.zktui("maintain", viewer.get_node_name("zk-0"), "--yes")
         assert denied.code == 4, denied
-        assert "not permitted: patch nodes" in denied.out + denied.err
+        assert "patch nodes" in denied.out + denied.err
         assert viewer.list_pod_uids() == before and viewer.list_cordoned_nodes() == []
 
 
@@ -43,7 +44,7 @@ async def test_maintain_role_can_run_node_maintenance(live_cluster: RealCluster)
     with user_with_roles(live_cluster, "zktui-maintain") as maintainer:
         result = await maintainer.zktui("maintain", follower["node"], "--yes")
         assert result.code == 0, result
-        assert "not permitted" not in result.out + result.err
+        assert not re.search(r"(?i)permission|permitted|forbidden", result.out + result.err), result
     assert index_members(wait_for_healthy(live_cluster))[follower["pod"]]["uid"] != follower["uid"]
 
 

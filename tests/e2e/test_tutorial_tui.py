@@ -1,6 +1,6 @@
 """Runs the tutorial's maintenance chapter with key presses in the real TUI, on the real cluster.
 
-All drains use zktui's wizard with `hold` set to "left cordoned", because the tutorial's drains leave their nodes
+All drains use zktui's wizard with `hold` set to "leave cordoned", because the tutorial's drains leave their nodes
 cordoned. kubectl is used only for the other steps: writing and reading /hello, and the final uncordon.
 """
 
@@ -57,16 +57,16 @@ def select_member_node(terminal: Terminal, member: str) -> str:
     """Select the member's node in the wizard's node picker, open the review, and return the node's name."""
     terminal.press("m")
     row = re.compile(rf"^\W*(node-\d) +\w+ +\w+ +{member} ", re.MULTILINE)
-    (node,) = row.findall(terminal.wait_for_text("Which nodes?", "SCHEDULING", row))
+    (node,) = row.findall(terminal.wait_for_text("SCHEDULING", row))
     move_cursor_to_node(terminal, node)
     terminal.press("Enter")
     return node
 
 
 def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
-    """Change the `hold` option from "until u" to its last value, "left cordoned"."""
+    """Change the `hold` option from "manual" to its last value, "leave cordoned"."""
     terminal.press("o")
-    terminal.wait_for_text("Options", "until u")
+    terminal.wait_for_text("OPTION", "VALUE", "manual")
 
     def get_selected_option() -> str:
         """Return the option under the cursor. The options list has the last cursor on the screen."""
@@ -76,16 +76,17 @@ def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
         terminal.press("Down")
         wait_for("the cursor to move", lambda old=row: get_selected_option() != old, DEADLINE, 0.05)
     terminal.press("Left")
-    terminal.wait_for_text("left cordoned")
+    terminal.wait_for_text("leave cordoned")
     terminal.press("Enter")
     # This text comes from the new review, which is built from a fresh snapshot.
-    terminal.wait_for_text("hold left cordoned")
+    terminal.wait_for_text("Hold: leave cordoned")
 
 
 def start_drain(terminal: Terminal, node: str) -> None:
     """Start the run from a review that allows it, and confirm."""
-    terminal.press("s")
-    terminal.wait_for_text(f"Drain {node}?")
+    terminal.wait_for_prompt("Drain order")
+    terminal.press("Enter")
+    terminal.wait_for_prompt("Start maintenance?", f"Drain {node}")
     terminal.press("y")
 
 
@@ -98,13 +99,12 @@ def drain_onto_spare_node(live_cluster: RealCluster, terminal: Terminal, before:
     set_hold_to_leave_cordoned(terminal)
     terminal.wait_for_text("READY", spare)
     start_drain(terminal, node)
-    terminal.wait_for_text(
-        "DONE", f"{node} is still cordoned", "left cordoned", f"{node} → {spare}", deadline=CLUSTER_DEADLINE
-    )
+    row = re.compile(rf"{node} .*cordoned .*zk-0 +{spare} ")
+    terminal.wait_for_text("DONE", f"{node} is still cordoned", row, deadline=CLUSTER_DEADLINE)
     assert list_cordoned_nodes(live_cluster) == {node}
     assert get_pod_nodes(live_cluster) == {**before, "zk-0": spare}
     terminal.press("Enter")
-    terminal.wait_for_text("Ensemble zk", "quorum 3/3", "zk-pdb allows 1")
+    terminal.wait_for_text("Ensemble zk", "quorum 3/3", "allows 1")
     return node
 
 
@@ -112,14 +112,14 @@ def drain_without_spare_node(live_cluster: RealCluster, terminal: Terminal, befo
     """Drain zk-1's node and return its name. The review warns that no node is left, and the pod becomes Pending."""
     node = select_member_node(terminal, "zk-1")
     assert node == before["zk-1"]
-    terminal.wait_for_text("nowhere")
+    terminal.wait_for_text("stays Pending")
     set_hold_to_leave_cordoned(terminal)
-    terminal.wait_for_text("READY", "nowhere")
+    terminal.wait_for_text("READY", "stays Pending")
     start_drain(terminal, node)
     terminal.wait_for_text("DONE", f"{node} is still cordoned", deadline=CLUSTER_DEADLINE)
     wait_for("zk-1 to be Pending", lambda: get_pod_nodes(live_cluster).get("zk-1") == "", DEADLINE)
     terminal.press("Enter")
-    terminal.wait_for_text("Ensemble zk", "Unschedulable", "quorum 2/3", "zk-pdb allows 0")
+    terminal.wait_for_text("Ensemble zk", "Unschedulable", "quorum 2/3", "allows 0")
     return node
 
 
@@ -132,10 +132,10 @@ def drain_until_blocked_by_pdb(
     """
     node = select_member_node(terminal, "zk-2")
     assert node == before["zk-2"]
-    terminal.wait_for_text("2 of 3 voters serve")
+    terminal.wait_for_text("NOT NOW", "2/3 up")
     start_drain(terminal, node)
-    offer = re.compile(r" u +uncordon (node-\d) so that zk-1 can schedule")
-    screen = terminal.wait_for_text("BLOCKED", "zk-pdb allows 0: needs 2 healthy, has 2", offer)
+    offer = re.compile(r" u +Uncordon (node-\d) so that zk-1 ")
+    screen = terminal.wait_for_prompt("BLOCKED", "allows 0 disruptions (2 healthy, minimum 2)", offer)
     offered = offer.search(screen)
     assert offered is not None, screen
     assert offered[1] in cordoned_nodes
@@ -150,7 +150,7 @@ def test_tutorial_maintenance_chapter(live_cluster: RealCluster, terminal: Termi
     before = get_pod_nodes(live_cluster)
     run_zk_cli(live_cluster, "zk-0", "deleteall", "/hello")
     assert "Created /hello" in run_zk_cli(live_cluster, "zk-0", "create", "/hello", "world")
-    terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
+    terminal.wait_for_text("quorum 3/3", "allows 1", deadline=CLUSTER_DEADLINE)
 
     first = drain_onto_spare_node(live_cluster, terminal, before)
     second = drain_without_spare_node(live_cluster, terminal, before)
@@ -162,25 +162,27 @@ def test_tutorial_maintenance_chapter(live_cluster: RealCluster, terminal: Termi
 
     # Uncordoning a node that this run did not cordon requires typing its name. zk-1 rejoins, which unblocks zk-2.
     terminal.press("u")
-    terminal.wait_for_text(f"Uncordon {freed}?", "was not cordoned by this run")
+    terminal.wait_for_prompt(f"Type {freed} to confirm")
     terminal.type(freed)
     terminal.press("Enter")
     terminal.wait_for_text("zk-1 started recently", deadline=CLUSTER_DEADLINE)
     assert get_pod_nodes(live_cluster)["zk-1"] == freed
-    terminal.wait_for_text("YOURS", f"{third} is drained", "zk-2 has nowhere else to run", deadline=CLUSTER_DEADLINE)
+    terminal.wait_for_prompt(
+        re.compile(rf"DRAINED +{third} "), re.compile(r"zk-2 .*stays Pending"), deadline=CLUSTER_DEADLINE
+    )
     assert get_pod_nodes(live_cluster)["zk-2"] == ""
     assert list_cordoned_nodes(live_cluster) == {first, second, third} - {freed}
     terminal.press("u")
-    terminal.wait_for_text("DONE", "No node is left cordoned by this run", deadline=CLUSTER_DEADLINE)
+    terminal.wait_for_text("DONE", "all uncordoned", deadline=CLUSTER_DEADLINE)
     assert get_pod_nodes(live_cluster)["zk-2"] == third
 
     # Uncordon the remaining node.
     (remaining,) = {first, second} - {freed}
     assert live_cluster.kubectl("uncordon", remaining).code == 0
     terminal.press("Enter")
-    terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1")
+    terminal.wait_for_text("quorum 3/3", "allows 1")
     # Check only above the log pane, whose markers still contain the runs' messages.
-    wait_for("no cordon on screen", lambda: "cordoned" not in terminal.read_screen().partition("─Logs")[0], DEADLINE)
+    wait_for("no cordon on screen", lambda: "cordoned" not in terminal.read_screen().partition("─ Logs")[0], DEADLINE)
     assert list_cordoned_nodes(live_cluster) == set()
     assert "world" in run_zk_cli(live_cluster, "zk-2", "get", "/hello").splitlines()
     terminal.press("q")

@@ -13,6 +13,7 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
+from tests.scenarios.test_tutorial_nodes import list_messages, one_zone_per_node, run_chapter
 from tests.scenarios.waits import PDB_PATH, kubectl, require_kubectl, wait_for_healthy
 
 MEMBERS = ("zk-0", "zk-1", "zk-2")
@@ -38,27 +39,33 @@ def exec_in_pod(cluster: ScenarioCluster, pod: str, *args: str) -> str:
     return kubectl(cluster, "exec", pod, "--", *args).strip()
 
 
+def assert_passed(checks: dict[str, Any], *codes: str) -> None:
+    assert {code: checks[code]["result"] for code in codes} == dict.fromkeys(codes, "pass")
+
+
 def test_identity_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
+    assert_passed(checks, "identity.hostname", "identity.myid")
     for ordinal, pod in enumerate(MEMBERS):
         hostname = exec_in_pod(cluster, pod, "hostname")
-        assert get_evidence(checks, "identity.hostname")[pod] == f"its host name is {hostname}, its ordinal {ordinal}"
+        assert get_evidence(checks, "identity.hostname")[pod] == f"hostname {hostname} (ordinal {ordinal})"
         assert get_evidence(checks, "identity.fqdn")[pod] == exec_in_pod(cluster, pod, "hostname", "-f")
         myid = exec_in_pod(cluster, pod, "cat", "/var/lib/zookeeper/data/myid")
-        assert get_evidence(checks, "identity.myid")[pod] == f"myid {myid}, as the configuration says"
+        assert get_evidence(checks, "identity.myid")[pod].split()[:2] == ["myid", myid]
 
 
 def test_discovery_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
+    assert_passed(checks, "discovery.server-lines", "discovery.resolves", "discovery.endpoints")
     zoo_cfg = exec_in_pod(cluster, "zk-0", "cat", "/opt/zookeeper/conf/zoo.cfg")
     hosts = re.findall(r"^server\.\d+=(\S+?):", zoo_cfg, re.MULTILINE)
-    assert get_evidence(checks, "discovery.server-lines")["zk-0"] == f"{len(hosts)} server lines, one for each member"
-    assert get_evidence(checks, "discovery.resolves")["zk-0"] == f"{len(hosts)} names resolve to their pods"
+    assert get_evidence(checks, "discovery.server-lines")["zk-0"].startswith(f"{len(hosts)} server lines")
+    assert get_evidence(checks, "discovery.resolves")["zk-0"].startswith(f"{len(hosts)} names")
     endpoint_slices = kubectl(cluster, "get", "endpointslices", "-l", "kubernetes.io/service-name=zk-hs", "-o", "json")
     for host in hosts:
         pod = host.partition(".")[0]
         address = exec_in_pod(cluster, "zk-0", "getent", "hosts", host).split()[0]
         assert address == kubectl(cluster, "get", "pod", pod, "-o", "jsonpath={.status.podIP}")
         assert address in endpoint_slices
-        assert get_evidence(checks, "discovery.endpoints")[pod] == f"{address} is listed"
+        assert get_evidence(checks, "discovery.endpoints")[pod].split()[0] == address
 
 
 def test_storage_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
@@ -66,16 +73,17 @@ def test_storage_checks_match_tutorial_commands(cluster: ScenarioCluster, checks
     rows = f'{{range .items[*]}}{columns}{{"\\n"}}{{end}}'
     claims = kubectl(cluster, "get", "pvc", "-l", "app=zk", "-o", f"jsonpath={rows}").splitlines()
     for pod, row in zip(MEMBERS, sorted(claims), strict=True):
-        assert get_evidence(checks, "storage.claims")[pod].startswith(row)
+        assert get_evidence(checks, "storage.claims")[pod].startswith(f"PVC {row}")
         total = exec_in_pod(cluster, pod, "df", "-Pk", "/var/lib/zookeeper").splitlines()[-1].split()[1]
         assert f" of {int(total) / 1048576:.1f} GiB used (" in get_evidence(checks, "storage.room")[pod]
-        assert get_evidence(checks, "storage.room")[pod].endswith(" left")
+        assert get_evidence(checks, "storage.room")[pod].endswith(" free")
         listing = exec_in_pod(cluster, pod, "ls", "-l", "/var/lib/zookeeper/data/version-2")
         snapshots = len(re.findall(r"snapshot\.[0-9a-f]+$", listing, re.MULTILINE))
         assert get_evidence(checks, "storage.files")[pod].startswith(f"{snapshots} snapshot")
 
 
 def test_configuration_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
+    assert_passed(checks, "configuration.zoo-cfg", "storage.autopurge")
     flags = re.findall(
         r"--(\w+)=\S+",
         kubectl(cluster, "get", "sts", "zk", "-o", "jsonpath={.spec.template.spec.containers[0].command}"),
@@ -84,7 +92,7 @@ def test_configuration_checks_match_tutorial_commands(cluster: ScenarioCluster, 
         keys = [
             line for line in exec_in_pod(cluster, pod, "cat", "/opt/zookeeper/conf/zoo.cfg").splitlines() if "=" in line
         ]
-        assert get_evidence(checks, "configuration.zoo-cfg")[pod] == f"{len(keys)} keys, the same as the others'"
+        assert get_evidence(checks, "configuration.zoo-cfg")[pod].startswith(f"{len(keys)} keys")
         running_config = exec_in_pod(cluster, pod, "sh", "-c", "printf conf | nc 127.0.0.1 2181")
         assert "tickTime=2000" in running_config
     assert "purge_interval" in flags
@@ -92,29 +100,30 @@ def test_configuration_checks_match_tutorial_commands(cluster: ScenarioCluster, 
         r"autopurge\.purgeInterval=(\d+)", exec_in_pod(cluster, "zk-0", "cat", "/opt/zookeeper/conf/zoo.cfg")
     )
     assert hours is not None
-    assert get_evidence(checks, "storage.autopurge")["zk-0"] == f"every {hours[1]} h, all but 3 snapshots"
+    assert re.findall(r"\d+h?", get_evidence(checks, "storage.autopurge")["zk-0"]) == [f"{hours[1]}h", "3"]
 
 
 def test_logging_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
+    assert_passed(checks, "logging.destination")
     level = re.search(r'<root level="(\w+)">', exec_in_pod(cluster, "zk-0", "cat", "/opt/zookeeper/conf/logback.xml"))
     assert level is not None
     assert get_evidence(checks, "logging.level")["zk-0"] == f"logback: root {level[1]}"
     lines = kubectl(cluster, "logs", "zk-0", "--tail", "20").splitlines()
     assert 0 < len(lines) <= 20
-    assert get_evidence(checks, "logging.destination")["zk-0"].startswith("ConsoleAppender: for kubectl logs")
+    assert "stdout" in get_evidence(checks, "logging.destination")["zk-0"]
 
 
 def test_process_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
+    assert_passed(checks, "process.user", "process-failure.tree")
     for pod in MEMBERS:
         match = re.match(r"uid=(\S+) gid=(\S+)", exec_in_pod(cluster, pod, "id"))
         assert match is not None
         user, group = (identity.replace("(", " (") for identity in match.groups())
-        assert get_evidence(checks, "process.user")[pod] == f"user {user}, group {group}, the server too"
+        assert get_evidence(checks, "process.user")[pod].endswith(f"user {user}, group {group}")
         assert "java" in exec_in_pod(cluster, pod, "ps", "-elf")
         rows = [line.split() for line in exec_in_pod(cluster, pod, "ps", "-ef").splitlines()[1:]]
         chain = " > ".join(f"{row[1]} {PurePosixPath(row[7]).name}" for row in rows if "1" in row[1:3])
-        expected = f"{chain}, user {rows[0][0]}: the start script forwards SIGTERM"
-        assert get_evidence(checks, "process-failure.tree")[pod] == expected
+        assert get_evidence(checks, "process-failure.tree")[pod].startswith(f"{chain}, user {rows[0][0]}")
         policy = kubectl(cluster, "get", "pod", pod, "-o", "jsonpath={.spec.restartPolicy}")
         assert get_evidence(checks, "process-failure.restart-policy")[pod] == f"restartPolicy {policy}"
         node = kubectl(cluster, "get", "pod", pod, "--template", "{{.spec.nodeName}}")
@@ -125,9 +134,13 @@ def test_process_checks_match_tutorial_commands(cluster: ScenarioCluster, checks
     assert [revision["revision"] for revision in reported] == numbers
 
 
-def test_maintenance_check_matches_pdb_status(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
+def test_maintenance_check_matches_pdb_status(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    require_kubectl()
+    wait_for_healthy(cluster)
     allowed = kubectl(cluster, "get", "pdb", "zk-pdb", "-o", "jsonpath={.status.disruptionsAllowed}")
-    assert f"its budget allows {allowed} disruption" in checks["maintenance.start"]["evidence"][0]["message"]
+    with one_zone_per_node(api):
+        (message,) = list_messages(run_chapter(cluster, "maintenance")["start"])
+    assert f"PDB allows {allowed} disruption" in message
 
 
 def test_manual_commands_run_as_printed(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
@@ -167,7 +180,8 @@ def test_suggested_patch_recreates_missing_pdb(cluster: ScenarioCluster, api: Ra
         assert result.code == 1, result
         (ensemble,) = result.json()["ensembles"]
         budget_check = next(check for check in ensemble["checks"] if check["code"] == "deploy.budget")
-        assert (budget_check["result"], budget_check["evidence"][0]["message"]) == ("fail", "no budget covers them")
+        assert budget_check["result"] == "fail"
+        assert "no PDB" in budget_check["evidence"][0]["message"]
         (line,) = budget_check["patch"]
         command, *args = shlex.split(line)
         assert command == "kubectl"

@@ -80,13 +80,13 @@ def test_deploy_creates_ensemble_and_handles_redeploys(
     assert "runAsNonRoot: true" in diff.out
     assert list_pod_uids(api, namespace) == {}
 
-    assert deploy(cluster, namespace, *SMALL_RESOURCES, code=2).err.startswith("zktui: There is no terminal to ask.")
+    assert "--yes" in deploy(cluster, namespace, *SMALL_RESOURCES, code=2).err
     assert list_pod_uids(api, namespace) == {}
 
     created = deploy(cluster, namespace, *SMALL_RESOURCES, "--yes")
     assert find_lines_ending_with(created, "created") == [f"{name} created" for name in OBJECTS]
     assert re.search(r"^\d\d:\d\d:\d\d  zk-2  0/1  \w+", created.out, re.MULTILINE)
-    assert re.search(r"^zk is in quorum: 3 members, leader zk-\d\.$", created.out.splitlines()[-1])
+    assert re.search(rf"{namespace}/zk: 3/3 up, leader zk-\d\.$", created.out.splitlines()[-1])
     members = list_pod_uids(api, namespace)
     assert sorted(members) == ["zk-0", "zk-1", "zk-2"]
 
@@ -113,8 +113,8 @@ def _assert_field_conflict_needs_force(cluster: ScenarioCluster, api: RawApiClie
     path = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/zk-pdb"
     api.patch(f"{path}?fieldManager=somebody", {"spec": {"maxUnavailable": 2}})
     rejected = deploy(cluster, namespace, *SMALL_RESOURCES, "--yes", code=3)
-    assert '.spec.maxUnavailable is set otherwise by "somebody" using policy/v1' in rejected.out
-    assert "Nothing was changed." in rejected.err
+    assert re.search(r'\.spec\.maxUnavailable .* "somebody" using policy/v1', rejected.out), rejected
+    assert "--force" in rejected.err
     document = deploy(cluster, namespace, *SMALL_RESOURCES, "--diff", "-o", "json", code=3).json()
     assert document["result"] == "refused"
     (conflict,) = next(o for o in document["objects"] if o["object"].endswith("zk-pdb"))["conflicts"]
@@ -136,7 +136,7 @@ def _assert_template_change_rolls_out(cluster: ScenarioCluster, api: RawApiClien
     before = list_pod_uids(api, namespace)
     resources = ("--cpu", "120m", "--memory", "640Mi")
     diff = deploy(cluster, namespace, *resources, "--diff")
-    assert "~ statefulset.apps/zk   (its members are replaced)" in diff.out.splitlines()
+    assert "~ statefulset.apps/zk (restarts the members)" in diff.out.splitlines()
     container = '.spec.template.spec.containers[name="kubernetes-zookeeper"]'
     assert f"    {container}.resources.requests.cpu: 100m -> 120m" in diff.out.splitlines()
     document = deploy(cluster, namespace, *resources, "--yes", "--dwell", "2s", "-o", "json").json()
@@ -154,9 +154,10 @@ def test_deploy_timeout_reports_why_quorum_is_missing(cluster: ScenarioCluster, 
     """No cluster has volumes for the PVCs of an ensemble with this name."""
     options = ("--name", "zoo", "--members", "1", "--storage-class", "nowhere")
     result = deploy(cluster, namespace, *options, "--timeout", "15s", "--yes", code=3)
-    assert "waits for zoo-0: " in result.err
+    assert "zoo-0: " in result.err
     assert "unbound immediate PersistentVolumeClaims" in result.err
-    assert "Not in quorum after 15 s. What was applied stays" in result.err
+    assert "Timed out" in result.err
+    assert "statefulset.apps/zoo created" in find_lines_ending_with(result, "created")
 
 
 def test_deploy_rejects_missing_namespace(cluster: ScenarioCluster) -> None:
@@ -168,10 +169,10 @@ def test_deploy_rejects_missing_namespace(cluster: ScenarioCluster) -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (("--name", "My Zoo"), "'My Zoo' is no name"),
-        (("--members", "4"), "an even one adds a member and no tolerance"),
-        (("--size", "10"), "'10' is too small for a volume"),
-        (("--heap", "2G"), "does not fit the 1Gi of memory"),
+        (("--name", "My Zoo"), "name 'My Zoo'"),
+        (("--members", "4"), "--members: '4'"),
+        (("--size", "10"), "size '10'"),
+        (("--heap", "2G"), "heap (2048 MiB)"),
     ],
 )
 def test_deploy_rejects_invalid_options(cluster: ScenarioCluster, options: tuple[str, ...], message: str) -> None:
@@ -192,7 +193,7 @@ def test_deploy_accepts_original_tutorial_manifest(cluster: ScenarioCluster, api
         return
     created = deploy(cluster, namespace, "--tutorial", "--yes")
     assert find_lines_ending_with(created, "created") == [f"{name} created" for name in objects]
-    assert created.out.splitlines()[-1].startswith("zk is in quorum: 3 members")
+    assert f"{namespace}/zk: 3/3 up" in created.out.splitlines()[-1]
     result = cluster.zktui("check", "1", "2", "3", "6", "7", "9", "-n", namespace, "-o", "json")
     assert result.code == 0, result
     (ensemble,) = result.json()["ensembles"]

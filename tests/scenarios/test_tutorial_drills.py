@@ -97,7 +97,7 @@ def test_drills_are_rejected_when_quorum_has_no_spare(cluster: ScenarioCluster, 
         assert get_container_status(get_pod(api, "zk-0"))["restartCount"] == restarts
         storage = cluster.zktui("drill", "storage", "--yes")
         assert storage.code == 3, storage
-        assert "not whole" in storage.err
+        assert "zk-2" in storage.err
     finally:
         for name in others:
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": None}})
@@ -110,12 +110,12 @@ def test_drills_change_nothing_without_confirmation(cluster: ScenarioCluster, ap
     for arguments in (("process", "zk-0"), ("storage",)):
         result = cluster.zktui("drill", *arguments)
         assert result.code == 2, result
-        assert "Give --yes" in result.err
+        assert "--yes" in result.err
         result = cluster.zktui("drill", *arguments, "--yes", "--read-only")
         assert result.code == 2, result
     unknown = cluster.zktui("drill", "process", "zk-9", "--yes")
     assert unknown.code == 2
-    assert "There is no zk-9 in default/zk" in unknown.err
+    assert "zk-9" in unknown.err and "default/zk" in unknown.err
     outage = cluster.zktui("drill", "storage", "--cascade", "background", "--yes")
     assert outage.code == 3
     assert "--accept-outage" in outage.err
@@ -188,12 +188,12 @@ def test_killed_storage_drill_can_be_finished(
     # The drill may already have recreated the StatefulSet, which leaves less to do manually.
     next_drill = cluster.zktui("drill", "storage", "--yes")
     assert next_drill.code == 3, next_drill
-    assert "was interrupted" in next_drill.err
+    assert "zktui drill storage --finish" in next_drill.err
     where = cluster.zktui("where", "-o", "json")
     assert where.code == 3, where
     assert [drill["name"] for drill in where.json()["drills"]] == ["zk"]
     instructions = _find_instructions_file(next_drill)
-    assert "zktui deleted the StatefulSet default/zk" in instructions.read_text()
+    assert "StatefulSet default/zk" in instructions.read_text()
     if api.send("GET", STATEFUL_SET_PATH).code == 404 and find_kubectl() is not None:
         line = next(line for line in next_drill.err.splitlines() if " -f " in line)
         output = kubectl(cluster, *shlex.split(line)[1:])
@@ -201,7 +201,8 @@ def test_killed_storage_drill_can_be_finished(
     events = run_drill(cluster, "storage", "--finish")
     assert events[-1]["data"]["well"] is True
     assert list_kinds(events).count("data") == 3
-    assert cluster.zktui("drill", "storage", "--finish").out == "No storage drill of this cluster waits for its end.\n"
+    nothing_to_finish = cluster.zktui("drill", "storage", "--finish")
+    assert (nothing_to_finish.code, len(nothing_to_finish.out.splitlines())) == (0, 1), nothing_to_finish
     assert cluster.zktui("where", "-o", "json").json()["drills"] == []
     after = index_members(wait_for_healthy(cluster))
     assert not {*list_pod_uids(api).values()} & {*pods_before.values()}

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from tests.scenarios.api import RawApiClient
@@ -47,6 +48,18 @@ def patch_nodes(api: RawApiClient, section: str, fields: Mapping[str, Mapping[st
             patch(name, values)
 
 
+def one_zone_per_node(api: RawApiClient) -> AbstractContextManager[None]:
+    """Put each node into its own zone during the block, so that no move can put a quorum into one zone."""
+    names = [node["metadata"]["name"] for node in api.get("/api/v1/nodes")["items"]]
+    return patch_nodes(api, "labels", {name: {ZONE_LABEL: f"zone-{name}"} for name in names})
+
+
+def list_failure_outcomes(check: Any) -> list[tuple[str, ...]]:
+    """Return the result, the node or zone, its members, and the voters that remain up, for each simulated failure."""
+    pattern = re.compile(r"(\S+) \((zk-.*?)\) .*?(\d/\d) up")
+    return [(item["result"], *pattern.findall(item["message"])[0]) for item in check["evidence"]]
+
+
 def get_member_nodes(cluster: ScenarioCluster) -> dict[str, str]:
     """Return each member's node, by pod name."""
     return {member["pod"]: member["node"] for member in wait_for_healthy(cluster)["members"]}
@@ -67,11 +80,9 @@ def test_node_checks_report_placement_and_anti_affinity(cluster: ScenarioCluster
     assert member_nodes == actual
     assert {pod: message.partition(",")[0] for pod, message in placement.items()} == actual
     assert checks["anti-affinity"]["result"] == "pass"
-    assert list_messages(checks["anti-affinity"]) == [
-        "required: no two members on one node, and one that finds none waits"
-    ]
-    assert sorted(list_messages(checks["single-node"])) == sorted(
-        f"without node {node} ({pod}) 2 of 3 voters are left, 2 are enough" for pod, node in member_nodes.items()
+    assert [message.partition(":")[0] for message in list_messages(checks["anti-affinity"])] == ["required"]
+    assert sorted(list_failure_outcomes(checks["single-node"])) == sorted(
+        ("pass", node, pod, "2/3") for pod, node in member_nodes.items()
     )
 
 
@@ -81,9 +92,9 @@ def test_zone_check_warns_when_one_zone_holds_majority(cluster: ScenarioCluster,
     with patch_nodes(api, "labels", two_zones):
         checks = run_chapter(cluster, "node-failure")
         assert checks["single-zone"]["result"] == "warn"
-        assert list_messages(checks["single-zone"]) == [
-            "without zone east (zk-0, zk-1) 1 of 3 voters are left; 2 are needed",
-            "without zone west (zk-2) 2 of 3 voters are left, 2 are enough",
+        assert list_failure_outcomes(checks["single-zone"]) == [
+            ("warn", "east", "zk-0, zk-1", "1/3"),
+            ("pass", "west", "zk-2", "2/3"),
         ]
         assert f"{member_nodes['zk-2']}, zone west" in list_messages(checks["placement"])
     three_zones = {node: {ZONE_LABEL: f"zone-{pod}"} for pod, node in member_nodes.items()}
@@ -91,19 +102,33 @@ def test_zone_check_warns_when_one_zone_holds_majority(cluster: ScenarioCluster,
         assert run_chapter(cluster, "node-failure")["single-zone"]["result"] == "pass"
 
 
+def test_maintenance_check_warns_when_move_puts_quorum_into_one_zone(
+    cluster: ScenarioCluster, api: RawApiClient
+) -> None:
+    member_nodes = get_member_nodes(cluster)
+    leader = cluster.find_member("leader")
+    # The first follower to move can only go to a spare node, which shares the leader's zone.
+    shared = {node: {ZONE_LABEL: "shared"} for node in (leader["node"], *list_spare_nodes(api, member_nodes))}
+    with one_zone_per_node(api), patch_nodes(api, "labels", shared):
+        start = run_chapter(cluster, "maintenance")["start"]
+    assert start["result"] == "warn"
+    assert any("zone shared" in message for message in list_messages(start)), start
+
+
 def test_maintenance_check_order_matches_plan(cluster: ScenarioCluster, api: RawApiClient) -> None:
     member_nodes = get_member_nodes(cluster)
-    checks = run_chapter(cluster, "maintenance")
+    with one_zone_per_node(api):
+        checks = run_chapter(cluster, "maintenance")
     assert checks["start"]["result"] == "pass"
-    assert "its budget allows 1 disruption" in list_messages(checks["start"])[0]
+    assert "PDB allows 1 disruption" in list_messages(checks["start"])[0]
     # The check must report the same order and placements as the maintenance plan.
     plan = cluster.zktui("maintain", *member_nodes.values(), "--ignore-daemonsets", "--plan", "-o", "json").json()
     order = [node["name"] for node in plan["nodes"]]
     first, *steps = list_messages(checks["order"])
-    assert first.startswith(f"{order[0]} first: zktui maintain {order[0]}")
+    assert f"(zktui maintain {order[0]})" in first
     placements = {member["pod"]: member["landing"] for node in plan["nodes"] for member in node["members"]}
-    assert steps == [
-        f"{number}. {node}: lands on {', '.join(placements[pod])}"
+    assert [re.findall(r"^\d+|node-\d+", step) for step in steps] == [
+        [str(number), node, *placements[pod]]
         for number, node in enumerate(order, 1)
         for pod in (next(name for name, member_node in member_nodes.items() if member_node == node),)
     ]
@@ -117,7 +142,7 @@ def test_maintenance_check_warns_without_spare_node_and_fails_with_two_pdbs(
         checks = run_chapter(cluster, "maintenance")
         assert checks["order"]["result"] == "warn"
         # Only the first member has no free node. Each later one moves to the node drained before its own.
-        assert "nowhere to land" in list_messages(checks["order"])[1]
+        assert "Pending" in list_messages(checks["order"])[1]
     budget = api.get(f"{PDBS_PATH}/zk-pdb")
     second = {
         "apiVersion": "policy/v1",
@@ -129,8 +154,9 @@ def test_maintenance_check_warns_without_spare_node_and_fails_with_two_pdbs(
     try:
         checks = run_chapter(cluster, "maintenance", code=1)
         assert checks["start"]["result"] == checks["order"]["result"] == "fail"
-        assert list_messages(checks["order"])[0] == "no node can be drained now"
-        assert "let one budget cover it" in checks["order"]["advice"]
+        assert {evidence["result"] for evidence in checks["order"]["evidence"]} == {"fail"}
+        assert "one PDB" in checks["order"]["advice"]
     finally:
         api.delete(f"{PDBS_PATH}/another")
-    assert run_chapter(cluster, "maintenance")["start"]["result"] == "pass"
+    with one_zone_per_node(api):
+        assert run_chapter(cluster, "maintenance")["start"]["result"] == "pass"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -71,9 +72,9 @@ def test_set_resources_rolls_out_and_pause_holds_next_update(cluster: ScenarioCl
     numbers = [r["revision"] for r in run_rollout(cluster, "history", "-o", "json").json()["revisions"]]
     result = cluster.zktui("set-resources", "zk", "--requests", "cpu=300m", "--yes", "--dwell", "2s")
     assert result.code == 0, result
-    assert "requests cpu: 500m -> 300m" in result.out
-    assert "2 of 3 voters serve" in result.out, "the progress must show the quorum"
-    assert "3 members were replaced." in result.out
+    assert "requests.cpu: 500m -> 300m" in result.out
+    assert "2/3 up" in result.out, "the progress must show the quorum"
+    assert "Updated 3 members" in result.out
     updated = wait_for_healthy(cluster)
     assert list_members_by_age(api, before) == ["zk-2", "zk-1", "zk-0"]
     assert get_cpu_request(api, "zk-0") == "300m"
@@ -86,9 +87,11 @@ def test_set_resources_rolls_out_and_pause_holds_next_update(cluster: ScenarioCl
     assert revisions[-1]["members"] == ["zk-0", "zk-1", "zk-2"]
     assert f"{CPU_FIELD}: 500m -> 300m" in run_rollout(cluster, "history").out
     assert "cpu: 300m" in run_rollout(cluster, "history", "--revision", str(numbers[-1] + 1)).out
-    assert "The update is complete: 3 members" in run_rollout(cluster, "status").out
+    assert "complete: 3/3" in run_rollout(cluster, "status").out
+    generation = api.get(STATEFUL_SET_PATH)["metadata"]["generation"]
     no_op = cluster.zktui("set-resources", "zk", "--requests", "cpu=0.3", "--yes")
-    assert (no_op.code, "nothing was changed" in no_op.out) == (0, True)
+    assert (no_op.code, "Nothing to do" in no_op.out) == (0, True)
+    assert api.get(STATEFUL_SET_PATH)["metadata"]["generation"] == generation
 
     assert run_rollout(cluster, "pause", "-o", "json").json()["partition"] == 3
     assert get_partition(api) == 3
@@ -101,7 +104,7 @@ def test_set_resources_rolls_out_and_pause_holds_next_update(cluster: ScenarioCl
     assert resumed["elections"] >= 1
     assert list_members_by_age(api, updated) == ["zk-2", "zk-1", "zk-0"]
     assert (api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"], get_cpu_request(api, "zk-1")) == (strategy, "500m")
-    assert "No update is open" in run_rollout(cluster, "resume", "--yes").out
+    assert "Nothing to do" in run_rollout(cluster, "resume", "--yes").out
 
 
 def _assert_pause_holds_update(cluster: ScenarioCluster, api: RawApiClient) -> None:
@@ -116,7 +119,7 @@ def _assert_pause_holds_update(cluster: ScenarioCluster, api: RawApiClient) -> N
     assert next(c for c in checks if c["code"] == "process.update")["result"] == "warn"
     rejected = cluster.zktui("set-resources", "zk", "--requests", "cpu=400m", "--yes")
     assert rejected.code == 3, rejected
-    assert "an update is not finished, held at partition 3" in rejected.err
+    assert "partition 3" in rejected.err
 
 
 def _has_observed_update(api: RawApiClient) -> bool:
@@ -138,8 +141,8 @@ def test_interrupted_rollout_stays_paused_until_resumed(cluster: ScenarioCluster
         process.send_signal(signal.SIGINT)
         out, _ = process.communicate(timeout=CLUSTER_DEADLINE)
     assert process.returncode == 130, out
-    assert "stopped: stopped on request" in out
-    assert "To continue: zktui rollout resume zk" in out
+    assert "Rollout stopped" in out
+    assert "$ zktui rollout resume zk" in out
     assert get_partition(api) == 2
     paused = index_members(wait_for_healthy(cluster))
     assert {name: paused[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
@@ -154,9 +157,9 @@ def test_on_delete_rollout_replaces_leader_last(cluster: ScenarioCluster, api: R
     leader = cluster.find_member("leader")["pod"]
     api.patch(STATEFUL_SET_PATH, {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}})
     result = run_rollout(cluster, "restart", "--yes", "--dwell", "1s")
-    assert f"OnDelete: zktui evicts them, the leader last: {', '.join(_order_leader_last(leader))}." in result.out
+    assert f"leader last: {', '.join(_order_leader_last(leader))}." in result.out
     assert list_members_by_age(api, before) == _order_leader_last(leader)
-    assert "3 members were replaced." in result.out
+    assert "Updated 3 members" in result.out
 
 
 def _order_leader_last(leader: str) -> list[str]:
@@ -173,8 +176,8 @@ def test_rollout_is_rejected_while_ensemble_is_degraded(cluster: ScenarioCluster
     for arguments in (("set-resources", "zk", "--requests", "cpu=300m"), ("rollout", "restart", "zk")):
         rejected = cluster.zktui(*arguments, "--yes")
         assert rejected.code == 3, rejected
-        assert "2 of 3 voters serve" in rejected.err
-        assert "If you accept that: --override zk" in rejected.err
+        assert "2/3 voters" in rejected.err
+        assert "--override zk" in rejected.err
         mistyped = cluster.zktui(*arguments, "--yes", "--override", "zk-2")
         assert mistyped.code == 2, mistyped
     assert api.get(STATEFUL_SET_PATH)["status"]["updateRevision"] == revision
@@ -188,14 +191,11 @@ def _assert_checks_report_missing_voter(cluster: ScenarioCluster) -> None:
     assert result.code == 1, result
     (ensemble,) = result.json()["ensembles"]
     evidence = {c["code"]: [(e["result"], e["message"]) for e in c["evidence"]] for c in ensemble["checks"]}
-    missing_voter = ("fail", "voter 3 (zk-2) has no pod: the quorum is counted with it all the same")
-    assert missing_voter in evidence["deploy.members"]
-    expected = ("fail", "3 server lines, one for zk-2, which is not there")
-    assert evidence["discovery.server-lines"] == [expected, expected]
+    assert any(result == "fail" and "voter 3 (zk-2)" in message for result, message in evidence["deploy.members"])
+    server_lines = [(result, re.findall(r"zk-\d", message)) for result, message in evidence["discovery.server-lines"]]
+    assert server_lines == [("fail", ["zk-2"])] * 2
     assert {result for result, _ in evidence["nodes.single-node"]} == {"fail"}
-    assert evidence["nodes.single-node"][0][1].endswith(
-        "1 of 3 voters are left, since zk-2 does not serve now; 2 are needed"
-    )
+    assert re.search(r"1/3 up.* zk-2", evidence["nodes.single-node"][0][1])
 
 
 @pytest.mark.usefixtures("restored_stateful_set")
@@ -223,7 +223,7 @@ def test_invalid_changes_are_rejected_before_any_write(cluster: ScenarioCluster,
     generation = api.get(STATEFUL_SET_PATH)["metadata"]["generation"]
     too_small = cluster.zktui("set-resources", "zk", "--requests", "memory=256Mi", "--limits", "memory=512Mi", "--yes")
     assert too_small.code == 3, too_small
-    assert "the heap of 512 MiB does not fit the limit of 512Mi" in too_small.err
+    assert re.search(r"heap \(512 MiB\).* limit \(512Mi\)", too_small.err), too_small
     assert cluster.zktui("set-resources", "zk", "--requests", "cpu=none", "--yes").code == 2
     assert cluster.zktui("rollout", "undo", "zk", "--to-revision", "999", "--yes").code == 3
     read_only = cluster.zktui("--read-only", "rollout", "restart", "zk", "--yes")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from tests.scenarios.cluster import ScenarioCluster
@@ -31,10 +32,10 @@ def test_sanity_check_writes_and_reads_through_every_member(cluster: ScenarioClu
         assert f"-{evidence['member']} in " in evidence["message"]
         assert "zxid" in evidence["message"]
     read_message = checks["sanity.read"]["evidence"][1]["message"]
-    assert "zk-0's at zxid" in read_message
-    assert "zk-2's at zxid" in read_message
+    assert re.findall(r"(zk-\d) \(zxid ", read_message) == ["zk-0", "zk-2"]
     assert "sync" in read_message
-    assert checks["sanity.cleared"]["evidence"][0]["message"] == "3 znodes were made and deleted again"
+    assert checks["sanity.cleared"]["evidence"][0]["message"].startswith("3 test znodes")
+    assert checks["sanity.cleared"]["result"] == "pass"
     for member in members.values():
         assert znodes.list_children(member, "/") == before
 
@@ -50,7 +51,7 @@ def test_check_writes_only_when_requested(cluster: ScenarioCluster, znodes: Znod
     assert znodes.list_children(member, "/") == before
     rejected = cluster.zktui("check", "--writes", "--read-only")
     assert rejected.code == 2
-    assert "because of --read-only" in rejected.err
+    assert "--read-only" in rejected.err
     checks, skipped = run_checks(cluster, "identity", "--writes")
     assert skipped == []
     assert {*SANITY_CODES, "identity.myid"} <= checks.keys()
