@@ -31,7 +31,7 @@ class _Parser(argparse.ArgumentParser):
     """An argument parser that reports a usage error in one sentence, as zktui does."""
 
     def error(self, message: str) -> NoReturn:
-        self.exit(2, f"{self.prog}: {message}. Try: {self.prog} --help\n")
+        self.exit(2, f"{self.prog}: {message}. See '{self.prog} --help'.\n")
 
 
 def build_parser() -> argparse.ArgumentParser:

@@ -42,14 +42,10 @@ def split_marker(marker: LogLine) -> tuple[LogLevel, str]:
     return (_LEVELS[word], message) if word in _LEVELS else (LogLevel.NONE, marker.text)
 
 
-def make_step_marker(run_id: str, text: str, timestamp: float, kind: str = "", member: str = "") -> LogLine:
-    level = _STEP_LEVELS.get(kind, LogLevel.INFO)
-    return make_marker(level, f"maintenance: {text}", timestamp, member, _RUN_PREFIX + run_id)
-
-
 def to_step_marker(run_id: str, step: RunStep, members: Collection[str]) -> LogLine:
     """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
-    return make_step_marker(run_id, step.text, step.timestamp, step.kind, step.pod if step.pod in members else "")
+    level, member = _STEP_LEVELS.get(step.kind, LogLevel.INFO), step.pod if step.pod in members else ""
+    return make_marker(level, f"maintenance: {step.text}", step.timestamp, member, _RUN_PREFIX + run_id)
 
 
 def get_marker_run_id(line: LogLine) -> str:

@@ -14,6 +14,7 @@ from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document
+from zktui.maintenance.model.errors import LeaseHeldError
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.describe import sanitize_document
@@ -171,6 +172,19 @@ async def test_uncordon_asks_for_confirmation_and_names_who_cordoned(world: Fake
         assert is_cordoned(world)
         await pilot.press("c", "y")
         await wait_until(pilot, lambda: not is_cordoned(world))
+
+
+async def test_refused_cordon_is_reported_with_its_hint(world: FakeWorld, session: Session, monkeypatch) -> None:
+    async def refuse(node, *, unschedulable):
+        raise LeaseHeldError("Lease held by ann.", "Try later.")
+
+    monkeypatch.setattr(session.maintenance, "set_cordon", refuse)
+    api = FakeObjects(node_1=make_node_document(get_uid(world, "node-1")))
+    async with ZktuiApp(with_objects(session, api)).run_test(size=WIDE, notifications=True) as pilot:
+        await open_details(pilot, "n")
+        await pilot.press("c", "y")
+        await wait_until(pilot, lambda: "Lease held by ann. Try later." in read_screen(pilot))
+        assert LeaseHeldError.__name__ not in read_screen(pilot), "a refusal is not an internal error"
 
 
 def is_cordoned(world: FakeWorld) -> bool:

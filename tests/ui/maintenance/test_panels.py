@@ -32,7 +32,6 @@ from zktui.tui.maintenance.panels.offers import ACTION_KEYS
 from zktui.tui.support.format import format_progress_bar
 from zktui.tui.support.text import to_plain_text
 from zktui.util.short_names import ShortNames
-from zktui.util.text import format_duration
 
 
 async def test_main_pane_in_every_state(snapshot) -> None:
@@ -178,14 +177,6 @@ async def test_missing_budget_is_reported() -> None:
     world = make_world(run)
     world.remove(SourceKind.BUDGETS, "pdb-zk")
     assert "No PDB" in join_rows(pdb.build_rows(build_view(run, world), 30, 7))
-
-
-@pytest.mark.parametrize(
-    ("seconds", "text"),
-    [(0.21, "0.2s"), (9.96, "10s"), (59.4, "59s"), (59.6, "1m00s"), (192, "3m12s"), (7500, "2h05m")],
-)
-def test_format_duration_uses_readable_units(seconds: float, text: str) -> None:
-    assert format_duration(seconds) == text
 
 
 def test_progress_bar_is_full_only_when_complete() -> None:

@@ -7,6 +7,7 @@ import dataclasses
 
 import pytest
 from msgspec.structs import replace
+from textual import events
 
 from tests.real_names import GKE
 from tests.ui.fakes import make_node
@@ -29,6 +30,7 @@ from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.table import Grid
+from zktui.tui.widgets.type_ahead import REPEAT_INTERVAL
 
 
 def open_run(folder, run, names=None, **options):
@@ -64,6 +66,21 @@ async def test_held_key_stays_rejected_until_it_is_released():
         await asyncio.sleep(0.03)
     await asyncio.sleep(key_guard.REPEAT_GAP)
     assert guard.admit_press()
+
+
+async def test_held_uncordon_key_is_rejected_even_if_it_repeats_after_the_guard_has_opened(tmp_path):
+    async with open_run(tmp_path, STATES["hold"]()) as wizard:
+        await wizard.press("l")
+        await wizard.wait_for_screen(LogsScreen)
+        for key in ("escape", "u"):
+            wizard.app.post_message(events.Key(key, None))
+        for delay in (0.66, 0.03, 0.03):
+            await asyncio.sleep(delay)
+            wizard.app.post_message(events.Key("u", None))
+        await asyncio.sleep(2 * REPEAT_INTERVAL)
+        assert wizard.engine.commands == []
+        await wizard.press("u")
+        assert [command.kind for command in wizard.engine.commands] == [CommandKind.UNCORDON]
 
 
 async def test_pause_never_waits(tmp_path):

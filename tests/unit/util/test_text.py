@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.util.text import format_path
+from zktui.util.text import format_duration, format_path
 
 
 @pytest.mark.parametrize(
@@ -21,3 +21,11 @@ from zktui.util.text import format_path
 def test_format_path_abbreviates_home(monkeypatch: pytest.MonkeyPatch, path: str, expected: str) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
     assert format_path(Path(path)) == expected
+
+
+@pytest.mark.parametrize(
+    ("seconds", "text"),
+    [(0.21, "0.2s"), (9.96, "10s"), (59.4, "59s"), (59.6, "1m00s"), (192, "3m12s"), (7500, "2h05m")],
+)
+def test_format_duration_uses_readable_units(seconds: float, text: str) -> None:
+    assert format_duration(seconds) == text

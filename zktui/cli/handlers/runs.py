@@ -14,7 +14,7 @@ from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table,
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.archive import PastRun, list_runs, select_past_run
-from zktui.maintenance.report.as_json import to_document, to_jsonl
+from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.resume.document import build_journaled_document
@@ -130,7 +130,7 @@ def _print_report(run: PastRun, output: OutputFormat) -> int:
     if run.report is None:
         return EXIT_FAILED
     if output == "json":
-        echo_json(to_document(run.report), indent=2)
+        echo_json(encode_report(run.report), indent=2)
     else:
         echo((to_jsonl(run.report) if output == "jsonl" else to_markdown(run.report)).rstrip("\n"))
     return EXIT_OK

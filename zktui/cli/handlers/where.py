@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable
 
+from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
 from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
-from zktui.core import command_hints
+from zktui.core.cache.view import ClusterView
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, UnfinishedRun
+from zktui.maintenance.resume.document import build_journaled_document, build_unfinished_document, list_members_up
 from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
 from zktui.session import Session
-from zktui.util.text import format_age, format_datetime, sanitize
+from zktui.util.text import sanitize
 
 Document = dict[str, JsonValue]
 
@@ -25,16 +26,20 @@ async def run_where(session: Session, output: str = "text") -> int:
     if output == "json":
         echo_json(build_overview_document(overview), indent=2)
     else:
-        echo(format_overview(overview, session.clock.timestamp()))
+        echo(format_overview(overview, session.clock.timestamp(), session.store.get_view()))
     return overview.exit_code
 
 
-def format_overview(overview: UnfinishedOverview, timestamp: float) -> str:
-    """Format the whole overview. `timestamp` is the current time in seconds since the epoch."""
+def format_overview(overview: UnfinishedOverview, timestamp: float, view: ClusterView | None = None) -> str:
+    """Format the whole overview. `timestamp` is the current Unix time, and `view` tells which members are up."""
     blocks = [f"context {sanitize(overview.context.context)}"]
     blocks += [format_unfinished_drill(drill) for drill in overview.drills]
-    blocks += [describe_run(run, timestamp) for run in overview.runs]
-    blocks += [format_journal_run(run, timestamp) for run in overview.journal_runs]
+    for run in overview.runs:
+        members_up = list_members_up(run, view) if view is not None else ()
+        blocks.append(format_document(build_unfinished_document(run, timestamp, members_up)))
+    for journal_run in overview.journal_runs:
+        document = build_journaled_document(journal_run, timestamp, can_forget=not journal_run.in_this_cluster)
+        blocks.append(format_document(document))
     blocks += [_format_remote_drill(drill) for drill in overview.drills_elsewhere]
     if not overview.has_unfinished:
         blocks.append(
@@ -81,25 +86,6 @@ def format_unfinished_drill(drill: DrillRecovery) -> str:
     return "\n".join(lines)
 
 
-def format_journal_run(run: JournaledRun, timestamp: float) -> str:
-    """Describe a run whose Lease cannot be read from here: its last known state, and the command that shows it."""
-    last_state = f"{run.status.value}; cordoned: {', '.join(run.cordoned) or 'none'}"
-    lines = [f"Run {run.run_id}: unfinished, according to its local journal"]
-    lines.append(f"  Last update {_format_time_and_age(run.last_event_time, timestamp)}: {last_state}")
-    if run.in_progress:
-        lines.append(f"  Still running on this machine ({run.holder})")
-    if run.in_this_cluster:
-        lines.append("  Current state unknown. See the errors below.")
-        return "\n".join(sanitize(line) for line in lines)
-    if run.context is None:
-        lines.append("  Belongs to another cluster, which the journal does not name")
-    else:
-        lines.append(f"  Belongs to context {run.context.context} ({run.context.server})")
-    lines.append(f"  To see it:     {run.connection_flags.format_zktui('where', namespace=run.namespace)}")
-    lines.append(f"  To forget it:  {shlex.join(['touch', str(run.ended_marker)])}")
-    return "\n".join(sanitize(line) for line in lines)
-
-
 def _format_remote_drill(drill: DrillRecovery) -> str:
     name = f"{drill.namespace}/{drill.name}"
     lines = [f"A storage drill of {name} was interrupted in another cluster: {drill.server}"]
@@ -126,95 +112,6 @@ def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
     if any(run.run_id == run_id for run in (*overview.runs, *overview.journal_runs)):
         return f"run {run_id}"
     return f"run {run_id}, {'ended' if not overview.read_failures else 'state unknown'}"
-
-
-def describe_run(run: UnfinishedRun, timestamp: float) -> str:
-    """Describe a run: its holder, its progress, its next step, and the commands that finish it manually."""
-    lines = [f"Run {sanitize(run.run_id)}: {format_headline(run)}"]
-    holder = f" by {sanitize(run.holder)}" if run.holder else ""
-    lines.append(f"  Started {_format_time_and_age(run.started, timestamp)}{holder}")
-    lines.append(f"  {describe_lease(run, timestamp)}")
-    if run.note:
-        lines.append(f"  Note: {sanitize(run.note)}")
-    if run.message:
-        lines.append(f"  Last message: {sanitize(run.message)}")
-    if run.nodes:
-        listing = format_table(
-            run.nodes,
-            TextColumn("NODE", lambda node: node.name),
-            TextColumn("STEP", lambda node: node.step.value),
-            TextColumn("CORDONED", lambda node: "by this run" if node.name in run.cordoned else ""),
-        )
-        lines += ["", *(f"  {line}" for line in listing.splitlines())]
-    if run.members_down:
-        lines += ["", f"  Not confirmed to have rejoined: {sanitize(', '.join(run.members_down))}"]
-    lines += ["", *(f"  {line}" for line in format_next_steps(run))]
-    lines += ["  Manual steps:", *(f"    {sanitize(line)}" for line in run.manual_commands)]
-    return "\n".join(lines)
-
-
-def format_headline(run: UnfinishedRun) -> str:
-    """Summarize the run's state in a few words."""
-    if run.status in (RunStatus.FAILED, RunStatus.ABORTED):
-        return f"{run.status.value}; still cordoned: {sanitize(', '.join(run.cordoned))}"
-    if not run.nodes:
-        return "unfinished; its saved state is unreadable"
-    current = next((node for node in run.nodes if not node.step.is_finished), None)
-    if current is None:
-        return "all nodes are done, but the run was not closed"
-    return f"unfinished, {_STEP_PHRASES.get(current.step, current.step.value)} {sanitize(current.name)}"
-
-
-_STEP_PHRASES = {
-    NodeStep.PENDING: "before",
-    NodeStep.ACQUIRE: "before",
-    NodeStep.CORDON: "cordoning",
-    NodeStep.DRAIN: "draining",
-    NodeStep.DRAINED: "after draining",
-    NodeStep.HOLD: "holding",
-    NodeStep.UNCORDON: "uncordoning",
-    NodeStep.REJOIN: "waiting for members to rejoin after",
-    NodeStep.STOPPED: "stopped at",
-}
-
-
-def describe_lease(run: UnfinishedRun, timestamp: float) -> str:
-    """Describe whether the run's holder is still active, and when it last renewed the Lease."""
-    renewed = f"last heartbeat {format_age(max(0.0, timestamp - run.renewed))} ago"
-    if not run.holder:
-        return "Owner: none"
-    if run.free and not run.confirmation:
-        return "Its process on this machine has exited"
-    if run.wait is None:
-        return f"Still running on this machine ({sanitize(run.holder)})"
-    if run.free:
-        return f"Its owner has stopped ({renewed})"
-    return f"May still be running ({renewed}). Checking takes {run.wait:.0f}s."
-
-
-def format_next_steps(run: UnfinishedRun) -> list[str]:
-    """Return lines that give the next safe command and its effect."""
-    if run.wait is None:
-        return ["Use the terminal in which it is running."]
-    run_args = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
-    lines: list[str] = []
-    if run.blocking_reason:
-        lines.append(sanitize(run.blocking_reason))
-    else:
-        lines += [f"Next: {sanitize(run.next_step)}", f"To continue: {_format_command('resume', run_args, run)}"]
-    if run.status.has_ended:
-        names = sanitize(", ".join(run.cordoned))
-        return [*lines, f"The run has ended. To clean up, uncordon {names}."]
-    return [*lines, f"To discard:  {_format_command('abort', run_args, run)}"]
-
-
-def _format_command(verb: str, run_args: tuple[str, ...], run: UnfinishedRun) -> str:
-    return sanitize(command_hints.format_zktui(verb, *run_args, namespace=run.namespace))
-
-
-def _format_time_and_age(then: float, now: float) -> str:
-    time_text = format_datetime(then)
-    return f"{time_text} ({format_age(max(0.0, now - then))} ago)"
 
 
 def build_overview_document(overview: UnfinishedOverview) -> Document:

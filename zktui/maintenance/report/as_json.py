@@ -18,7 +18,7 @@ from zktui.maintenance.state.work_record import node_info_to_json
 JsonObject = dict[str, JsonValue]
 
 
-def to_document(report: RunReport) -> JsonObject:
+def encode_report(report: RunReport) -> JsonObject:
     """Return the report as one document. Times are seconds since the epoch, and unknown values are null."""
     return {
         "apiVersion": "zktui/v1",

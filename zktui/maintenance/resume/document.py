@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import shlex
 from collections.abc import Collection, Iterator, Sequence
 
 from zktui.core import command_hints
@@ -126,16 +127,29 @@ def build_unfinished_document(
     )
 
 
-def build_journaled_document(run: JournaledRun, now: float) -> Document:
-    """Describe a run that is known only from its journal on this machine."""
-    summary = f"Run {run.run_id} {_describe_outcome(run.status)}; {_describe_cordons(run.cordoned)}."
-    rows = (
+def build_journaled_document(run: JournaledRun, now: float, *, can_forget: bool = False) -> Document:
+    """Describe a run that is known only from its journal on this machine.
+
+    With `can_forget`, also give the command that stops listing it, for a run whose cluster may no longer exist.
+    """
+    outcome = "is active on this machine" if run.in_progress else _describe_outcome(run.status)
+    summary = f"Run {run.run_id} {outcome}; {_describe_cordons(run.cordoned)}."
+    rows: list[tuple[str, Text]] = [
         ("Source", f"local journal, last written {_format_time_and_age(run.last_event_time, now)}"),
-        ("Context", run.context.context if run.context is not None else "unknown"),
+        ("Context", f"{run.context.context} ({run.context.server})" if run.context is not None else "unknown"),
         ("Owner", parse_holder(run.holder).identity or "none"),
-    )
-    hint = Hint("see its current state", command=run.connection_flags.format_zktui("where", namespace=run.namespace))
-    return (build_section("", Paragraph(Styled(summary, TextStyle.STRONG)), Fields(rows), hint),)
+    ]
+    if len(run.cordoned) > _MAX_NAMES_IN_SUMMARY:
+        rows.append(("Cordoned", summarize_names(run.cordoned)))
+    hints: list[Hint] = []
+    if run.in_this_cluster:
+        rows.append(("Current state", "unknown (its Lease cannot be read)"))
+    else:
+        where = run.connection_flags.format_zktui("where", namespace=run.namespace)
+        hints.append(Hint("see its current state", command=where))
+    if can_forget:
+        hints.append(Hint("stop listing it", command=shlex.join(["touch", str(run.ended_marker)])))
+    return (build_section("", Paragraph(Styled(summary, TextStyle.STRONG)), Fields(tuple(rows)), hints),)
 
 
 def build_resume_confirmation(run: UnfinishedRun) -> Document:

@@ -59,16 +59,14 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     DEFAULT_CSS = """
     ChecksPane {
         & > #check-list { width: 1fr; }
-        & > #check-detail { width: 1fr; border-left: solid $border-blurred; }
-        & > #check-detail:focus-within { border-left: solid $primary; }
+        & > #check-detail { width: 1fr; }
         & StatusBar { background: $surface; }
         &.-narrow {
             layout: vertical;
             & > #check-list { width: 1fr; height: 1fr; }
-            & > #check-detail { width: 1fr; height: 1fr; border-left: none; }
+            & > #check-detail { width: 1fr; height: 1fr; }
         }
         &.-zoomed > #check-list { display: none; }
-        &.-zoomed > #check-detail { border-left: none; }
     }
     """
 

@@ -15,6 +15,7 @@ from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, 
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
+from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
@@ -28,7 +29,6 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.util.errors import ZktuiError
 
 NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)
 RESOURCE_BY_TYPE = {
@@ -217,8 +217,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         assert isinstance(self._subject, Node), "only a node is cordoned"
         try:
             message = await self._session.maintenance.set_cordon(self._subject, unschedulable=cordon)
-        except ZktuiError as error:
-            self.notify(str(error), severity="error", timeout=20, markup=False)
+        except RunStartError as error:
+            self.notify(f"{error.message} {error.hint}".strip(), severity="error", timeout=20, markup=False)
         else:
             self.notify(message, markup=False)
         self.action_reload()

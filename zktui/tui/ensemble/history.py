@@ -129,7 +129,7 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         events = [event for event in reversed(incident.timeline) if event.kind in INCIDENT_KINDS]
         rows = [
             build_row(
-                Span(f"  {format_time(event.timestamp)}  ", Tone.DIM), f"{event.member} {event.text}", shorten=True
+                Span(f"  {format_time(event.timestamp)}  ", Tone.DIM), f"{event.member}: {event.text}", shorten=True
             )
             for event in events
         ]

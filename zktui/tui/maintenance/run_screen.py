@@ -42,6 +42,7 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.text import format_time
 
 MAX_PAINTS_PER_SECOND = 10
@@ -71,11 +72,13 @@ class RunHandle(Protocol):
     def subscribe(self) -> AbstractAsyncContextManager[asyncio.Event]: ...
 
 
-class RunScreen(WizardScreen[None]):
+class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
     """Shows one run while it is in progress, and its summary after it has ended."""
 
     STAGE = 2
     AUTO_FOCUS = "#steps"
+    GUARDED_KEYS = frozenset({"u"})
+    """`u` releases a hold without a dialog, and a held key can start to repeat after `key_guard` has opened."""
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("u", "uncordon", "Uncordon"),
         Binding("f", "remediate", "Fix"),

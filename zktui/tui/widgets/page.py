@@ -62,11 +62,6 @@ def build_heading(title: str) -> PageRow:
     return build_row([Span(f" {title}", Tone.STRONG)])
 
 
-def build_indented_row(message: str, tone: Tone = Tone.PLAIN) -> PageRow:
-    """Build a row that is indented below a heading."""
-    return build_row("   ", [Span(message, tone)])
-
-
 def _to_spans(text: RowText) -> tuple[Span, ...]:
     parts = (text,) if isinstance(text, (str, Span)) else text
     return tuple(Span(part) if isinstance(part, str) else part for part in parts)

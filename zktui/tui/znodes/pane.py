@@ -85,7 +85,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     DEFAULT_CSS = """
     ZnodePane {
         & > #znode-tree { width: 9fr; }
-        & > #znode-data { width: 11fr; border-left: solid $border-blurred; }
+        & > #znode-data { width: 11fr; }
         & ZnodeTree { height: 1fr; }
     }
     """

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 from itertools import islice
 from typing import NamedTuple
 
+from zktui.core.interfaces import ZnodeErrorReason
 from zktui.util.document import (
     BULLET,
     FAILED,
@@ -112,8 +113,9 @@ def _build_remainder(count: int, limit: int) -> Iterator[Paragraph]:
 
 
 def _describe_notes(notes: PathNotes, template: str, limit: int, mark: Styled = WARNING) -> Iterator[Paragraph]:
+    labels = {reason.value: reason.label for reason in ZnodeErrorReason}  # a note keeps the value for JSON
     for path, text in islice(notes.listed.items(), limit):
-        yield Paragraph(template.format(path=path, text=text), mark)
+        yield Paragraph(template.format(path=path, text=labels.get(text, text)), mark)
     yield from _build_remainder(notes.count, limit)
 
 

@@ -16,11 +16,7 @@ from zktui.cli.handlers.resume import _check_absent_run as check_absent_run  # p
 from zktui.cli.handlers.resume import _check_resumable as check_resumable  # pyright: ignore[reportPrivateUsage]
 from zktui.cli.handlers.resume import _wait_until_free as wait_until_free  # pyright: ignore[reportPrivateUsage]
 from zktui.cli.handlers.unfinished import UnfinishedOverview
-from zktui.cli.handlers.where import (
-    build_overview_document,
-    describe_run,
-    format_overview,
-)
+from zktui.cli.handlers.where import build_overview_document, format_overview
 from zktui.cli.main import main
 from zktui.cli.parser import build_parser
 from zktui.core.interfaces import ClusterContext
@@ -98,12 +94,32 @@ def test_run_is_described_with_state_and_next_commands(run: UnfinishedRun, snaps
     assert format_overview(replace(EMPTY_OVERVIEW, runs=(run,)), NOW) == snapshot
 
 
+def describe_run(run, timestamp):
+    return format_overview(replace(EMPTY_OVERVIEW, runs=(run,)), timestamp)
+
+
+@pytest.mark.parametrize(
+    "run",
+    [
+        pytest.param(PROD_RUN, id="other cluster"),
+        pytest.param(replace(PROD_RUN, context=None, cordoned=("a", "b", "c")), id="unknown cluster"),
+        pytest.param(replace(PROD_RUN, in_this_cluster=True, in_progress=True), id="unreadable lease"),
+    ],
+)
+@pytest.mark.usefixtures("utc_timezone")
+def test_journaled_run_is_described_with_its_cluster(run, snapshot, monkeypatch):
+    monkeypatch.setenv("HOME", "/home/ann")
+    text = format_overview(replace(EMPTY_OVERVIEW, journal_runs=(run,)), NOW)
+    assert (str(run.ended_marker) in text) is not run.in_this_cluster
+    assert text == snapshot
+
+
 def test_suggested_commands_depend_on_run_state() -> None:
     text = describe_run(FOREIGN_RUN, NOW)
     assert f"zktui resume --take-over {RUN.run_id}" in text
     assert "zktui resume" not in describe_run(ACTIVE_RUN, NOW), "an active run cannot be resumed"
     blocked = replace(RUN, blocking_reason="The state of the run is corrupted.")
-    aborted = replace(RUN, status=RunStatus.ABORTED)
+    aborted = replace(RUN, status=RunStatus.ABORTED, holder="")
     assert "kubectl uncordon node-2" in describe_run(aborted, NOW)
     assert "zktui abort" not in describe_run(aborted, NOW), "an aborted run cannot be aborted again"
     assert "zktui resume" not in describe_run(blocked, NOW) and "zktui abort" in describe_run(blocked, NOW)
@@ -155,20 +171,20 @@ def test_run_in_other_context_is_shown_with_command_to_reach_it(monkeypatch: pyt
     monkeypatch.setenv("HOME", "/home/ann")
     overview = replace(EMPTY_OVERVIEW, journal_runs=(PROD_RUN,))
     text = format_overview(overview, NOW)
-    assert "context prod (https://prod:6443)" in text
+    assert "prod (https://prod:6443)" in text
     assert "zktui --context prod -n zoo where" in text
     with pytest.raises(BlockedError) as exc_info:
         check_absent_run(overview, ResumeRequest())
-    assert "is of context prod" in str(exc_info.value)
+    assert "context prod" in str(exc_info.value)
     assert f"zktui --context prod -n zoo resume {RUN.run_id}" in str(exc_info.value)
 
 
 def test_resume_fails_when_lease_is_unreadable() -> None:
-    with pytest.raises(NotPermittedError, match=r"Whether anything is unfinished is not known.*cannot get"):
+    with pytest.raises(NotPermittedError, match='cannot get resource "leases"'):
         check_absent_run(replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,)), ResumeRequest())
     local_run = replace(PROD_RUN, in_this_cluster=True)
     overview = replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,), journal_runs=(local_run,))
-    with pytest.raises(BlockedError, match=f"Run {RUN.run_id} can't be resumed"):
+    with pytest.raises(BlockedError, match=RUN.run_id):
         check_absent_run(overview, ResumeRequest())
     check_absent_run(EMPTY_OVERVIEW, ResumeRequest())
 
@@ -196,21 +212,21 @@ def test_select_run_requires_unambiguous_id() -> None:
     assert select_run((), ResumeRequest()) is None
     assert select_run((RUN,), ResumeRequest()) is RUN
     assert select_run((RUN, other), ResumeRequest(run=other.run_id)) is other
-    with pytest.raises(UsageError, match="Several runs are unfinished"):
+    with pytest.raises(UsageError, match=f"{RUN.run_id}.*{other.run_id}"):
         select_run((RUN, other), ResumeRequest())
-    with pytest.raises(UsageError, match="no unfinished run nonsense"):
+    with pytest.raises(UsageError, match="nonsense"):
         select_run((RUN,), ResumeRequest(run="nonsense"))
 
 
 @pytest.mark.parametrize(
     ("run", "resume_request", "error", "expected"),
     [
-        (ACTIVE_RUN, ResumeRequest(confirmation=RUN.run_id), BlockedError, "under way"),
+        (ACTIVE_RUN, ResumeRequest(confirmation=RUN.run_id), BlockedError, "this machine"),
         (FOREIGN_RUN, ResumeRequest(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
         (FOREIGN_RUN, ResumeRequest(yes=True, abort=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
-        (RUN, ResumeRequest(), UsageError, "no terminal to ask"),
+        (RUN, ResumeRequest(), UsageError, "--yes"),
         (replace(RUN, blocking_reason="It is corrupted."), ResumeRequest(yes=True), BlockedError, "It is corrupted."),
-        (replace(RUN, options=Options()), ResumeRequest(yes=True), UsageError, "asks before it uncordons"),
+        (replace(RUN, options=Options()), ResumeRequest(yes=True), UsageError, "--hold"),
     ],
 )
 def test_check_resumable_rejects_without_terminal(
@@ -262,7 +278,7 @@ async def test_lease_wait_survives_transient_read_failure(
     service: Any = StubMaintenanceService(NODES_TIMEOUT, FOREIGN_RUN, NODES_TIMEOUT, replace(FOREIGN_RUN, free=True))
     assert (await wait_until_free(service, FOREIGN_RUN)).free
     assert capsys.readouterr().err.count("no answer in 10 s") == 1
-    with pytest.raises(NotPermittedError, match="not known: the lease"):
+    with pytest.raises(NotPermittedError, match='cannot get resource "leases"'):
         await wait_until_free(cast(Any, StubMaintenanceService(LEASE_DENIED)), FOREIGN_RUN)
-    with pytest.raises(BlockedError, match="has ended"):
+    with pytest.raises(BlockedError, match="already ended"):
         await wait_until_free(cast(Any, StubMaintenanceService(None)), FOREIGN_RUN)

@@ -23,7 +23,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import CommandKind, Hold, RunCommand, RunStatus
 from zktui.maintenance.report.archive import find_runs, list_runs
-from zktui.maintenance.report.as_json import to_document, to_jsonl
+from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
@@ -166,7 +166,7 @@ async def test_report_is_written_next_to_journal_and_read_back(tmp_path: Path) -
     lines = [json.loads(line) for line in (tmp_path / "runs" / f"{past_run.id}.report.jsonl").read_text().splitlines()]
     assert lines == [json.loads(line) for line in to_jsonl(make_report(engine)).splitlines()]
     assert (lines[0]["kind"], lines[0]["status"], lines[0]["membersMoved"]) == ("Report", "done", 1)
-    assert json.loads(json.dumps(to_document(make_report(engine))))["run"] == past_run.id
+    assert json.loads(json.dumps(encode_report(make_report(engine))))["run"] == past_run.id
     assert find_runs(tmp_path, "last") == find_runs(tmp_path, past_run.id[:10]) == (past_run,)
     assert find_runs(tmp_path, "nothing") == ()
 

@@ -23,7 +23,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberSessions
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.run import FindingLevel, Plan
-from zktui.maintenance.report.as_json import to_document
+from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -109,4 +109,4 @@ def test_report_repeats_only_a_recorded_expectation() -> None:
         assert "linger" not in to_markdown(build_report([old], probe))
     report = build_report([old], PROBE_SUMMARY)
     assert "The path through a ClusterIP Service is not measured." in to_markdown(report)
-    assert to_document(report)["probeLimits"] == PROBE_LIMITS
+    assert encode_report(report)["probeLimits"] == PROBE_LIMITS

@@ -16,7 +16,7 @@ from tests.unit.maintenance.resume.test_from_leases import (
 )
 from zktui.maintenance.model.run import CommandKind, JournalEvent, JsonValue, RunCommand
 from zktui.maintenance.report.archive import list_runs
-from zktui.maintenance.report.as_json import to_document, to_jsonl
+from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, describe_outages
@@ -78,7 +78,7 @@ def test_unwatched_time_has_no_upper_bound_even_if_leader_is_unchanged() -> None
     report = build_report([*make_killed_part(), *make_resumed_part("zk-2", 1)])
     assert report.outages == () and report.sum_outage_seconds(LEADERLESS) == (0, None)
     assert "30s" in read_summary(report)["No leader"]
-    assert to_document(report)["withoutLeader"] == {"atLeast": 0, "atMost": None}
+    assert encode_report(report)["withoutLeader"] == {"atLeast": 0, "atMost": None}
 
 
 def test_longest_gap_is_reported_with_unprobed_time() -> None:
@@ -105,7 +105,7 @@ def test_member_downtime_is_only_as_exact_as_observed(deleted_at: float, downtim
 
 
 def test_json_omits_figures_that_unwatched_time_invalidates() -> None:
-    document = to_document(build_report([*make_killed_part(), *make_resumed_part()]))
+    document = encode_report(build_report([*make_killed_part(), *make_resumed_part()]))
     assert document["unwatchedSeconds"] == 30.0
     assert (document["longestGap"], document["readings"], document["widestStep"]) == (None, None, None)
     assert document["unwatched"] == [{"from": T0 + 12, "to": T0 + 42, "seconds": 30.0}]
@@ -122,7 +122,10 @@ def test_local_parts_are_counted_and_remote_parts_are_flagged() -> None:
     assert (remote_report.parts, remote_report.remote_parts) == (1, 1)
     summary = read_summary(remote_report)
     assert all("machine" in summary[label] for label in ("Incomplete", "No leader", "Longest client gap"))
-    assert (remote_report.sum_outage_seconds(LEADERLESS), to_document(remote_report)["longestGap"]) == ((0, None), None)
+    assert (remote_report.sum_outage_seconds(LEADERLESS), encode_report(remote_report)["longestGap"]) == (
+        (0, None),
+        None,
+    )
 
 
 def test_uninterrupted_run_has_no_blind_spots() -> None:
@@ -135,7 +138,7 @@ def test_uninterrupted_run_has_no_blind_spots() -> None:
     )
     assert (report.unwatched, report.unprobed, report.all_polls_counted) == ((), (), True)
     assert read_summary(report)["No leader"] == describe_outages(()) and "Not monitored" not in read_summary(report)
-    assert to_document(report)["longestGap"] == 0.1
+    assert encode_report(report)["longestGap"] == 0.1
 
 
 @pytest.mark.parametrize(("action", "resume_count"), [("resume", 1), ("abandon", 0)])

@@ -8,14 +8,14 @@ from tests.unit.maintenance.engine.work_helpers import REBOOT, REPLACE, make_wor
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.maintenance.model.run import Hold, HoldKind, JournalEvent, NodeStep
 from zktui.maintenance.report.archive import list_runs
-from zktui.maintenance.report.as_json import to_document
+from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 
 
 def read_evidence(state_dir):
     (run,) = list_runs(state_dir)
-    return to_document(run.report)["nodes"][0]["maintenance"], to_markdown(run.report)
+    return encode_report(run.report)["nodes"][0]["maintenance"], to_markdown(run.report)
 
 
 async def test_reboot_is_recorded_across_a_resume(tmp_path):

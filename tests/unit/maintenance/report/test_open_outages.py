@@ -28,7 +28,7 @@ from zktui.maintenance.model.run import (
     RunCommand,
 )
 from zktui.maintenance.report.archive import PastRun
-from zktui.maintenance.report.as_json import to_document
+from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, describe_outages
@@ -170,7 +170,7 @@ def test_old_journal_counts_to_last_lease_renewal() -> None:
     report = build_report(
         [HEALTHY_EVENT, QUORUM_LOST_EVENT, make_event(3, "renew", offset=25.1), make_event(4, "renew", offset=45.1)]
     )
-    assert to_document(report)["belowMajority"] == {"atLeast": 38.0, "atMost": None}
+    assert encode_report(report)["belowMajority"] == {"atLeast": 38.0, "atMost": None}
 
 
 def test_each_part_of_resumed_run_counts_to_its_own_last_poll() -> None:

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.maintenance.report.test_report import T0, make_event, make_quorum_event
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.report.as_json import to_document
+from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.report.outages import format_bound
@@ -24,7 +24,7 @@ def test_slow_reads_are_counted_and_other_gaps_are_kept_apart():
     assert all(detail in line for detail in ("177", "zk-0", "0.9s"))
     (line,) = list_lines(report, "connection reset")
     assert "3.7s" in line
-    assert len(to_document(report)["probe"]["gaps"]) == 178
+    assert len(encode_report(report)["probe"]["gaps"]) == 178
 
 
 def test_replies_are_counted_unless_their_pod_or_status_differs():
@@ -34,7 +34,7 @@ def test_replies_are_counted_unless_their_pod_or_status_differs():
     first, *others = list_lines(report, "evict zk")
     assert "40 times" in first and len(others) == 2
     assert len(list_lines(report, "cordon pool")) == 2
-    assert len(to_document(report)["replies"]) == 44
+    assert len(encode_report(report)["replies"]) == 44
 
 
 @pytest.mark.parametrize("ends_unknown", [False, True])
@@ -48,7 +48,7 @@ def test_flapping_quorum_is_counted(ends_unknown):
     rows = [line for line in list_lines(report, "|") if line[2].isdigit()]
     assert ["unknown" in row for row in rows] == ([False, True] if ends_unknown else [False])
     assert len(list_lines(report, "30 times")) == 2, "in the summary and below the table"
-    assert len(to_document(report)["quorums"]) == len(events)
+    assert len(encode_report(report)["quorums"]) == len(events)
 
 
 def test_bounds_are_rounded_outward():

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, list_runs, salvage_events, save_report
-from zktui.maintenance.report.as_json import to_document, to_jsonl
+from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.document import build_report_document
 from zktui.maintenance.report.markdown import escape_markdown, to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, build_report
@@ -101,7 +101,7 @@ def test_open_outage_has_no_upper_bound() -> None:
     report = build_report(events)
     assert report.sum_outage_seconds(BELOW_MAJORITY)[1] is None
     assert "ongoing" in read_summary(report)["Quorum lost"]
-    assert to_document(report)["belowMajority"] == {"atLeast": 0.0, "atMost": None}
+    assert encode_report(report)["belowMajority"] == {"atLeast": 0.0, "atMost": None}
 
 
 def test_unknown_quorum_does_not_end_outage() -> None:
@@ -165,7 +165,7 @@ def test_values_of_wrong_type_are_ignored() -> None:
     ]
     report = build_report(events)
     assert (report.status, report.cordoned) == ("done", ())
-    assert to_markdown(report) and to_jsonl(report) and to_document(report)
+    assert to_markdown(report) and to_jsonl(report) and encode_report(report)
     with pytest.raises(ValueError, match="empty"):
         build_report([])
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, parse_duration, parse_non_negative_int
+from zktui.cli.arguments import YES_HELP, Parser, parse_duration, parse_non_negative_int
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
@@ -84,9 +84,7 @@ def add_confirmation_flags(parser: Parser, *, prompts: bool = True) -> None:
     unprotect_help = "allow changing this protected znode; may be repeated"
     parser.add_argument("--unprotect", action="append", default=[], metavar="PATH", help=unprotect_help)
     if prompts:
-        parser.add_argument(
-            "-y", "--yes", action="store_true", help="skip the confirmation (safety checks still apply)"
-        )
+        parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
 
 
 def _add_plan_flag(parser: Parser) -> None:

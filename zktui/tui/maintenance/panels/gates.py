@@ -18,11 +18,6 @@ from zktui.tui.widgets.page import PageRow, build_row
 INDENT = "   "
 
 
-def build_note_rows(note: str) -> list[PageRow]:
-    """Build the rows for the user's note, followed by a blank row."""
-    return [build_note_row(note), build_row()] if note else []
-
-
 def build_note_row(note: str) -> PageRow:
     return build_row([Span(" Note: ", Tone.DIM)], [Span(note, Tone.STRONG)])
 
