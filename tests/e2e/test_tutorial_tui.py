@@ -86,7 +86,7 @@ def start_drain(terminal: Terminal, node: str) -> None:
     """Start the run from a review that allows it, and confirm."""
     terminal.wait_for_prompt("Drain order")
     terminal.press("Enter")
-    terminal.wait_for_prompt("Start maintenance?", f"Drain {node}")
+    terminal.wait_for_prompt("Start maintenance?", re.compile(rf"│ +{node} +│"))
     terminal.press("y")
 
 
