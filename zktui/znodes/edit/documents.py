@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from itertools import islice
 from typing import NamedTuple
 
-from zktui.core.interfaces import ZnodeErrorReason
+from zktui.core.interfaces.znodes import ZnodeErrorReason
 from zktui.util.document import (
     BULLET,
     FAILED,
