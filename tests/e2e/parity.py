@@ -349,7 +349,7 @@ CASES = (
         ("--timeout=3s",),
         ("Cannot evict pod as it would violate the pod's disruption budget.",),
         ("failed:timeout",),
-        ("guarded to be evicted",),
+        ("waiting to evict guarded",),
     ),
     ParityCase(
         "two budgets",

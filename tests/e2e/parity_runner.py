@@ -24,7 +24,7 @@ def assert_parity(rig: ParityRig, case: ParityCase) -> None:
         assert results["kubectl"].pod_outcomes == results["zktui"].pod_outcomes
     for program, result in results.items():
         for text in case.kubectl_messages if program == "kubectl" else case.zktui_terms:
-            assert text in result.output
+            assert text in result.output, result.output
     assert set(case.zktui_codes) <= results["zktui"].codes, results["zktui"].output
     if case.grace_period is not None:
         for program, result in results.items():
