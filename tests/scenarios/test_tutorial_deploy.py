@@ -195,8 +195,10 @@ def test_deploy_accepts_original_tutorial_manifest(cluster: ScenarioCluster, api
     assert find_lines_ending_with(created, "created") == [f"{name} created" for name in objects]
     assert f"{namespace}/zk: 3/3 up" in created.out.splitlines()[-1]
     result = cluster.zktui("check", "1", "2", "3", "6", "7", "9", "-n", namespace, "-o", "json")
-    assert result.code == 0, result
     (ensemble,) = result.json()["ensembles"]
+    assert result.code == 0, [
+        (check["code"], check["evidence"]) for check in ensemble["checks"] if check["result"] not in ("pass", "warn")
+    ]
     results: dict[str, Any] = {check["code"]: check["result"] for check in ensemble["checks"]}
     # The warnings are exactly the points in which manifests/zookeeper.yaml differs.
     assert {code: result for code, result in results.items() if result != "pass"} == {
