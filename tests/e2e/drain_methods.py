@@ -232,7 +232,7 @@ def _uncordon_until_done(terminal: Terminal) -> None:
     def is_done() -> bool:
         screen = terminal.read_screen()
         assert not re.search(r"\b(FAILED|ABORTED)\b", screen), "the run failed or was aborted"
-        drained = re.search(r"DRAINED +(node-\d) ", screen)
+        drained = re.search(r"DRAINED +(node-\d) .*Press u", screen)
         if drained is not None and drained[1] not in uncordoned:
             uncordoned.add(drained[1])
             terminal.press("u")
