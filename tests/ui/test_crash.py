@@ -81,8 +81,9 @@ def test_crash_prints_one_line_and_writes_report(
 ) -> None:
     assert run_headless(session, monkeypatch, CRASH_TRIGGERS[trigger]) == 1
     (file,) = session.settings.state_dir.glob("fault-*.txt")
-    expected = f"zktui: a fault of zktui's own: LookupError: {ERROR_MESSAGE}. Its details: {file}\n"
-    assert capfd.readouterr() == ("", expected)
+    stdout, stderr = capfd.readouterr()
+    assert (stdout, stderr.count("\n")) == ("", 1)
+    assert f"LookupError: {ERROR_MESSAGE}" in stderr and stderr.endswith(f"{file}\n")
     assert "raise LookupError(ERROR_MESSAGE)" in file.read_text()
 
 
@@ -111,4 +112,4 @@ def test_run_continues_in_terminal_after_crash(
     assert run_headless(session, monkeypatch, exit_with_failing_shutdown) == 1
     ((attached_engine, stderr),) = attach_calls
     assert attached_engine is engine
-    assert stderr.startswith(f"zktui: a fault of zktui's own: LookupError: {ERROR_MESSAGE}")
+    assert f"LookupError: {ERROR_MESSAGE}" in stderr

@@ -340,7 +340,7 @@ async def test_znodes_never_read_are_not_marked_stale(world: FakeWorld, session:
     world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await wait_for_paint(pilot)
-        assert "Waiting for a member" in read_screen(pilot)
+        assert "Waiting for a connection" in read_screen(pilot)
         assert "⚠ stale" not in read_screen(pilot)
 
 

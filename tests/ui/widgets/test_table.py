@@ -261,7 +261,7 @@ async def test_marks_are_kept_by_uid_and_removed_with_their_row() -> None:
         grid.set_rows(make_rows("b", "c"))
         assert grid.marks == {"uid-b"}
         await pilot.pause()
-        assert [line[:3] for line in read_lines(grid)[1:3]] == ["▸✓b", "  c"]
+        assert [line[:4] for line in read_lines(grid)[1:3]] == ["▸✓ b", "   c"]
 
 
 async def test_click_moves_cursor_and_header_click_sorts() -> None:

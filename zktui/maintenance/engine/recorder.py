@@ -128,4 +128,4 @@ def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = Fals
     failed = f"{summary.failures}/{summary.operations} operations failed"
     sessions = format_count(len(summary.sessions), "session")
     since = " since the run was resumed" if resumed else ""
-    return f"Client impact{since}: {failed}, longest gap {describe_longest_gap(summary)} ({sessions})"
+    return f"Client impact{since}: {failed} in {sessions}, longest gap {describe_longest_gap(summary)}"

@@ -192,7 +192,7 @@ def _iter_source_alerts(view: ClusterView) -> Iterator[Alert]:
     stale, unavailable = _find_stale_sources(view)
     error = view.sources[stale[0]].error if stale else ""
     if unavailable:
-        yield Alert(f"API server unavailable. Pod and node data is stale: {error}", stale, show_in_full=True)
+        yield Alert(f"Cannot read from the API server. Pod and node data is stale: {error}", stale, show_in_full=True)
     elif stale:
         message = f"Cannot refresh {join_names(kind.label for kind in stale)}: {error}"
         yield Alert(message, stale, critical=False, show_in_full=True)

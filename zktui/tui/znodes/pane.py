@@ -46,7 +46,7 @@ VALUE_TOOLS = ("save", "pipe")
 """Tools that need no session of their own."""
 READ_ERROR_KEY = "read znodes"
 """The key under which an internal error in a read is reported and cleared."""
-_WAITING_MESSAGE = "Connecting to a member…"
+_WAITING_MESSAGE = "Waiting for a connection to a member."
 
 
 class ZnodePane(CancelOnRemoveMixin, Horizontal):

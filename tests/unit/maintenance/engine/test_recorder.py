@@ -262,7 +262,7 @@ async def test_probe_receives_current_pods_and_stops_with_run(tmp_path: Path) ->
     assert re.search(r"\b1\.2 ?s", text)
     assert re.search(r"\b0( of |/)5\b", text)
     (line,) = [event for event in engine.journal.events if event.kind == "proof"]
-    assert re.findall(r"[\d.]+", line.text) == ["2", "90", "1.2", "1"]
+    assert re.findall(r"[\d.]+", line.text) == ["2", "90", "1", "1.2"]
 
 
 async def test_no_probe_is_started_when_disabled(tmp_path: Path) -> None:

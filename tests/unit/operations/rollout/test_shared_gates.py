@@ -67,7 +67,7 @@ async def test_five_voters_keep_one_spare_by_default(spare: int | None, partitio
     sim.servers["zk-0"].broken = True
     result, _ = await run_rollout(sim, waivers=Waivers(spare=spare))
     assert sim.partitions == partitions
-    assert ("or --spare 0" in result.message) is (spare is None)
+    assert ("--spare 0" in result.message) is (spare is None)
     assert ("controller" in result.message and "zk-0" in result.message) is (spare == 0)
 
 

@@ -118,7 +118,7 @@ def _check_order(preview: DrainPreview, namespace: str, *, could_start: bool) ->
     if first is None:
         evidence.insert(0, CheckEvidence("", _get_worst_result(evidence), "no node can be drained now"))
     else:
-        reasons = "".join(f"; {reason}" for reason in preview.combined.order_reasons)
+        reasons = "".join(f". {reason}" for reason in preview.combined.order_reasons)
         command = command_hints.format_zktui("maintain", first.name, namespace=namespace)
         message = f"drain {first.name} first ({command}){reasons}"
         if could_start:
@@ -175,8 +175,7 @@ def _to_check_result(finding: Finding) -> CheckResult:
 
 
 def _finding_to_evidence(member: str, finding: Finding, prefix: str = "") -> CheckEvidence:
-    remedy_note = f" → {finding.remedy}" if finding.remedy else ""
-    return CheckEvidence(member, _to_check_result(finding), f"{prefix}{finding.text}{remedy_note}")
+    return CheckEvidence(member, _to_check_result(finding), f"{prefix}{finding.text}")
 
 
 def _gate_to_evidence(member: PlannedMember, gate: Gate) -> CheckEvidence:
@@ -184,9 +183,8 @@ def _gate_to_evidence(member: PlannedMember, gate: Gate) -> CheckEvidence:
         CheckResult.WARN if gate.remedy_kind.is_user_choice or gate.status is GateStatus.WAITING else CheckResult.FAIL
     )
     result = CheckResult.UNKNOWN if gate.remedy_kind is RemedyKind.PERMISSION else result
-    remedy_note = f" → {gate.remedy}" if gate.remedy else ""
     return CheckEvidence(
-        member.pod.name, result, f"pre-eviction check '{gate.name.label}' does not pass: {gate.evidence}{remedy_note}"
+        member.pod.name, result, f"pre-eviction check '{gate.name.label}' does not pass: {gate.evidence}"
     )
 
 

@@ -160,7 +160,8 @@ def test_gate_that_user_can_override_only_warns(remedy: str, remedy_kind: Remedy
     by_node = {**preview.by_node, first_node: with_blocked_gate(preview.by_node[first_node])}
     start, _ = check_maintenance(replace(inventory, drain_preview=Lookup(replace(preview, by_node=by_node), "")))
     assert start.result is CheckResult.WARN
-    assert all(part in start.evidence[0].text for part in (GateName.QUORUM.label, blocked_gate.evidence, remedy))
+    assert all(part in start.evidence[0].text for part in (GateName.QUORUM.label, blocked_gate.evidence))
+    assert remedy in start.advice
 
 
 def test_lost_quorum_fails_and_unknown_quorum_is_unknown() -> None:
@@ -222,7 +223,7 @@ def test_not_ready_node_is_not_drained_first() -> None:
 def test_blocker_lifted_by_option_only_warns() -> None:
     _, order = run_maintenance_checks(make_world(), options=Options())
     assert order.result is CheckResult.WARN
-    assert any("--ignore-daemonsets" in e.text for e in order.evidence)
+    assert "--ignore-daemonsets" in order.advice
     assert "zktui maintain node-2" in order.evidence[0].text
 
 
@@ -234,7 +235,7 @@ def test_missing_write_permission_only_warns() -> None:
     denied_preview = replace(preview, combined=replace(preview.combined, findings=(stop,)))
     start, order = check_maintenance(replace(inventory, drain_preview=Lookup(denied_preview, "")))
     assert (start.result, order.result) == (CheckResult.WARN, CheckResult.PASS)
-    assert all(part in start.evidence[0].text for part in (stop.text, stop.remedy))
+    assert stop.text in start.evidence[0].text and stop.remedy in start.advice
 
 
 def test_denied_read_is_unknown() -> None:
