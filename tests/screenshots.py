@@ -244,7 +244,7 @@ async def capture_hold(driver: ScreenshotDriver, connection: ClusterConnection, 
     await driver.wait_for_text("DRAINED")
     driver.save_screenshot("small-hold")
     await driver.press("n")
-    await driver.wait_for_text("lists this run")
+    await driver.wait_for_text("Shown in the journal")
     await driver.pilot.press(*"swapping", "space", *"the", "space", *"disk")
     await driver.press("enter")
     await driver.wait_for_text("swapping the disk")

@@ -6,8 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import NOW, make_node
+from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states, work_states
-from tests.ui.maintenance.run_scenes import build_view, make_world, poll, read_details
+from tests.ui.maintenance.run_scenes import build_view, get_pod, make_world, poll, read_details
 from tests.ui.maintenance.run_states import STATES
 from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
@@ -19,6 +20,7 @@ from zktui.tui.maintenance.panels.move_state import MoveStatus
 from zktui.tui.maintenance.panels.node_state import Status, StepKind
 from zktui.tui.maintenance.panels.run_view import NOTICE_SECONDS, Notice, identify_step
 from zktui.tui.maintenance.panels.safety import Severity
+from zktui.tui.maintenance.panels.summary import build_move_row
 
 DOWN, LOOKING = ServerMode.UNREACHABLE, ServerMode.LOOKING
 CHECKS, CORDON, DRAIN, SYNC, WORK, HOLD, UNCORDON = StepKind
@@ -127,6 +129,20 @@ async def test_sync_step_is_not_done_for_a_member_that_has_not_rejoined(state):
     view = build_view(STATES[state]())
     assert any(step is NodeStep.DRAINED for step, _ in view.run.node.durations)
     assert get_steps(view)[SYNC] is (Status.STOPPED if state == "failed" else Status.PENDING)
+
+
+@pytest.mark.parametrize(("ready", "state"), [(False, ChipState.DOWN), (True, ChipState.UNKNOWN)])
+async def test_replacement_without_a_response_is_starting_until_it_is_ready(ready, state):
+    run = STATES["failed"]()
+    world = make_world(run, modes={2: ServerMode.UNKNOWN})
+    world.upsert(SourceKind.PODS, replace(get_pod(world, 2), ready=ready))
+    assert build_view(run, world).ensembles[0].chips[2].state is state
+
+
+async def test_journal_and_pane_measure_the_rejoin_from_the_deletion():
+    move = next(move for move in build_view(STATES["done"]()).moves if move.status is MoveStatus.REJOINED)
+    pod = replace(move.pod, evicted_at=NOW, deleted_at=NOW + 8, rejoined_at=NOW + 28)
+    assert "(20s)" in join_rows([build_move_row(replace(move, pod=pod))])
 
 
 async def test_member_that_rejoins_after_the_run_has_ended_is_no_longer_missing():

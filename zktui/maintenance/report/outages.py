@@ -24,7 +24,7 @@ from zktui.util.text import format_duration
 BELOW_MAJORITY = "below majority"
 LEADERLESS = "without a leader"
 QUORUM_UNKNOWN = "not known"
-OUTAGE_LABELS = {BELOW_MAJORITY: "Quorum lost", LEADERLESS: "No leader", QUORUM_UNKNOWN: "Quorum unknown"}
+OUTAGE_LABELS = {BELOW_MAJORITY: "Without quorum", LEADERLESS: "No leader", QUORUM_UNKNOWN: "Quorum unknown"}
 """The displayed name of each kind of outage. The kinds themselves are values in the JSON report."""
 TIMEOUT_OUTAGE_SECONDS = 10.0
 """Seconds after which timeouts alone prove an outage. This is syncLimit x tickTime in ZooKeeper's sample zoo.cfg."""

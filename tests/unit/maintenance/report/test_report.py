@@ -100,7 +100,7 @@ def test_open_outage_has_no_upper_bound() -> None:
     events = [make_quorum_event(1, 3, "zk-0", (0.0, 0.1), None), make_quorum_event(2, 1, "", (5.0, 5.1), (4.5, 4.6))]
     report = build_report(events)
     assert report.sum_outage_seconds(BELOW_MAJORITY)[1] is None
-    assert "ongoing" in read_summary(report)["Quorum lost"]
+    assert "ongoing" in read_summary(report)["Without quorum"]
     assert encode_report(report)["belowMajority"] == {"atLeast": 0.0, "atMost": None}
 
 

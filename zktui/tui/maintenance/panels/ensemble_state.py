@@ -142,7 +142,9 @@ def _classify_member(member: Member, cluster: ClusterView, now: float, *, is_mov
         state = ChipState.LEADER if member.role in (ServerMode.LEADER, ServerMode.STANDALONE) else ChipState.UP
         is_lagging = member.lag is not None and member.lag >= LAG_WARNING_THRESHOLD
         return state, "terminating" if pod.is_terminating else f"{member.lag} behind" if is_lagging else ""
-    if not is_down(member, now):
+    # A replacement is starting until it is Ready, whether or not it has been polled yet.
+    is_starting = is_moving and not (pod.ready or pod.is_terminating or member.replaced)
+    if not is_down(member, now) and not is_starting:
         return ChipState.UNKNOWN, "unknown"
     if pod.is_terminating or member.replaced:
         return ChipState.DOWN, "terminating"
