@@ -102,7 +102,7 @@ async def record_maintenance(driver: ScreenshotDriver, node: str, frames: list[t
         await driver.wait_for_text(*texts)
         frames.append((driver.export_svg(), duration_ms))
 
-    await add_frame("", "zookeeper", "allows 1")
+    await add_frame("", "brokers", "allows 1")
     await add_frame("m", PICKER_TITLE, duration_ms=800)
     await move_cursor_to(driver, node)
     await add_frame("space", duration_ms=1000)
