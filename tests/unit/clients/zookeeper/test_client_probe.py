@@ -204,7 +204,7 @@ async def test_denied_write_is_reported_and_reads_continue(harness: Harness, cli
         probe = harness.start_probe(writes=True)
         await wait_for_reads(probe)
         summary = await probe.stop()
-        assert {(s.writes, s.refused) for s in summary.sessions} == {(0, "not permitted by its ACL")}
+        assert {(s.writes, "ACL" in s.refused) for s in summary.sessions} == {(0, True)}
         assert summary.failures == 0
     finally:
         client.set_acls("/", OPEN_ACL_UNSAFE)

@@ -170,9 +170,9 @@ def test_only_one_of_two_concurrent_resumes_continues() -> None:
         statuses = sorted(engine.state.run.status for engine in sim.engines[1:])
         assert statuses == [RunStatus.DONE, RunStatus.FAILED], [engine.state.run.message for engine in sim.engines]
         loser = next(engine for engine in sim.engines[1:] if engine.state.run.status is RunStatus.FAILED)
-        sent = [e for e in loser.journal if e.kind in ("evict", "cordon", "uncordon") and e.text.startswith(e.kind)]
+        sent = [e for e in loser.journal if e.kind in ("evict", "cordon", "uncordon")]
         assert not sent, "a run without the Lease must send no changes"
-        assert "lease" in loser.state.run.message
+        assert loser.state.run.reason_code in ("lease-lost", "taken-over")
 
 
 @pytest.mark.parametrize("replaced", [False, True], ids=["deleted", "replaced"])
@@ -214,18 +214,21 @@ def test_resume_leaves_node_recordoned_by_someone_else() -> None:
     kill_at = next(at for at, step, _ in run_baseline().steps if step is NodeStep.HOLD)
     sim = make_kill_schedule(kill_at)
 
+    versions = []
+
     def kill_and_recordon(engine: object) -> None:
         KillSchedule.kill(sim, engine)  # pyright: ignore[reportArgumentType]  # typed as object
         node = sim.world.nodes["node-1"]
         node.annotations.clear()
         node.version += 1
         node.cordoned_by_engine = False
+        versions.append(node.version)
 
     sim.kill = kill_and_recordon
     run_schedule(sim)
     assert sim.engines[-1].state.run.status is RunStatus.DONE
     assert sim.world.nodes["node-1"].unschedulable
-    assert not any(e.text == "uncordon node-1" for engine in sim.engines for e in engine.journal)
+    assert sim.world.nodes["node-1"].version == versions[0], "the node was changed after the foreign cordon"
 
 
 def test_every_change_is_recorded_in_lease_before_it_is_sent() -> None:

@@ -151,7 +151,7 @@ async def test_frozen_leader_means_no_quorum_while_followers_still_follow(harnes
         verdict = evaluate_quorum(
             assemble_members(pods, by_uid, config.value), config.value, max(r.at for r in by_uid.values())
         )
-        assert (verdict.health, verdict.reason) == (QuorumHealth.NO_QUORUM, "no member leads")
+        assert (verdict.health, verdict.reason) == (QuorumHealth.NO_QUORUM, "no leader")
         synced_read = await harness.members.check_synced_read(ENSEMBLE, harness.get_pod(leader), timeout=1.0)
         assert isinstance(synced_read, NoResponse)
         requested_at = time.monotonic()
