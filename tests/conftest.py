@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Generator
 from typing import cast
+from unittest import mock
 
 import pytest
 from _pytest.terminal import TerminalReporter
@@ -14,6 +15,7 @@ from _pytest.terminal import TerminalReporter
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
 from tests.tiers import pytest_itemcollected
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
+from zktui.util import redact
 
 __all__ = ["pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdist_make_scheduler"]
 
@@ -85,6 +87,13 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     report = yield
     item.stash[_FAILED_KEY] = item.stash.get(_FAILED_KEY, False) or report.failed
     return report
+
+
+@pytest.fixture(autouse=True)
+def forget_secrets() -> Generator[None]:
+    """Unregister a test's secrets, which would otherwise be redacted from the output of later tests."""
+    with mock.patch.object(redact, "_registered", set(redact._registered)):
+        yield
 
 
 @pytest.fixture(autouse=True)

@@ -46,7 +46,11 @@ def server(distribution, tmp_path_factory):  # noqa: F811
 
 @pytest.mark.parametrize(
     ("login", "expected_after_login", "expected_after_read"),
-    [("sasl:ann\ts3cret", "hers", "plum"), ("\t", "hers", "ACL"), ("sasl:ann\twrong", "refused sasl", "")],
+    [
+        ("sasl:ann\ts3cret", "hers", "plum"),
+        ("\t", "hers", "ACL"),
+        ("sasl:ann\twrong", "sasl authentication failed", ""),
+    ],
     ids=["owner", "anonymous", "wrong password"],
 )
 @pytest.mark.sample

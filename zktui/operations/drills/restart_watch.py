@@ -162,7 +162,7 @@ class RestartWatcher:
             exit_reason = describe_termination(terminated) if terminated else ""
             self._update_outcome(restarted=self._get_elapsed(), exit_reason=exit_reason)
             if self._outcome.stopped is None:  # it restarted between two polls
-                self._update_outcome(stopped=self._get_elapsed())
+                self._update_outcome(stopped=self._outcome.restarted)
             message = f"{self._pod.name} restarted{f'; last state: {exit_reason}' if exit_reason else ''}"
             self._emit("restarted", message, seconds=self._outcome.restarted)
 

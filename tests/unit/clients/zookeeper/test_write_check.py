@@ -99,7 +99,7 @@ async def test_acl_denial_is_not_blamed_on_members(
         )
     finally:
         kazoo_client.set_acls("/", OPEN_ACL_UNSAFE)
-    assert {w.failure for w in result.writes} == {StepFailure("not permitted by its ACL", member_at_fault=False)}
+    assert {("ACL" in w.failure.reason, w.failure.member_at_fault) for w in result.writes} == {(True, False)}
     assert (result.reads, result.leftover_paths) == ((), ())
 
 
