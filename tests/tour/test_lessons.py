@@ -140,7 +140,9 @@ def restore_quorum(terminal):
     press_and_wait(terminal, "b", "active: frozen")
     move_cursor_to_row(terminal, rf"thaw-member +{member}")
     press_and_wait(terminal, "Enter", f"{member} is resumed")
-    press_and_wait(terminal, "Escape", "▸ 3/3", "quorum 2/3")
+    terminal.press("Escape")
+    # A key that follows Escape at once would be read as Alt with that key.
+    terminal.wait_for_text("▸ 3/3", "quorum 2/3", without="Inject a fault", deadline=CLUSTER_DEADLINE)
     terminal.press("!")
 
 
