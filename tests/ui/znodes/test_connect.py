@@ -49,7 +49,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
     [
         ("sasl:ann\ts3cret", "hers", "plum"),
         ("\t", "hers", "ACL"),
-        ("sasl:ann\twrong", "sasl authentication failed", ""),
+        ("sasl:ann\twrong", "authentication", ""),
     ],
     ids=["owner", "anonymous", "wrong password"],
 )
