@@ -173,7 +173,7 @@ def main(argv: list[str]) -> int:
     folder: Path = args.folder or Path(tempfile.mkdtemp(prefix="zktui-measure-"))
     log_progress(f"logs and statistics: {folder}")
     shapes = [*SHAPES] if args.shape == "all" else [args.shape]
-    methods = [*METHODS] if args.way == "all" else [args.way]
+    methods = [*METHODS] if "all" in args.way else args.way
     runs: list[MeasuredRun] = []
     for shape in shapes:
         shape_dir = folder / f"{shape}-{time.strftime('%H%M%S')}"
@@ -195,8 +195,8 @@ def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.measure", description=__doc__)
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("--shape", choices=[*SHAPES, "all"], default="all")
-    parser.add_argument("--way", choices=[*METHODS, "all"], default="all")
-    parser.add_argument("--runs", type=int, default=5, help="runs per shape and method (default: 5)")
+    parser.add_argument("--way", nargs="+", choices=[*METHODS, "all"], default=["headless", "kubectl"])
+    parser.add_argument("--runs", type=int, default=3, help="runs per shape and method (default: 3)")
     parser.add_argument("--folder", type=Path, help="directory for the cluster and the results (default: a new one)")
     parser.add_argument(
         "--print", dest="save", action="store_false", help="do not update measured.jsonl and docs/measured.md"
