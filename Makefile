@@ -45,7 +45,7 @@ coverage: $(VENV)/.dev need-java zookeeper ## line and branch coverage of `make 
 quick: $(VENV)/.dev need-java zookeeper ## what your change can touch, in two minutes (ARGS=HEAD~3: what changed since then)
 	@$(PY) -m tests.quick $(ARGS)
 
-chaos: $(VENV)/.dev need-java zookeeper ## docs/faults.md: every command while the way to the API server fails (SOAK=3600: one screen for an hour)
+chaos: $(VENV)/.dev need-java zookeeper ## docs/verification/faults.md: every command while the way to the API server fails (SOAK=3600: one screen for an hour)
 	@$(PY) -m tests.chaos $(if $(SOAK),--soak $(SOAK)) $(ARGS)
 
 tour: $(VENV)/.dev need-java zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
@@ -98,13 +98,13 @@ e2e-smoke: $(VENV)/.dev need-java zookeeper ## drain, resume, rollout, port-forw
 vectors: $(VENV)/.dev ## record anew what a real API server answers (ARGS='leases cordons' only these, ARGS=--check compares)
 	@$(PY) -m tests.e2e.record $(ARGS)
 
-drain-table: $(VENV)/.dev ## docs/drain.md anew from the cases that kubectl drain and zktui are compared in
-	@$(PY) -m tests.e2e.parity >docs/drain.md
+drain-table: $(VENV)/.dev ## docs/verification/drain.md anew from the cases that kubectl drain and zktui are compared in
+	@$(PY) -m tests.e2e.parity >docs/verification/drain.md
 
 screenshots: $(VENV)/.dev need-java zookeeper ## screenshots/*.svg and .png from the real program on the demo
 	@$(PY) -m tests.screenshots $(ARGS)
 
-bench: $(VENV)/.dev need-java zookeeper ## docs/speed.md: zktui beside kubectl, k9s and stern (ARGS="-k rest --update", ARGS=--quick)
+bench: $(VENV)/.dev need-java zookeeper ## docs/benchmarks.md: zktui beside kubectl, k9s and stern (ARGS="-k rest --update", ARGS=--quick)
 	@$(PY) -m pytest -s $(ARGS) tests/bench
 
 LOCK := $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-header --no-annotate

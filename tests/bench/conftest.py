@@ -21,7 +21,7 @@ from tests.bench.resource_usage import BackgroundLoadMeter
 from tests.bench.terminal import OPEN_PROGRAMS
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
 
-PAGE_PATH = Path(__file__).parents[2] / "docs" / "speed.md"
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 BENCH_DIR = Path(__file__).parent
 MODULE_ORDER = (
     "test_start",

@@ -1,4 +1,4 @@
-"""`make chaos`: run every workload under every fault, or a soak test. The results go to docs/faults.md."""
+"""`make chaos`: run every workload under every fault, or a soak test. The results go to docs/verification/faults.md."""
 
 from __future__ import annotations
 

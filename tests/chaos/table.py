@@ -1,4 +1,4 @@
-"""Write the results to docs/faults.md: a row for each workload and fault, and a section for the soak test.
+"""Write the results to docs/verification/faults.md: a row for each workload and fault, and a section for the soak test.
 
 A run replaces only the results that it produced.
 """
@@ -13,7 +13,7 @@ from tests.chaos.faults import FAULTS
 from tests.chaos.soak import SoakResult
 from tests.chaos.workloads import WORKLOADS, WorkloadResult
 
-PAGE_PATH = Path(__file__).parents[2] / "docs" / "faults.md"
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "verification" / "faults.md"
 INTRO_TEMPLATE = """# Behavior under network faults
 
 `make chaos` generates this page. It runs each workload on the demo cluster, with real ZooKeeper servers. A proxy

@@ -26,7 +26,7 @@ CRASH_PATTERN = re.compile(r"[Ii]nternal error(?! occurred)|Traceback")
 """Matches a defect in zktui. An API server's own failure reads "Internal error occurred"."""
 CLIENT_SERVICE_PATH = "/api/v1/namespaces/default/services/zk-cs"
 ALLOWED_EXIT_CODES = (0, 1, 3, 4)
-"""The codes of docs/json.md, except those for a usage error and for Ctrl-C."""
+"""The codes of docs/reference/json.md, except those for a usage error and for Ctrl-C."""
 GUIDANCE_PATTERN = (
     r"(?i)(quorum|outcome|state) unknown|nothing was |no (object was applied|nodes left cordoned)"
     r"|\b(try|check|ask|see) |log in|safe to run|kubectl |zktui (resume|rollout)"

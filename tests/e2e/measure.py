@@ -3,7 +3,7 @@
 Every run starts from the same state: node-4 is empty and every member is serving. Before a zktui run, every member has
 also been Ready for over a minute. A separate process (quorum_monitor.py) observes the ensemble. Every node has a
 neighbour pod, and kazoo and Java clients hold sessions (clients/fleet.py). The results of all runs are saved in
-measured.jsonl next to this file, and docs/measured.md is generated from them.
+measured.jsonl next to this file, and docs/measurements.md is generated from them.
 
 Exit codes: 0 success; 1 a run failed, and the reason is printed; 75 a requirement is missing on this machine.
 """
@@ -199,7 +199,7 @@ def _build_parser() -> argparse.ArgumentParser:
     parser.add_argument("--runs", type=int, default=3, help="runs per shape and method (default: 3)")
     parser.add_argument("--folder", type=Path, help="directory for the cluster and the results (default: a new one)")
     parser.add_argument(
-        "--print", dest="save", action="store_false", help="do not update measured.jsonl and docs/measured.md"
+        "--print", dest="save", action="store_false", help="do not update measured.jsonl and docs/measurements.md"
     )
     return parser
 

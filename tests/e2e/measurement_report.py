@@ -1,4 +1,4 @@
-"""Stores the measured runs and generates docs/measured.md from them.
+"""Stores the measured runs and generates docs/measurements.md from them.
 
 ``python -m tests.e2e.measurement_report`` regenerates the page from the data file.
 """
@@ -18,7 +18,7 @@ from tests.e2e import drain_methods, shapes
 from tests.e2e.clients.stats import ClientStats
 
 DATA_PATH = Path(__file__).parent / "measured.jsonl"
-PAGE_PATH = Path(__file__).parents[2] / "docs" / "measured.md"
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "measurements.md"
 ZKTUI_METHODS, MANUAL_METHOD = ("keys", "headless"), "by-hand"
 REBOOT_METHOD = "reboot"
 """The only method that also reboots the nodes, so its duration is not compared with the manual order."""
@@ -212,7 +212,7 @@ default settings creates twenty znodes a second.
 
 In the runs with neighbour pods, every node has a DaemonSet's pod, so a deleted member's address does not respond, and
 zktui runs with `--ignore-daemonsets`. Those runs also have kazoo and Java clients, with default settings and with the
-[tuned settings](clients.md). Each member starts with two clients of each kind. They resolve the members' pod names
+[tuned settings](guides/clients.md). Each member starts with two clients of each kind. They resolve the members' pod names
 through the cluster's DNS, have a session timeout of 10 s, and read ten times a second. The path through a ClusterIP
 Service is not measured.
 

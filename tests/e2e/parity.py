@@ -1,7 +1,7 @@
-"""Parity cases for `kubectl drain` and `zktui maintain`, and the generator of docs/drain.md.
+"""Parity cases for `kubectl drain` and `zktui maintain`, and the generator of docs/verification/drain.md.
 
 Each case runs with both programs on the real cluster, and on the embedded cluster if that supports the case's pods (see
-test_parity.py here and in tests/embedded). ``python -m tests.e2e.parity >docs/drain.md`` regenerates the page.
+test_parity.py here and in tests/embedded). ``python -m tests.e2e.parity >docs/verification/drain.md`` regenerates the page.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-PAGE_PATH = Path(__file__).parents[2] / "docs" / "drain.md"
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "verification" / "drain.md"
 
 
 class PodOutcome(enum.StrEnum):
@@ -446,7 +446,7 @@ INTENDED_DIFFERENCES = (
 
 
 def render_page() -> str:
-    """Return the text of docs/drain.md."""
+    """Return the text of docs/verification/drain.md."""
     lines = [
         "# Comparison with kubectl drain",
         "",

@@ -23,7 +23,7 @@ def rig(live_cluster: RealCluster) -> ParityRig:
 
 
 def test_drain_page_matches_parity_cases() -> None:
-    assert parity.PAGE_PATH.read_text() == parity.render_page(), "python -m tests.e2e.parity >docs/drain.md"
+    assert parity.PAGE_PATH.read_text() == parity.render_page(), "python -m tests.e2e.parity >docs/verification/drain.md"
 
 
 def make_grouped_param(case: ParityCase) -> ParameterSet:

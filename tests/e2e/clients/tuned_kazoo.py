@@ -1,4 +1,4 @@
-"""The kazoo settings that docs/clients.md recommends. A test compares the two."""
+"""The kazoo settings that docs/guides/clients.md recommends. A test compares the two."""
 
 from kazoo.client import KazooClient
 from kazoo.handlers.threading import SequentialThreadingHandler

@@ -64,7 +64,7 @@ OPTIONS_WITHOUT_EDITOR = {"selector": "the label selector of the node selection"
 
 
 def test_every_documented_kubectl_drain_option_has_editor() -> None:
-    table = (Path(__file__).parents[3] / "docs" / "drain.md").read_text().splitlines()
+    table = (Path(__file__).parents[3] / "docs" / "verification" / "drain.md").read_text().splitlines()
     documented = {name for line in table if line.startswith("| ") for name in re.findall(r"`--([a-z-]+)", line)}
     assert {"pod-selector", "grace-period", "force"} <= documented
     assert documented - {"plan"} <= {editor.name for editor in options.OPTION_EDITORS} | set(OPTIONS_WITHOUT_EDITOR)

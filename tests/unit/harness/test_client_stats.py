@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.e2e.clients import fleet
 from tests.e2e.clients.stats import compute_client_stats
 
-CLIENTS_PAGE = Path(__file__).parents[3] / "docs" / "clients.md"
+CLIENTS_PAGE = Path(__file__).parents[3] / "docs" / "guides" / "clients.md"
 
 
 def test_each_client_has_its_own_longest_gap_within_the_run() -> None:

@@ -109,7 +109,7 @@ def test_committed_page_matches_recorded_runs() -> None:
 
 
 def test_every_zktui_run_has_one_election_and_no_lost_write() -> None:
-    """docs/measured.md exists to show this. If it stops being true, that page's opening and the README must say so."""
+    """docs/measurements.md exists to show this. If it stops being true, that page's opening and the README must say so."""
     zktui_runs = [run for run in measurement_report.load_runs() if run.way in measurement_report.ZKTUI_METHODS]
     assert {(run.shape, run.way) for run in zktui_runs} == {
         (shape, method) for shape in shapes.SHAPES for method in measurement_report.ZKTUI_METHODS

@@ -1,6 +1,6 @@
-"""The generator of docs/rules.md.
+"""The generator of docs/verification/rules.md.
 
-``python -m tests.unit.maintenance.rules_page >docs/rules.md``
+``python -m tests.unit.maintenance.rules_page >docs/verification/rules.md``
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def render_page() -> str:
     lines = [
         "# Safety rules and their tests",
         "",
-        "This page lists every rule of [maintenance.md](maintenance.md), its result on a real cluster (Kubernetes 1.37 "
+        "This page lists every rule of [maintenance.md](../maintenance.md), its result on a real cluster (Kubernetes 1.37 "
         "with ZooKeeper 3.9, see tests/e2e), and the tests that enforce it. Test paths are relative to tests/. The "
         "page is generated from tests/unit/maintenance/rules.py, and a unit test checks that each listed test exists.",
         "",

@@ -1,4 +1,4 @@
-"""Tests that every safety rule names existing tests, and that docs/rules.md is up to date."""
+"""Tests that every safety rule names existing tests, and that docs/verification/rules.md is up to date."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.unit.maintenance.rules import RULES, SafetyRule
 from tests.unit.maintenance.rules_page import render_page
 
 TESTS_DIR = Path(__file__).parents[2]
-PAGE_PATH = TESTS_DIR.parent / "docs" / "rules.md"
+PAGE_PATH = TESTS_DIR.parent / "docs" / "verification" / "rules.md"
 
 
 @cache
@@ -39,4 +39,4 @@ def test_rules_are_unique() -> None:
 
 
 def test_rules_page_is_up_to_date() -> None:
-    assert PAGE_PATH.read_text() == render_page(), "python -m tests.unit.maintenance.rules_page >docs/rules.md"
+    assert PAGE_PATH.read_text() == render_page(), "python -m tests.unit.maintenance.rules_page >docs/verification/rules.md"

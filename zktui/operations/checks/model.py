@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Chapter(enum.IntEnum):
-    """The tutorial's chapters in order. The numbers match the table in docs/checks.md."""
+    """The tutorial's chapters in order. The numbers match the table in docs/guides/checks.md."""
 
     DEPLOY = 1
     IDENTITY = 2
