@@ -19,7 +19,7 @@ from tests.bench import tools
 from tests.bench.page import ResultsPage, format_table
 from tests.bench.resource_usage import BackgroundLoadMeter
 from tests.bench.terminal import OPEN_PROGRAMS
-from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
+from tests.scenarios.cluster import ScenarioCluster
 
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 BENCH_DIR = Path(__file__).parent
@@ -75,7 +75,7 @@ def other_tools(page: ResultsPage) -> tools.OtherTools:
 @pytest.fixture(autouse=True)
 def background_load(request: pytest.FixtureRequest, page: ResultsPage) -> Generator[None]:
     """Record the load from other programs during a test, excluding the builds and cluster starts before it."""
-    for name in ("other_tools", "small_cluster", "large_cluster"):
+    for name in ("other_tools", "startup_cluster", "small_cluster", "large_cluster"):
         if name in request.fixturenames:
             request.getfixturevalue(name)
     meter = BackgroundLoadMeter()
@@ -86,13 +86,8 @@ def background_load(request: pytest.FixtureRequest, page: ResultsPage) -> Genera
 
 
 @pytest.fixture(scope="session")
-def small_cluster(
-    tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
-) -> Generator[ScenarioCluster]:
-    """A cluster with four nodes and three members."""
-    if CLUSTER_KIND == "real":
-        yield request.getfixturevalue("real_cluster")
-        return
+def small_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """A demo cluster with four nodes and three members."""
     cluster = ScenarioCluster(tmp_path_factory.mktemp("small"))
     try:
         yield cluster.wait_for_quorum()
@@ -111,22 +106,20 @@ def large_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[Scenari
 
 
 def describe_machine() -> str:
-    """Describe the machine and the cluster of the measurement, without the host name."""
+    """Describe the date and the machine of the measurement, without the host name."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    cluster = (
-        "a real Kubernetes 1.37" if CLUSTER_KIND == "real" else "the embedded cluster, with real ZooKeeper servers"
-    )
     return (
-        f"Measured on {datetime.now(UTC):%-d %B %Y} on {os.cpu_count()} processors and {memory:.0f} GB, Python "
-        f"{platform.python_version()}, against {cluster}, on the same machine."
+        f"Measured on {datetime.now(UTC):%Y-%m-%d} with {os.cpu_count()} cores, {memory:.0f} GB of memory and Python "
+        f"{platform.python_version()}."
     )
 
 
 def pytest_terminal_summary(terminalreporter: TerminalReporter, config: pytest.Config) -> None:
     page = config.stash[_page_key]
     for outcome, reports in terminalreporter.stats.items():
-        if outcome in ("failed", "error"):
-            page.omitted += [f"{report.nodeid.rpartition('::')[2]} failed" for report in reports]
+        if outcome in ("failed", "error", "skipped"):
+            suffix = "was skipped" if outcome == "skipped" else "failed"
+            page.omitted += [f"{report.nodeid.rpartition('::')[2]} {suffix}" for report in reports]
     if not page.rows:
         return
     if (

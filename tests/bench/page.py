@@ -9,11 +9,24 @@ from dataclasses import dataclass, field
 Samples = Sequence[float]
 
 INTRODUCTION = """\
-# What zktui costs beside other tools
+# Benchmarks
 
-Written by `make bench`; not edited by hand. Each figure is the median of several rounds after one that does not count,
-with the least and the most in brackets. The programs took turns on one machine, so the ratios say more than the
-seconds. Processor time is that of the program itself, memory its largest resident set.
+This page compares the time, CPU and memory that zktui needs with those of other tools. For the effect of a maintenance
+on ZooKeeper and its clients, see [Measurements](measurements.md).
+
+```sh
+make bench                              # generates this page
+make bench ARGS="-k test_idle --update" # replaces only the sections that it measures
+```
+
+A cell shows the median of several rounds, with the range in parentheses. Rows without a range were measured once, or
+did not vary. The programs ran in turn on one machine, so the ratio (zktui divided by the other tool) is more
+meaningful than the absolute value. CPU time is that of the program alone, and memory is its peak resident set. zktui
+counts as showing the members when it shows their roles, and k9s when it shows their pods.
+
+Startup is measured on the [real cluster](../tests/e2e/README.md), with a DaemonSet pod on each node. The other sections
+use the [demo cluster](guides/demo.md), on which k9s starts more slowly than on a real one. `tests/e2e/go` pins the
+versions of kubectl, k9s and stern.
 """
 
 
@@ -52,27 +65,27 @@ class ResultsPage:
         for section, rows in self.rows.items():
             parts.append(f"## {section}\n\n{format_table(rows)}\n")
         if self.omitted:
-            parts.append("## Left out\n\n" + "\n".join(f"- {reason}" for reason in self.omitted) + "\n")
+            parts.append("## Not measured\n\n" + "\n".join(f"- {reason}" for reason in self.omitted) + "\n")
         return "\n".join(parts)
 
     def merge_into(self, old: str, machine: str, passed: Sequence[str]) -> str:
         """Return an earlier page with the sections of this run replaced, each with its own date."""
         head, *blocks = old.split("\n## ")
         sections = dict(block.split("\n", 1) for block in blocks)
-        omitted = sections.pop("Left out", "")
+        omitted = sections.pop("Not measured", "")
         for name in passed:
-            omitted = omitted.replace(f"- {name} failed\n", "")
+            omitted = omitted.replace(f"- {name} failed\n", "").replace(f"- {name} was skipped\n", "")
         sections |= {
             section: f"\n{format_table(rows)}\n\n{machine} {describe_background_load(self.background_loads)}\n"
             for section, rows in self.rows.items()
         }
-        sections |= {"Left out": omitted} if omitted.strip() else {}
+        sections |= {"Not measured": omitted} if omitted.strip() else {}
         return "\n## ".join([head, *(f"{section}\n{text}" for section, text in sections.items())])
 
 
 def format_table(rows: Sequence[ResultRow]) -> str:
     """Return a Markdown table with one line for each metric and tool."""
-    lines = ["| | zktui | beside it | ratio |", "|---|---|---|---|"]
+    lines = ["| Metric | zktui | Compared with | Ratio |", "|---|---|---|---|"]
     for row in rows:
         ours = format_spread(row.ours, row.unit)
         if not row.baselines:
@@ -93,7 +106,7 @@ def format_spread(samples: Samples, unit: str) -> str:
     median, minimum, maximum = (
         format_number(value) for value in (statistics.median(samples), min(samples), max(samples))
     )
-    return f"{median} {unit}" + (f" ({minimum} to {maximum})" if minimum != maximum else "")
+    return f"{median} {unit}".rstrip() + (f" ({minimum} to {maximum})" if minimum != maximum else "")
 
 
 def format_number(value: float) -> str:
@@ -113,4 +126,4 @@ def describe_background_load(loads: Samples) -> str:
     if not loads:
         return ""
     median, minimum, maximum = (f"{value:.0%}" for value in (statistics.median(loads), min(loads), max(loads)))
-    return f"Other programs took {median} of its processors meanwhile ({minimum} to {maximum}, by part)."
+    return f"Other programs used {median} of the CPU during a test ({minimum} to {maximum})."

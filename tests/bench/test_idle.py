@@ -46,7 +46,7 @@ def measure_idle(program: TerminalProgram, is_ready: Callable[[str], object], qu
 
 def add_idle_rows(page: ResultsPage, section: str, ours: IdleCost, theirs: IdleCost | str, tool: str = "k9s") -> None:
     for index, (label, unit) in enumerate(
-        (("share of a core", "%"), ("written to the terminal", "kB/s"), ("memory", "MB"))
+        (("CPU, share of one core", "%"), ("Terminal output", "kB/s"), ("Memory", "MB"))
     ):
         page.add(section, label, unit, ours[index], {tool: theirs if isinstance(theirs, str) else theirs[index]})
 
@@ -59,7 +59,7 @@ def test_idle_with_healthy_ensemble(
     theirs = other_tools.k9s
     if not isinstance(theirs, str):
         theirs = measure_idle(TerminalProgram([str(theirs)], env), tools.shows_pods, tools.CTRL_C)
-    add_idle_rows(page, "A quiet ensemble on screen", ours, theirs)
+    add_idle_rows(page, "Idle UI", ours, theirs)
 
 
 @pytest.fixture
@@ -100,4 +100,4 @@ def test_idle_with_unschedulable_ensemble(
     theirs = other_tools.k9s
     if not isinstance(theirs, str):
         theirs = measure_idle(TerminalProgram([str(theirs)], env), tools.shows_pods, tools.CTRL_C)
-    add_idle_rows(page, "The same with five members of another ensemble that no node can take", ours, theirs)
+    add_idle_rows(page, "Idle UI with five more members that cannot be scheduled", ours, theirs)

@@ -49,18 +49,18 @@ def test_large_cluster_start_and_idle(
             program.close(tools.CTRL_C)
     page.add(
         SECTION,
-        "the members with their roles on screen",
+        "Time until the members are shown",
         "s",
         ours[1:],
         {
-            "a bare paged list": baseline_times[1:],
+            "paginated list, not decoded": baseline_times[1:],
             "kubectl get pods": kubectl_times[1:] or str(other_tools.kubectl),
             "k9s": theirs[1:] or str(other_tools.k9s),
         },
     )
     page.add(
         SECTION,
-        "processor time until then",
+        "CPU time at startup",
         "s",
         cpu_times["zktui"][1:],
         {"k9s": cpu_times["k9s"][1:] or str(other_tools.k9s)},
@@ -71,7 +71,7 @@ def test_large_cluster_start_and_idle(
         their_idle = measure_idle(
             TerminalProgram([str(other_tools.k9s), ALL_NAMESPACES], env), shows_all_pods_in_k9s, tools.CTRL_C
         )
-    add_idle_rows(page, f"{SECTION}, at rest", our_idle, their_idle)
+    add_idle_rows(page, f"{SECTION}: idle UI", our_idle, their_idle)
 
 
 def test_large_cluster_commands(
@@ -80,8 +80,8 @@ def test_large_cluster_commands(
     """Time the same commands on both clusters. The run drains an empty node and uncordons it."""
     commands: dict[str, tuple[Sequence[str], tuple[int, ...]]] = {
         "`zktui status`": (("status",), (0,)),
-        "a plan": (("maintain", "node-4", "--plan"), (0,)),
-        "a run": (("maintain", "node-4", "--yes", "--hold", "0s"), (0,)),
+        "Plan for an empty node": (("maintain", "node-4", "--plan"), (0,)),
+        "Drain and uncordon an empty node": (("maintain", "node-4", "--yes", "--hold", "0s"), (0,)),
     }
     for label, (args, expected_codes) in commands.items():
         argv = [*tools.ZKTUI_COMMAND, *args]
@@ -90,4 +90,4 @@ def test_large_cluster_commands(
             for cluster, times in ((large_cluster, large_times), (small_cluster, small_times)):
                 times.append(resource_usage.measure_command(argv, tools.build_env(cluster), expected_codes).wall)
                 time.sleep(0.5)
-        page.add(f"{SECTION}, beside four nodes", label, "s", large_times[1:], {"on four nodes": small_times[1:]})
+        page.add(f"{SECTION}: commands", label, "s", large_times[1:], {"zktui on four nodes": small_times[1:]})

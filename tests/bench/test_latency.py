@@ -14,7 +14,7 @@ from zktui.demo import fault_client
 ROUNDS = 4
 KEY_PRESSES = 20
 DOWN, UP = "\x1b[B", "\x1b[A"
-SECTION = "Reaction"
+SECTION = "Responsiveness"
 
 
 def find_row(screen: str, pod: str) -> str:
@@ -73,8 +73,8 @@ def test_member_failure_latency(
     baselines: dict[str, list[float] | str] = {
         "k9s": str(other_tools.k9s) if theirs is None else k9s_kill_latencies[1:]
     }
-    page.add(SECTION, "a member's death on screen", "s", kill_latencies[1:], baselines)
-    page.add(SECTION, "a frozen leader on screen", "s", freeze_latencies[1:])
+    page.add(SECTION, "Killed member shown", "s", kill_latencies[1:], baselines)
+    page.add(SECTION, "Frozen leader shown", "s", freeze_latencies[1:])
 
 
 def wait_for_stable_quorum(program: TerminalProgram) -> None:
@@ -122,8 +122,8 @@ def test_key_latency(small_cluster: ScenarioCluster, other_tools: tools.OtherToo
         time.sleep(5)
         theirs = measure_help_latency(program, lambda screen: tools.K9S_HELP_TEXT in screen, tools.shows_pods)
         program.close(tools.CTRL_C)
-    page.add(SECTION, "from a key to its paint: the help", "ms", help_latencies, {"k9s": theirs})
-    page.add(SECTION, "from a key to its paint: the next line", "ms", [seconds * 1000 for seconds in move_latencies])
+    page.add(SECTION, "Key press: open the help", "ms", help_latencies, {"k9s": theirs})
+    page.add(SECTION, "Key press: move the cursor", "ms", [seconds * 1000 for seconds in move_latencies])
 
 
 def measure_help_latency(

@@ -14,7 +14,7 @@ from tests.bench import resource_usage, tools
 from tests.bench.terminal import TerminalProgram
 from tests.bench.test_start import add_cost_rows
 
-SECTION = "Logs of three members, from a server that makes them up"
+SECTION = "Logs of three members, from a synthetic log server"
 ROUNDS, KEY_PRESSES = 5, 100
 OLDEST_SESSION_ID, THREE_MATCHES_PATTERN = "0x100000000000000", re.compile(r"\d of 3\b|\b3 matches")
 
@@ -81,12 +81,14 @@ def test_log_history(small_cluster, other_tools, page):
         ]
     load_costs, search_times, stern, kubectl, ours = zip(*rounds[1:], strict=True)
     theirs = {"stern": stern if all(stern) else other_tools.stern}
-    add_cost_rows(page, SECTION, "500,000 lines on screen: ", load_costs, theirs)
-    page.add(SECTION, "a search through all of them", "s", search_times, {"k9s": "reads only the end of a log"})
+    add_cost_rows(page, SECTION, "Load 500,000 lines in the UI", load_costs, theirs)
+    page.add(SECTION, "Search 500,000 lines", "s", search_times, {"k9s": "reads only the end of a log"})
     theirs["kubectl logs, unmerged"] = kubectl if all(kubectl) else other_tools.kubectl
-    add_cost_rows(page, SECTION, "printed: ", ours, theirs)
+    add_cost_rows(page, SECTION, "Print 500,000 lines", ours, theirs)
     with run_log_server(small_cluster, 2_000_000) as env:
-        page.add(SECTION, "2,000,000 lines held: memory", "MB", [measure_history(env, 2_000_000)[0].megabytes])
+        page.add(
+            SECTION, "Load 2,000,000 lines in the UI: memory", "MB", [measure_history(env, 2_000_000)[0].megabytes]
+        )
 
 
 def measure_toggling(program, key, text, quit_keys):
@@ -111,6 +113,6 @@ def test_log_flood(small_cluster, other_tools, page):
             program.press("l")
             program.wait("the StatefulSet's logs", lambda screen: "[myid:1]" in screen)
             theirs = measure_toggling(program, "t", "Timestamps:On", tools.CTRL_C)
-    page.add(SECTION, "following 20,000 lines a second: share of a core", "%", ours[0], {"k9s": theirs[0]})
-    page.add(SECTION, "from a key to its paint meanwhile", "ms", ours[1], {"k9s": theirs[1]})
-    page.add(SECTION, "its 99th percentile", "ms", ours[2], {"k9s": theirs[2]})
+    page.add(SECTION, "Follow 20,000 lines/s: CPU, share of one core", "%", ours[0], {"k9s": theirs[0]})
+    page.add(SECTION, "Follow 20,000 lines/s: key press", "ms", ours[1], {"k9s": theirs[1]})
+    page.add(SECTION, "Follow 20,000 lines/s: key press, 99th percentile", "ms", ours[2], {"k9s": theirs[2]})

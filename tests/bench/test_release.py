@@ -17,7 +17,7 @@ from tests.bench.test_start import add_cost_rows
 from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
 from tests.scenarios.cluster import ScenarioCluster
 
-SECTION = f"Beside the release at commit {RELEASE}"
+SECTION = f"Comparison with the previous release (commit {RELEASE})"
 ROUNDS, LARGE_ROUNDS = 21, 3
 
 
@@ -42,9 +42,9 @@ def test_release_start_and_status(small_cluster: ScenarioCluster, sources: dict[
             cpu[version].append(resource_usage.read_cpu_time(program.pid))
             program.close("q")
             status[version].append(resource_usage.measure_command([*tools.ZKTUI_COMMAND, "status"], environment))
-    page.add(SECTION, "the members with their roles on screen", "s", wall["checkout"][1:], {RELEASE: wall[RELEASE][1:]})
-    page.add(SECTION, "processor time until then", "s", cpu["checkout"][1:], {RELEASE: cpu[RELEASE][1:]})
-    add_cost_rows(page, SECTION, "`zktui status`: ", status["checkout"][1:], {RELEASE: status[RELEASE][1:]})
+    page.add(SECTION, "Time until the members are shown", "s", wall["checkout"][1:], {RELEASE: wall[RELEASE][1:]})
+    page.add(SECTION, "CPU time at startup", "s", cpu["checkout"][1:], {RELEASE: cpu[RELEASE][1:]})
+    add_cost_rows(page, SECTION, "`zktui status`", status["checkout"][1:], {RELEASE: status[RELEASE][1:]})
 
 
 def test_release_memory_with_many_pods(
@@ -60,4 +60,4 @@ def test_release_memory_with_many_pods(
             time.sleep(SETTLE_SECONDS)
             peak[version].append(resource_usage.read_peak_memory(program.pid))
             program.close("q")
-    page.add(SECTION, "the screen with 10,000 pods: memory", "MB", peak["checkout"], {RELEASE: peak[RELEASE]})
+    page.add(SECTION, "UI with 10,000 pods: memory", "MB", peak["checkout"], {RELEASE: peak[RELEASE]})

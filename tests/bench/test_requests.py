@@ -13,14 +13,14 @@ from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.fault_proxy import FaultProxy
 from zktui.demo.apiserver.request_info import parse_request
 
-SECTION = "Requests of one maintenance, a member's node drained and taken back"
+SECTION = "API requests to drain and uncordon a member's node, with `--dwell 5s`"
 DWELL = "5s"
 VERB_GROUPS = {
-    "lists": ("list",),
-    "objects read": ("get",),
-    "watches": ("watch",),
-    "changes": ("create", "update", "patch"),
-    "connections to members": ("portforward",),
+    "Lists": ("list",),
+    "Gets": ("get",),
+    "Watches": ("watch",),
+    "Writes": ("create", "update", "patch"),
+    "Port-forwards": ("portforward",),
 }
 """The API server's verbs for each row. A port-forward is not counted as a `get`."""
 
@@ -47,7 +47,7 @@ def test_maintenance_requests(
                 resource_usage.measure_command(command(member["node"], member["pod"]), env).wall for command in commands
             ]
         counts = Counter(map(parse_verb, proxy.requests))
-        samples["took"].append(sum(durations))
+        samples["Time"].append(sum(durations))
         for name, verbs in VERB_GROUPS.items():
             samples[name].append(sum(counts[verb] for verb in verbs))
         small_cluster.wait_for_quorum()
@@ -61,6 +61,6 @@ def test_maintenance_requests(
             lambda node, _: [kubectl, "uncordon", node],
             lambda _, pod: [kubectl, "wait", "--for=condition=Ready", f"pod/{pod}"],
         )
-    for name in ("took", *VERB_GROUPS):
-        unit = "s" if name == "took" else ""
+    for name in ("Time", *VERB_GROUPS):
+        unit = "s" if name == "Time" else ""
         page.add(SECTION, name, unit, ours[name], {"kubectl drain, uncordon, wait": theirs[name] or kubectl})

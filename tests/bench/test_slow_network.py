@@ -17,8 +17,8 @@ from tests.scenarios.latency_proxy import LatencyProxy, SimulatedLink
 DELAY_SECONDS, BITS_PER_SECOND = 0.1, 1e6
 ROUNDS = 2
 IDLE_SECONDS = 5.0
-SERVER_SECTION = "Over a line of 100 ms and 1 Mbit/s each way to the API server"
-TERMINAL_SECTION = "Over such a line to the terminal"
+SERVER_SECTION = "Slow link to the API server (100 ms and 1 Mbit/s each way)"
+TERMINAL_SECTION = "Slow link to the terminal (100 ms and 1 Mbit/s each way)"
 
 
 def test_slow_link_to_api_server(
@@ -61,11 +61,11 @@ def test_slow_link_to_api_server(
         if not isinstance(other_tools.k9s, str):
             measure("k9s", lambda env: TerminalProgram([str(other_tools.k9s)], env), tools.shows_pods)
     for label, key, unit in (
-        ("the members on screen", "start", "s"),
-        ("sent until then", "sent", "kB"),
-        ("received until then", "received", "kB"),
-        ("browse: a znode's children; a pod's description", "browse", "s"),
-        ("both ways at rest", "idle", "kB/s"),
+        ("Time until the members are shown", "start", "s"),
+        ("Sent at startup", "sent", "kB"),
+        ("Received at startup", "received", "kB"),
+        ("List a znode's children (k9s: describe a pod)", "browse", "s"),
+        ("Idle traffic, both directions", "idle", "kB/s"),
     ):
         page.add(
             SERVER_SECTION, label, unit, samples[f"zktui {key}"], {"k9s": samples[f"k9s {key}"] or str(other_tools.k9s)}
@@ -107,9 +107,9 @@ def test_drain_over_slow_link(
         if not isinstance(other_tools.kubectl, str):
             measure(theirs, drain_with_kubectl)
     for label, key, unit in (
-        ("drain a member's node and take it back", "duration", "s"),
-        ("sent", "sent", "kB"),
-        ("received", "received", "kB"),
+        ("Drain and uncordon a member's node, with `--dwell 0s`", "duration", "s"),
+        ("Sent during the drain", "sent", "kB"),
+        ("Received during the drain", "received", "kB"),
     ):
         name = "kubectl drain, uncordon, wait"
         page.add(SERVER_SECTION, label, unit, ours[key], {name: theirs[key] or str(other_tools.kubectl)})
@@ -146,9 +146,9 @@ def test_slow_link_to_terminal(
         if not isinstance(other_tools.k9s, str):
             measure("k9s", [str(other_tools.k9s)], tools.shows_pods, tools.K9S_HELP_TEXT, tools.CTRL_C)
     for label, key, unit in (
-        ("the members on screen", "start", "s"),
-        ("written until then", "received", "kB"),
-        ("from a key to its paint: the help", "help", "s"),
+        ("Time until the members are shown", "start", "s"),
+        ("Terminal output at startup", "received", "kB"),
+        ("Key press: open the help", "help", "s"),
     ):
         theirs = samples[f"k9s {key}"][1:] or str(other_tools.k9s)
         page.add(TERMINAL_SECTION, label, unit, samples[f"zktui {key}"][1:], {"k9s": theirs})

@@ -1,18 +1,25 @@
-"""Benchmarks for the time until the screen shows the members, and until a command prints them."""
+"""Benchmarks for the time until the screen shows the members, and until a command prints them.
+
+They run on the real cluster, because k9s starts much more slowly against the demo cluster's API server.
+"""
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Generator
+
+import pytest
 
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.neighbours import run_neighbours
+from tests.e2e.scenario_cluster import RealCluster, require_real_nodes
 from tests.scenarios.cluster import ScenarioCluster
 
-ROUNDS = 5
-COMMAND_ROUNDS = 9
+ROUNDS = 9
 ZKTUI_LINE_PATTERN = re.compile(r"^\W*\d\d:\d\d:\d\d\.\d{3} zk-\d", re.MULTILINE)
 """Matches a server's log line in zktui's log pane."""
 
@@ -20,9 +27,26 @@ STERN_LINE_PATTERN = re.compile(r"^zk-\d \S+ \d{4}-\d\d-\d\d ", re.MULTILINE)
 """Matches a server's log line in stern's output."""
 
 
-def test_start(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+@pytest.fixture(scope="module")
+def startup_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """A real cluster with neighbour pods. It stops after this module, so that it does not load the other benchmarks."""
+    require_real_nodes()
+    cluster = RealCluster(tmp_path_factory.mktemp("real"))
+    try:
+        with run_neighbours(DrainHarness(cluster.wait_for_quorum()), cluster.folder):
+            yield cluster
+    finally:
+        cluster.stop()
+
+
+def get_section(cluster: ScenarioCluster) -> str:
+    version = cluster.kubectl("get", "--raw", "/version").json()["gitVersion"].removeprefix("v")
+    return f"Startup, on real Kubernetes {version}"
+
+
+def test_start(startup_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
     """Measure the time until the members appear with their roles, and until the first log line appears."""
-    env = tools.build_env(small_cluster)
+    env = tools.build_env(startup_cluster)
     wall, cpu = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
 
     def measure(name: str, program: TerminalProgram, is_ready: Callable[[str], object], quit_keys: str) -> None:
@@ -36,7 +60,12 @@ def test_start(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, pa
     for _ in range(1 + page.get_rounds(ROUNDS)):
         measure("zktui", tools.start_zktui(env=env), tools.shows_roles, "q")
         if not isinstance(other_tools.k9s, str):
-            measure("k9s as shipped", TerminalProgram([str(other_tools.k9s)], env), tools.shows_pods, tools.CTRL_C)
+            measure(
+                "k9s with its splash screen",
+                TerminalProgram([str(other_tools.k9s)], env),
+                tools.shows_pods,
+                tools.CTRL_C,
+            )
             measure(
                 "k9s --splashless",
                 TerminalProgram([str(other_tools.k9s), "--splashless"], env),
@@ -47,8 +76,8 @@ def test_start(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, pa
             follow = [str(other_tools.stern), "zk-", "--tail", "20"]
             measure("stern", TerminalProgram(follow, env), STERN_LINE_PATTERN.search, tools.CTRL_C)
 
-    section = "Start"
-    shipped, splashless = "k9s as shipped", "k9s --splashless"
+    section = get_section(startup_cluster)
+    shipped, splashless = "k9s with its splash screen", "k9s --splashless"
 
     def select_baselines(
         samples: dict[str, list[float]], *names: str, suffix: str = ""
@@ -61,31 +90,32 @@ def test_start(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, pa
 
     page.add(
         section,
-        "first byte",
+        "Time to the first byte",
         "s",
         wall["zktui, first byte"][1:],
-        select_baselines(wall, shipped, suffix=", first byte"),
+        select_baselines(wall, shipped, splashless, suffix=", first byte"),
     )
     page.add(
         section,
-        "the members with their roles on screen",
+        "Time until the members are shown",
         "s",
         wall["zktui"][1:],
         select_baselines(wall, shipped, splashless),
     )
-    page.add(section, "processor time until then", "s", cpu["zktui"][1:], select_baselines(cpu, shipped, splashless))
-    page.add(section, "a line of their logs on screen", "s", wall["log"][1:], select_baselines(wall, "stern"))
+    page.add(section, "CPU time until then", "s", cpu["zktui"][1:], select_baselines(cpu, shipped, splashless))
+    page.add(section, "Time until a log line is shown", "s", wall["log"][1:], select_baselines(wall, "stern"))
 
 
-def test_status(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+def test_status(startup_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
     """`zktui status` also queries the members, which `kubectl get pods` cannot do."""
-    env = tools.build_env(small_cluster)
+    env = tools.build_env(startup_cluster)
     ours, theirs = list[resource_usage.Cost](), list[resource_usage.Cost]()
-    for _ in range(1 + page.get_rounds(COMMAND_ROUNDS)):
+    for _ in range(1 + page.get_rounds(ROUNDS)):
         ours.append(resource_usage.measure_command([*tools.ZKTUI_COMMAND, "status"], env))
         if not isinstance(other_tools.kubectl, str):
             theirs.append(resource_usage.measure_command([str(other_tools.kubectl), "get", "pods"], env))
-    add_cost_rows(page, "`zktui status`", "", ours[1:], {"kubectl get pods": theirs[1:] or str(other_tools.kubectl)})
+    baselines = {"kubectl get pods": theirs[1:] or str(other_tools.kubectl)}
+    add_cost_rows(page, get_section(startup_cluster), "`zktui status`", ours[1:], baselines)
 
 
 def add_cost_rows(
@@ -96,8 +126,8 @@ def add_cost_rows(
     theirs: dict[str, list[resource_usage.Cost] | str],
 ) -> None:
     """Add three rows for the commands: wall time, CPU time and memory."""
-    for index, (name, unit) in enumerate((("time", "s"), ("processor time", "s"), ("memory", "MB"))):
+    for index, (name, unit) in enumerate((("time", "s"), ("CPU time", "s"), ("memory", "MB"))):
         baselines = {
             tool: costs if isinstance(costs, str) else [cost[index] for cost in costs] for tool, costs in theirs.items()
         }
-        page.add(section, f"{label}{name}", unit, [cost[index] for cost in ours], baselines)
+        page.add(section, f"{label}: {name}", unit, [cost[index] for cost in ours], baselines)

@@ -25,7 +25,7 @@ from zktui.znodes.fetch import batched
 
 FLAT_COUNT, TOTAL_COUNT, ZNODES_PER_PARENT = 100_000, 1_000_000, 1_000
 ROUNDS = 3
-SECTION = "Znodes, one server on loopback"
+SECTION = "Znodes, on one local server"
 QUIET_LOGBACK_CONFIG = '<configuration><root level="OFF"/></configuration>'
 FULL_JIT_OPTION = "-XX:TieredStopAtLevel=4"
 """The JVM's default, as in production. The servers of the other tests lower it to start sooner."""
@@ -108,28 +108,28 @@ def test_znode_reads(
         return [resource_usage.measure_command([zk_shell, server, "--run-once", line], env)]
 
     def add_rows(label: str, ours: Sequence[resource_usage.Cost], others: dict[str, list[resource_usage.Cost]]) -> None:
-        for name, unit, field in (("", "s", "wall"), (", memory", "MB", "megabytes")):
+        for name, unit, field in ((": time", "s", "wall"), (": memory", "MB", "megabytes")):
             baselines = {tool: [getattr(cost, field) for cost in other] for tool, other in others.items()}
             page.add(SECTION, f"{label}{name}", unit, [getattr(cost, field) for cost in ours], baselines)
 
     rounds = page.get_rounds(ROUNDS)
     listed = [(run_zktui("ls", "/many"), run_zkcli("ls", "/many")) for _ in range(rounds)]
     others = {"zkCli.sh": [other for _, other in listed], "zk-shell": run_zk_shell("ls /many")}
-    add_rows("print 100,000 children", [cost for cost, _ in listed], others)
+    add_rows("`ls` of 100,000 children", [cost for cost, _ in listed], others)
     walked = [(run_zktui("du", "/many"), *run_zk_shell("du /many")) for _ in range(rounds)]
-    add_rows("walk 100,000 znodes (`du`)", [cost for cost, _ in walked], {"zk-shell": [other for _, other in walked]})
+    add_rows("`du` of 100,000 znodes", [cost for cost, _ in walked], {"zk-shell": [other for _, other in walked]})
     export = ("export", "/all", "--file", str(tmp_path / "all.jsonl"))
     baseline_command = [sys.executable, "-m", "tests.bench.baseline_acls", server, str(TOTAL_COUNT)]
     for label, args in (
-        ("walk 1,000,000 znodes (`du`)", ("du", "/all")),
-        ("find one of 1,000,000", ("find", "/all", "--name", "/all/0999/0998")),
-        ("export 1,000,000 (`--no-acl`)", (*export, "--no-acl")),
-        ("export 1,000,000 with their ACLs", export),
+        ("`du` of 1,000,000 znodes", ("du", "/all")),
+        ("`find` in 1,000,000 znodes", ("find", "/all", "--name", "/all/0999/0998")),
+        ("`export --no-acl` of 1,000,000 znodes", (*export, "--no-acl")),
+        ("`export` of 1,000,000 znodes", export),
     ):
         cost = run_zktui(*args)
         baselines: dict[str, list[resource_usage.Cost]] = {}
         if args == export:
-            baselines["a bare socket, the ACLs alone"] = [resource_usage.measure_command(baseline_command, env)]
+            baselines["raw socket, ACLs only"] = [resource_usage.measure_command(baseline_command, env)]
         add_rows(label, [cost], baselines)
         assert cost.megabytes < MAX_MEMORY_MB, label
 
@@ -164,22 +164,22 @@ def test_znode_browser(server: str, small_cluster: ScenarioCluster, page: Result
         assert "per second" in program.read_screen(), "the search finished before the measurement did"
         program.close("q")
     print_row = page.rows.get(SECTION, [None])[0]
-    page.add(SECTION, "100,000 children on screen", "s", list_times, print_row and print_row.baselines)
-    page.add(SECTION, "from a key to its paint among them", "ms", latencies)
-    page.add(SECTION, "the same while 1,000,000 are searched", "ms", busy_latencies)
+    page.add(SECTION, "List 100,000 children in the UI", "s", list_times, print_row and print_row.baselines)
+    page.add(SECTION, "Key press among 100,000 children", "ms", latencies)
+    page.add(SECTION, "Key press during a search of 1,000,000 znodes", "ms", busy_latencies)
 
 
 @pytest.mark.timeout(16 * CLUSTER_DEADLINE)
 def test_znode_changes(server: str, page: ResultsPage, tmp_path: Path) -> None:
     environment = {**os.environ, "XDG_STATE_HOME": str(tmp_path)}
     for label, argv in (
-        ("copy 1,000,000", ("cp", "/all", "/copy")),
-        ("delete 1,000,000", ("rm", "-r", "/copy", "--yes")),
-        ("undo that", ("undo", "--yes")),
+        ("`cp` of 1,000,000 znodes", ("cp", "/all", "/copy")),
+        ("`rm -r` of 1,000,000 znodes", ("rm", "-r", "/copy", "--yes")),
+        ("`undo` of that deletion", ("undo", "--yes")),
     ):
         cost = resource_usage.measure_command(
             [sys.executable, "-m", "zktui", "znode", *argv, "--connect", server], environment
         )
-        page.add(SECTION, label, "s", [cost.wall])
-        page.add(SECTION, f"{label}, memory", "MB", [cost.megabytes])
+        page.add(SECTION, f"{label}: time", "s", [cost.wall])
+        page.add(SECTION, f"{label}: memory", "MB", [cost.megabytes])
         assert cost.megabytes < MAX_MEMORY_MB, label

@@ -17,7 +17,7 @@ GO_MODULES = {"kubectl": "kubernetes", "k9s": "k9s", "stern": "stern"}
 ZKTUI_COMMAND = (sys.executable, "-m", "zktui")
 CTRL_C = "\x03"
 ZKTUI_HELP_TEXT, K9S_HELP_TEXT = "Keys and symbols", "GENERAL"
-GO_MISSING_MESSAGE = "left out: this machine has no Go to build it with"
+GO_MISSING_MESSAGE = "not measured, because Go is not installed"
 
 K9S_CONFIG = """\
 k9s:
@@ -37,7 +37,7 @@ def build(tool: str) -> Path | str:
             gobuild.build((module,), _log)
         except gobuild.BuildError as error:
             _log(str(error))
-            return "left out: it could not be built"
+            return "not measured, because it could not be built"
     return program
 
 
@@ -55,7 +55,7 @@ class OtherTools:
     stern: Path | str
 
     def describe_missing(self) -> list[str]:
-        return [f"{tool} {reason}" for tool, reason in vars(self).items() if isinstance(reason, str)]
+        return [f"{tool}: {reason}" for tool, reason in vars(self).items() if isinstance(reason, str)]
 
 
 def build_env(cluster: ScenarioCluster, kubeconfig: Path | None = None) -> Mapping[str, str]:

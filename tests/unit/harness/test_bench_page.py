@@ -47,7 +47,7 @@ def test_page_has_one_row_per_tool() -> None:
         "| alone | 60.0 MB | | |",
     ]
     text = page.render("Measured here.")
-    assert "Measured here. Other programs took 20% of its processors meanwhile (10% to 50%, by part)." in text
+    assert "Measured here. Other programs used 20% of the CPU during a test (10% to 50%)." in text
     assert "- stern left out: no Go" in text
     assert describe_background_load([]) == ""
 
