@@ -252,9 +252,9 @@ METHODS: dict[str, Callable[[DrainHarness, Path], DrainTiming]] = {
     "by-hand": drain_manually,
 }
 METHOD_LABELS = {
-    "keys": "zktui, its wizard by keys",
-    "headless": "`zktui maintain --ensemble-nodes --yes`",
-    "reboot": "`zktui maintain --ensemble-nodes --exec CMD --until rebooted`",
-    "kubectl": "`kubectl drain` and `uncordon` in a loop",
-    "by-hand": "a careful order by hand: the empty node first, the leader last, waiting for each `srvr`",
+    "keys": "zktui wizard",
+    "headless": "`zktui maintain`",
+    "reboot": "`zktui maintain` with reboots",
+    "kubectl": "`kubectl drain` loop",
+    "by-hand": "`kubectl drain` in a careful order",
 }

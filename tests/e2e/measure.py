@@ -91,7 +91,7 @@ def measure_once(
     """Measure one maintenance of all nodes. Raises AssertionError if the maintenance fails."""
     folder.mkdir(parents=True)
     assert isinstance(harness.cluster, RealCluster)
-    is_zktui = method in (*measurement_report.ZKTUI_METHODS, measurement_report.REBOOT_METHOD)
+    is_zktui = method in measurement_report.ZKTUI_METHODS
     with run_neighbours(harness, folder):
         harness.reset(settle_seconds if is_zktui else 0.0)
         cpu_usage = measure_cpu_usage()

@@ -19,9 +19,7 @@ from tests.e2e.clients.stats import ClientStats
 
 DATA_PATH = Path(__file__).parent / "measured.jsonl"
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "measurements.md"
-ZKTUI_METHODS, MANUAL_METHOD = ("keys", "headless"), "by-hand"
-REBOOT_METHOD = "reboot"
-"""The only method that also reboots the nodes, so its duration is not compared with the manual order."""
+ZKTUI_METHODS = ("keys", "headless", "reboot")
 MAX_DISCONNECTED_SECONDS = 3.0
 """The goal for every client over a whole run, along with no expired session."""
 
@@ -59,8 +57,8 @@ class MeasuredRun:
     failed: str = ""
     """The reason the run failed, or "". The other fields of a failed run are meaningless."""
     clients: list[ClientStats] = field(default_factory=list[ClientStats])
-    """One entry per kind of client. It is empty for a run without neighbour pods, session clients and linger."""
-    kubernetes: str = "1.37"
+    """One entry per kind of client."""
+    kubernetes: str = ""
     """The API server's version."""
 
     @property
@@ -78,19 +76,19 @@ class Metric:
     name: str
     value: Callable[[MeasuredRun], float]
     digits: int = 0
+    unit: str = ""
 
 
 METRICS = (
-    Metric("evictions", lambda run: run.evictions),
-    Metric("elections", lambda run: run.elections),
-    Metric("below majority", lambda run: run.below_majority, 1),
-    Metric("without a leader", lambda run: run.without_leader, 1),
-    Metric("longest gap in writes", lambda run: run.longest_gap, 1),
-    Metric("acknowledged writes lost", lambda run: run.lost + run.unchecked),
-    Metric("total", lambda run: run.seconds, 0),
-    Metric("total without dwell", lambda run: run.seconds_without_stabilization, 0),
+    Metric("Evictions", lambda run: run.evictions),
+    Metric("Elections", lambda run: run.elections),
+    Metric("Without quorum", lambda run: run.below_majority, 1, " s"),
+    Metric("Without a leader", lambda run: run.without_leader, 1, " s"),
+    Metric("Longest write gap", lambda run: run.longest_gap, 1, " s"),
+    Metric("Lost writes", lambda run: run.lost + run.unchecked),
+    Metric("Duration", lambda run: run.seconds, 0, " s"),
+    Metric("Without stabilization", lambda run: run.seconds_without_stabilization, 0, " s"),
 )
-METRICS_IN_SECONDS = ("below majority", "without a leader", "longest gap in writes", "total", "total without dwell")
 
 
 def save_runs(new_runs: Sequence[MeasuredRun]) -> None:
@@ -116,7 +114,7 @@ def render_tables(runs: Sequence[MeasuredRun]) -> str:
             continue
         lines += ["", f"## {shapes.SHAPE_TITLES[shape]}", "", shapes.SHAPE_DESCRIPTIONS[shape], ""]
         metric_names = " | ".join(metric.name for metric in METRICS)
-        lines += [f"| rolling maintenance of four nodes | runs | {metric_names} |"]
+        lines += [f"| Method | Runs | {metric_names} |"]
         lines += ["| --- " * (len(METRICS) + 2) + "|"]
         for method in drain_methods.METHODS:
             method_runs = [run for run in shape_runs if run.way == method]
@@ -127,8 +125,7 @@ def render_tables(runs: Sequence[MeasuredRun]) -> str:
                 cells = [_format_cell(metric, method_successes) for metric in METRICS]
                 lines.append(f"| {drain_methods.METHOD_LABELS[method]} | {count} | " + " | ".join(cells) + " |")
         successes = [run for run in shape_runs if not run.failed]
-        lines += [*_describe_ratio(successes), *_describe_noise(successes), *_describe_setup(successes)]
-        lines += _render_client_table(successes)
+        lines += [*_render_client_table(successes), *_describe_conditions(successes)]
     return "\n".join(lines) + "\n"
 
 
@@ -136,9 +133,8 @@ def _format_cell(metric: Metric, runs: Sequence[MeasuredRun]) -> str:
     values = [metric.value(run) for run in runs]
     if not values:
         return "–"
-    unit = " s" if metric.name in METRICS_IN_SECONDS else ""
     median, worst = (f"{value:.{metric.digits}f}" for value in (statistics.median(values), max(values)))
-    return f"{median}{unit}" if median == worst else f"{median}{unit} ({worst})"
+    return f"{median}{metric.unit}" if median == worst else f"{median}{metric.unit} ({worst})"
 
 
 def _render_client_table(runs: Sequence[MeasuredRun]) -> list[str]:
@@ -154,87 +150,73 @@ def _render_client_table(runs: Sequence[MeasuredRun]) -> list[str]:
             goal = "met" if not expired and max(seconds) <= MAX_DISCONNECTED_SECONDS else "missed"
             disconnected = f"{statistics.median(seconds):.1f} s ({max(seconds):.1f})"
             rows.append(f"| {kind} | {label} | {len(seconds)} | {expired} | {disconnected} | {goal} |")
-    header = "| client | maintenance | clients | expired sessions | longest time disconnected | goal |"
+    header = "| Client | Method | Clients | Expired sessions | Longest disconnection | Goal |"
     return ["", header, "| --- " * 6 + "|", *rows] if rows else []
 
 
-def _describe_setup(runs: Sequence[MeasuredRun]) -> list[str]:
-    """Describe the Kubernetes version and the conditions of the runs, and name the methods if these differ."""
-    labels: dict[str, set[str]] = {}
-    for run in runs:
-        conditions = "with neighbour pods" if run.clients else "on otherwise empty nodes, with pods that do not linger"
-        setup = f"Measured on Kubernetes {run.kubernetes}, {conditions}"
-        labels.setdefault(setup, set()).add(drain_methods.METHOD_LABELS[run.way])
-    lines: list[str] = []
-    for setup, names in labels.items():
-        lines += ["", f"{setup}: {'; '.join(sorted(names))}." if len(labels) > 1 else f"{setup}."]
-    return lines
-
-
-def _describe_ratio(runs: Sequence[MeasuredRun]) -> list[str]:
-    """Describe how much longer zktui takes than the manual order, excluding stabilization periods."""
-    manual_seconds = [run.seconds for run in runs if run.way == MANUAL_METHOD]
-    ratios: list[str] = []
-    for method in ZKTUI_METHODS:
-        zktui_seconds = [run.seconds_without_stabilization for run in runs if run.way == method]
-        if manual_seconds and zktui_seconds:
-            ratio = statistics.median(zktui_seconds) / statistics.median(manual_seconds)
-            ratios.append(f"{drain_methods.METHOD_LABELS[method]} {ratio:.2f} times")
-    return ["", f"Without the dwell, beside the careful order by hand: {'; '.join(ratios)}."] if ratios else []
+def _describe_conditions(runs: Sequence[MeasuredRun]) -> list[str]:
+    """Describe the Kubernetes version, and the machine load and sampling intervals, which limit the accuracy."""
+    if not runs:
+        return []
+    versions = " and ".join(sorted({run.kubernetes for run in runs}))
+    cpu_usages, max_interval = [run.busy for run in runs], max(run.blind for run in runs)
+    return [
+        "",
+        f"Measured on Kubernetes {versions}. CPU usage before a run was {statistics.median(cpu_usages):.0%} "
+        f"({max(cpu_usages):.0%} at most), including the idle cluster.",
+        f"The monitor's samples were at most {max_interval:.2f} s apart.",
+    ]
 
 
 PAGE_HEADER = """\
-# What a rolling maintenance costs, measured
+# Measurements
 
-The cluster has four real nodes, three members of ZooKeeper 3.9 and a PDB with `maxUnavailable: 1`. Each node is drained
-and uncordoned once. A cell shows the median, and the worst value in brackets.
+This page shows what draining every node costs a ZooKeeper ensemble and its clients, with zktui and with a
+`kubectl drain` loop. For zktui's own speed and memory, see [Benchmarks](benchmarks.md).
+
+## Method
 
 ```sh
-python -m tests.e2e.measure --shape all --way all --runs 5
+python -m tests.e2e.measure   # generates this page
 ```
 
-Everything runs on one machine with two cores, so compare the rows of one table, not machines. Other load makes every
-time longer, and is stated below each table.
+The [real cluster](../tests/e2e/README.md) has four nodes, three members of ZooKeeper 3.9, and a PDB with
+`maxUnavailable: 1`. Each node is drained and uncordoned once, with no work in between. The methods run in turn. The
+loop drains the nodes in name order, and obeys the PDB. Everything runs on one machine with two cores, so compare the
+rows of a table, not the absolute times. A cell shows the median, and the worst value in parentheses if it differs.
 
-A monitor that is independent of zktui sends `srvr` to every member ten times a second. Meanwhile, a kazoo client with
-default settings creates twenty znodes a second.
+Every node also runs a DaemonSet pod, as real nodes do. A deleted member's address then does not respond at all. On an
+otherwise empty node, a connection to it would fail after 3 s. Both methods use `--ignore-daemonsets`.
 
-- **evictions**: pods that came back with another UID.
-- **elections**: the increase of the epoch.
-- **below majority**: fewer than two of the three members were serving. No member serves during an election, so a run
-  that moves the leader costs at least that long.
-- **without a leader**: no member reported that it was the leader.
-- **longest gap in writes**: the time between two acknowledged writes, which includes the client's search for a member.
-- **acknowledged writes lost**: checked at the end through each member, after a `sync`.
-- **total**: until the last node is uncordoned and every member is serving.
-- **total without dwell**: less the 10 s (syncLimit x tickTime) for which zktui lets each moved member serve before it
-  evicts the next. The other methods do not wait.
+A monitor that is independent of zktui sends `srvr` to every member ten times a second. A kazoo client with default
+settings creates twenty znodes a second.
 
-In the runs with neighbour pods, every node has a DaemonSet's pod, so a deleted member's address does not respond, and
-zktui runs with `--ignore-daemonsets`. Those runs also have kazoo and Java clients, with default settings and with the
-[tuned settings](guides/clients.md). Each member starts with two clients of each kind. They resolve the members' pod names
-through the cluster's DNS, have a session timeout of 10 s, and read ten times a second. The path through a ClusterIP
-Service is not measured.
+| Column | Meaning |
+| --- | --- |
+| Evictions | Pods that came back with a new UID. |
+| Elections | The increase of the epoch. |
+| Without quorum | Total time with fewer than two members up. No member is up during an election. |
+| Without a leader | Total time in which no member reported that it was the leader. |
+| Longest write gap | The longest time between two acknowledged writes, including the client's search for a member. |
+| Lost writes | Acknowledged writes that are missing at the end, checked on each member after a `sync`. |
+| Duration | Time until the last node is uncordoned and every member is up. |
+| Without stabilization | The duration minus zktui's 10 s stabilization period for each moved member. |
 
-- **longest time disconnected**: each client's longest time between two replies in a whole run.
-- **goal**: no expired session, and no client disconnected for more than 3 s.
+Other kazoo and Java clients hold sessions, with default settings and with the [tuned settings](guides/clients.md). Each
+member starts with two clients of each kind. They resolve the pod names through the cluster's DNS, have a session
+timeout of 10 s, and read ten times a second. Connections through a ClusterIP Service are not measured.
+
+| Column | Meaning |
+| --- | --- |
+| Clients | The number of clients in all runs. |
+| Expired sessions | The number of session expirations in all runs. One client can have several. |
+| Longest disconnection | Each client's longest time between two replies in a run. |
+| Goal | No session expired, and no client was disconnected for more than 3 s. |
 """
 
 
 def render_page(runs: Sequence[MeasuredRun]) -> str:
     return PAGE_HEADER + render_tables(runs)
-
-
-def _describe_noise(runs: Sequence[MeasuredRun]) -> list[str]:
-    """Describe the machine load and the sampling intervals, which limit the accuracy of the results."""
-    if not runs:
-        return []
-    cpu_usages, max_interval = [run.busy for run in runs], max(run.blind for run in runs)
-    return [
-        "",
-        f"Before a run {statistics.median(cpu_usages):.0%} of the processors were in use, the idle cluster included, "
-        f"and {max(cpu_usages):.0%} at most; the judge never looked away for longer than {max_interval:.2f} s.",
-    ]
 
 
 if __name__ == "__main__":

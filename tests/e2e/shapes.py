@@ -41,18 +41,16 @@ def make_tutorial_manifest() -> list[JsonObject]:
 
 
 SHAPES = {PROJECT_SHAPE: load_project_manifest, TUTORIAL_SHAPE: make_tutorial_manifest}
-SHAPE_TITLES = {
-    PROJECT_SHAPE: "The project's own manifest",
-    TUTORIAL_SHAPE: "The shape of the Kubernetes tutorial",
-}
+SHAPE_TITLES = {PROJECT_SHAPE: "zktui's manifest", TUTORIAL_SHAPE: "The Kubernetes tutorial's settings"}
 SHAPE_DESCRIPTIONS = {
     PROJECT_SHAPE: (
-        "`manifests/zookeeper.yaml`: readiness means serving, not-ready addresses are published, the JVM's "
-        "DNS caches are short."
+        "`manifests/zookeeper.yaml` has the [recommended settings](guides/deploy.md#recommended-settings). A pod is\n"
+        "Ready only while its server is up, so the PDB alone protects the quorum."
     ),
     TUTORIAL_SHAPE: (
-        "Readiness by `ruok`, members made one after another, a headless Service of Ready pods only, and the JVM's own "
-        "DNS caching, for ZooKeeper 3.9: a pod is Ready long before its server serves, which a budget can't see."
+        "This is the same manifest with the tutorial's `ruok` readiness probe, OrderedReady, a headless Service of\n"
+        "Ready pods only, the JVM's default DNS caching, and pods that do not linger. A pod can be Ready long before\n"
+        "its server is up, and the PDB then allows the next eviction too early."
     ),
 }
 

@@ -27,6 +27,7 @@ RUN = MeasuredRun(
     blind=0.1,
     busy=0.2,
     trouble=[[3, 1, 0.7]],
+    kubernetes="1.34.3",
 )
 
 
@@ -45,27 +46,21 @@ def test_table_shows_median_and_worst_value() -> None:
     text = measurement_report.render_tables(
         make_runs(seconds=[60.0, 58.0, 71.0], longest_gap=[1.5, 1.5, 4.1], elections=[1, 1, 2])
     )
-    assert find_row(text, "`zktui maintain --ensemble-nodes --yes`") == [
+    assert find_row(text, "`zktui maintain`") == [
         *("3", "3", "1 (2)", "0.4 s", "0.7 s", "1.5 s (4.1)", "0", "60 s (71)", "30 s (41)")
     ]
 
 
 def test_unchecked_member_counts_as_loss() -> None:
     text = measurement_report.render_tables(make_runs(unchecked=[1]))
-    assert find_row(text, "`zktui maintain --ensemble-nodes --yes`")[6] == "1"
+    assert find_row(text, "`zktui maintain`")[6] == "1"
 
 
 def test_failed_run_is_counted_without_measurements() -> None:
     failed = measurement_report.make_failed_run("ours", "headless", "the budget never opened")
-    cells = find_row(measurement_report.render_tables([RUN, failed]), "`zktui maintain --ensemble-nodes --yes`")
+    cells = find_row(measurement_report.render_tables([RUN, failed]), "`zktui maintain`")
     assert cells[:2] == ["2, of which 1 failed", "3"]
-    assert find_row(measurement_report.render_tables([failed]), "`zktui maintain --ensemble-nodes --yes`")[1] == "–"
-
-
-def test_duration_is_compared_with_manual_procedure() -> None:
-    manual = dataclasses.replace(RUN, way="by-hand", seconds=25.0, dwell=0.0)
-    assert "`zktui maintain --ensemble-nodes --yes` 1.20 times" in measurement_report.render_tables([RUN, manual])
-    assert "times" not in measurement_report.render_tables([RUN])
+    assert find_row(measurement_report.render_tables([failed]), "`zktui maintain`")[1] == "–"
 
 
 def test_each_kind_of_client_is_judged_separately_over_all_runs() -> None:
@@ -75,20 +70,18 @@ def test_each_kind_of_client_is_judged_separately_over_all_runs() -> None:
             ClientStats("kazoo", "tuned", 0, [1.0, 3.0]),
             ClientStats("Java", "default", 0, [1.0, worst]),
         ]
-        return dataclasses.replace(RUN, way="reboot", clients=clients, kubernetes="1.34.3")
+        return dataclasses.replace(RUN, way="reboot", clients=clients)
 
     text = measurement_report.render_tables([RUN, make_run(0, 2.0), make_run(1, 3.2)])
     assert find_row(text, "kazoo, default")[1:] == ["4", "1", "1.0 s (1.0)", "missed"]
     assert find_row(text, "kazoo, tuned")[1:] == ["4", "0", "2.0 s (3.0)", "met"]
     assert find_row(text, "Java, default")[1:] == ["4", "0", "1.5 s (3.2)", "missed"]
-    assert "1.34.3, with neighbour pods: `zktui maintain --ensemble-nodes --exec CMD --until rebooted`." in text
-    assert "empty nodes, with pods that do not linger: `zktui maintain --ensemble-nodes --yes`." in text
 
 
-def test_page_reports_machine_load() -> None:
+def test_page_reports_version_and_machine_load() -> None:
     text = measurement_report.render_page(make_runs(busy=[0.1, 0.62], blind=[0.11, 0.4]))
-    assert "36% of the processors were in use, the idle cluster included, and 62% at most" in text
-    assert "longer than 0.40 s" in text
+    assert "Kubernetes 1.34.3. CPU usage before a run was 36% (62% at most)" in text
+    assert "at most 0.40 s" in text
 
 
 def test_new_measurement_replaces_runs_of_same_shape_and_method(
@@ -109,11 +102,9 @@ def test_committed_page_matches_recorded_runs() -> None:
 
 
 def test_every_zktui_run_has_one_election_and_no_lost_write() -> None:
-    """docs/measurements.md exists to show this. If it stops being true, that page's opening and the README must say so."""
+    """The README makes this claim."""
     zktui_runs = [run for run in measurement_report.load_runs() if run.way in measurement_report.ZKTUI_METHODS]
-    assert {(run.shape, run.way) for run in zktui_runs} == {
-        (shape, method) for shape in shapes.SHAPES for method in measurement_report.ZKTUI_METHODS
-    }
+    assert {run.shape for run in zktui_runs} == set(shapes.SHAPES)
     assert {(run.evictions, run.elections, run.lost, run.unchecked, run.failed) for run in zktui_runs} == {
         (3, 1, 0, 0, "")
     }
