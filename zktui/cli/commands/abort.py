@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
+from zktui.cli.arguments import Parser
 from zktui.cli.commands import resume
 
 if TYPE_CHECKING:
@@ -13,7 +14,10 @@ if TYPE_CHECKING:
 RANK = 100
 HELP = "discard an unfinished run; its nodes stay cordoned"
 EXAMPLES = ("  # Discard the unfinished run, and list the nodes that are still cordoned", "--yes  # Do not prompt")
-add_flags = resume.add_takeover_flags
+
+
+def add_flags(parser: Parser) -> None:
+    resume.add_takeover_flags(parser, hold_help="ignored; accepted for compatibility")
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:

@@ -29,7 +29,7 @@ EXAMPLES = (
 
 
 def add_flags(parser: Parser) -> None:
-    add_takeover_flags(parser)
+    add_takeover_flags(parser, hold_help="override the run's --hold")
     exec_help = "command to run for each drained node (default: the original command, if stored on this machine)"
     parser.add_argument("--exec", type=parse_exec, metavar="COMMAND", help=exec_help)
     parser.add_argument("--until", type=parse_until, metavar="rebooted|replaced", help="override the run's --until")
@@ -38,7 +38,7 @@ def add_flags(parser: Parser) -> None:
     )
 
 
-def add_takeover_flags(parser: Parser) -> None:
+def add_takeover_flags(parser: Parser, hold_help: str) -> None:
     """Add the flags that `zktui abort` shares."""
     add_global_flags(parser)
     parser.add_argument(
@@ -46,7 +46,7 @@ def add_takeover_flags(parser: Parser) -> None:
     )
     parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose Lease has expired")
     parser.add_argument("-y", "--yes", action="store_true", help="skip the confirmation prompt")
-    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|SECONDS", help="override the run's --hold")
+    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|DURATION", help=hold_help)
     add_output_flag(parser, "jsonl")
 
 

@@ -179,7 +179,7 @@ OPTION_SPECS = (
         OptionKind.HOLD,
         "how long a drained node stays cordoned",
         "ask: until you confirm; leave: do not uncordon; default: ask, or 0 with --yes, --exec or --until",
-        "ask|leave|SECONDS",
+        "ask|leave|DURATION",
     ),
     OptionSpec(
         "exec",
@@ -255,7 +255,7 @@ OPTION_SPECS = (
         "default: syncLimit x tickTime",
         "DURATION",
     ),
-    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon later nodes early, so that members move only once"),
+    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon later nodes early", "a member may then move twice"),
     OptionSpec("keep_node", OptionKind.SWITCH, "stop autoscalers from deleting a node that this run has cordoned"),
     OptionSpec(
         "acknowledged", OptionKind.CODES, "accept the risk that the plan reports with this code", "repeatable", "CODE"
