@@ -226,7 +226,7 @@ def test_missing_java_exits_2_without_traceback(tmp_path: Path):
         check=False,
     )
     assert result.returncode == 2
-    assert "Install a JDK 11 or later" in result.stderr
+    assert "Install Java 11 or later" in result.stderr
     assert "Traceback" not in result.stderr
 
 

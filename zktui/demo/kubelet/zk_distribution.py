@@ -98,7 +98,7 @@ def _locate_or_download(on_progress: ProgressCallback, environ: Mapping[str, str
 
 def find_java(environ: Mapping[str, str] = os.environ) -> Path:
     """Return the `java` in `JAVA_HOME`, or else on `PATH`. Raise `MissingSoftwareError` if it is missing or too old."""
-    advice = f"Install a JDK {MIN_JAVA_RELEASE} or later (on Debian: apt-get install openjdk-17-jre-headless)"
+    advice = f"Install Java {MIN_JAVA_RELEASE} or later (on Debian: apt-get install default-jre-headless)"
     home = environ.get("JAVA_HOME")
     if home:
         java = Path(home, "bin", "java")

@@ -67,12 +67,12 @@ def test_java_home_takes_precedence_over_path(environ: dict[str, str], tmp_path:
 @pytest.mark.parametrize("version", ["1.8.0_392", "9.0.1"])
 def test_old_java_is_rejected_with_install_hint(environ: dict[str, str], tmp_path: Path, version: str):
     write_java(tmp_path / "bin", version)
-    with pytest.raises(MissingSoftwareError, match=r"too old\. Install a JDK 11 or later"):
+    with pytest.raises(MissingSoftwareError, match=r"too old\. Install Java 11 or later"):
         find_java(environ)
 
 
 def test_missing_java_is_reported_with_install_hint(tmp_path: Path):
-    with pytest.raises(MissingSoftwareError, match=r"no java on PATH\. Install a JDK"):
+    with pytest.raises(MissingSoftwareError, match=r"no java on PATH\. Install Java"):
         find_java({"PATH": str(tmp_path)})
     with pytest.raises(MissingSoftwareError, match=r"JAVA_HOME=.*bin/java"):
         find_java({"PATH": str(tmp_path), "JAVA_HOME": str(tmp_path)})
