@@ -1,6 +1,6 @@
-# zktui. `make demo` and `make test` do all their own set-up in .venv; `make help` lists the rest.
+# `make demo` and `make test` install what they need into .venv. `make help` lists all targets.
 SHELL := /bin/bash
-# Where it is set, each worker compiles every test file anew, at every run.
+# If this variable is set, each worker compiles every test file again on every run.
 unexport PYTHONDONTWRITEBYTECODE
 VENV := .venv
 PY := $(VENV)/bin/python
@@ -12,13 +12,13 @@ PYTEST := $(PY) -m pytest -n auto --dist loadfile
 FAST := (not (cluster or slow) or smoke) and not explore
 ALL := not (e2e or tour or bench)
 
-.PHONY: help demo test-tools test test-all test-sample coverage quick unit pythons chaos tour e2e e2e-smoke vectors drain-table lint format screenshots bench lock clean need-python need-java need-maven zookeeper
+.PHONY: help demo test-tools test test-all test-sample coverage quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist lint format screenshots bench lock clean need-python need-java zookeeper
 .DEFAULT_GOAL := help
 
-help: ## this list
+help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
-demo: $(VENV)/.run need-java zookeeper ## a live three-member ensemble on four nodes, and zktui on it
+demo: $(VENV)/.run need-java zookeeper ## start the demo cluster, and open zktui on it
 	@$(PY) -m zktui demo $(ARGS)
 
 test-tools: ## install tmux, without which the tests that type keys are skipped (root, on Debian or Ubuntu)
@@ -42,10 +42,10 @@ coverage: $(VENV)/.dev need-java zookeeper ## line and branch coverage of `make 
 	@$(PY) -m coverage html --quiet
 	@$(PY) -m coverage report
 
-quick: $(VENV)/.dev need-java zookeeper ## what your change can touch, in two minutes (ARGS=HEAD~3: what changed since then)
+quick: $(VENV)/.dev need-java zookeeper ## two minutes of the tests that your change can affect (ARGS=HEAD~3: changes since that commit)
 	@$(PY) -m tests.quick $(ARGS)
 
-chaos: $(VENV)/.dev need-java zookeeper ## docs/verification/faults.md: every command while the way to the API server fails (SOAK=3600: one screen for an hour)
+chaos: $(VENV)/.dev need-java zookeeper ## test under network faults, and generate docs/verification/faults.md (SOAK=3600: soak the UI for an hour)
 	@$(PY) -m tests.chaos $(if $(SOAK),--soak $(SOAK)) $(ARGS)
 
 tour: $(VENV)/.dev need-java zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
@@ -74,13 +74,13 @@ lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
 	@$(VENV)/bin/lint-imports
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright
 
-format: $(VENV)/.dev ## put the code in ruff's format
+format: $(VENV)/.dev ## format the code with ruff
 	@$(VENV)/bin/ruff format zktui tests
 	@$(VENV)/bin/ruff check --fix zktui tests
 
 E2E := $(PY) -m pytest -n 2 --dist loadgroup --no-loadscope-reorder
-# Exit code 75: this machine can't run a part. The build says why, and the tests of that part are skipped by name.
-e2e: $(VENV)/.dev need-java zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: what needs no kubelet)
+# Exit code 75 means that this machine cannot run a part. The build prints why, and that part's tests are skipped.
+e2e: $(VENV)/.dev need-java zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: only those that need no kubelet)
 ifeq ($(NODES),kwok)
 	@$(PY) -m tests.e2e build --nodes kwok
 	@ZKTUI_NODES=kwok ZKTUI_CLUSTER=kwok $(PY) -m pytest -m "e2e or kwok" $(ARGS)
@@ -95,20 +95,27 @@ e2e-smoke: $(VENV)/.dev need-java zookeeper ## drain, resume, rollout, port-forw
 	$(PY) -m tests.e2e build || [ $$? = 75 ]; \
 	ZKTUI_CLUSTER=real $(PY) -m pytest -m e2e_smoke $(ARGS)
 
-vectors: $(VENV)/.dev ## record anew what a real API server answers (ARGS='leases cordons' only these, ARGS=--check compares)
+vectors: $(VENV)/.dev ## record a real API server's replies (ARGS='leases cordons': only these; ARGS=--check: compare)
 	@$(PY) -m tests.e2e.record $(ARGS)
 
-drain-table: $(VENV)/.dev ## docs/verification/drain.md anew from the cases that kubectl drain and zktui are compared in
+docs: drain-table ## generate the CLI reference and the tables of rules and drain cases
+	@$(PY) -m tests.unit.docs.cli_page >docs/reference/cli.md
+	@$(PY) -m tests.unit.maintenance.rules_page >docs/verification/rules.md
+
+drain-table: $(VENV)/.dev
 	@$(PY) -m tests.e2e.parity >docs/verification/drain.md
 
-screenshots: $(VENV)/.dev need-java zookeeper ## screenshots/*.svg and .png from the real program on the demo
+dist: $(VENV)/.run ## build the sdist and the wheel in dist/
+	@$(PY) -m hatchling build
+
+screenshots: $(VENV)/.dev need-java zookeeper ## take the screenshots on the demo cluster
 	@$(PY) -m tests.screenshots $(ARGS)
 
-bench: $(VENV)/.dev need-java zookeeper ## docs/benchmarks.md: zktui beside kubectl, k9s and stern (ARGS="-k rest --update", ARGS=--quick)
+bench: $(VENV)/.dev need-java zookeeper ## compare with kubectl, k9s and stern, and generate docs/benchmarks.md (ARGS=--quick: one round)
 	@$(PY) -m pytest -s $(ARGS) tests/bench
 
 LOCK := $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-header --no-annotate
-lock: $(VENV)/.dev ## make the lock files anew from pyproject.toml (ARGS=--upgrade for newer versions)
+lock: $(VENV)/.dev ## regenerate the lock files from pyproject.toml (ARGS=--upgrade for newer versions)
 	@$(LOCK) $(ARGS) pyproject.toml -o requirements.lock
 	@$(LOCK) $(ARGS) pyproject.toml --extra web --group dev -o requirements-dev.lock
 	@$(LOCK) $(ARGS) --group build -o requirements-build.lock
@@ -126,20 +133,20 @@ need-python:
 
 need-java:
 	@"$${JAVA_HOME:+$$JAVA_HOME/bin/}java" -version >/dev/null 2>&1 || \
-		{ echo "The demo's ZooKeeper servers need Java 11 or later. On Debian or Ubuntu: apt-get install openjdk-17-jdk-headless"; exit 2; }
+		{ echo "The demo's ZooKeeper servers need Java 11 or later. On Debian or Ubuntu: apt-get install default-jdk-headless"; exit 2; }
 
-# ZooKeeper itself: found where it is installed, else fetched once into the user's cache by Maven.
+# Uses an installed ZooKeeper, or else downloads it once with Maven into the user's cache.
 zookeeper: $(VENV)/.run
 	@$(PY) -m zktui.demo --prepare
 
 $(VENV)/bin/python: | need-python
-	@echo "Making $(VENV) with $(PYTHON) ..."
+	@echo "Creating $(VENV) with $(PYTHON) ..."
 	@$(PYTHON) -m venv $(VENV)
 
 # Byte-compiled on install, so that the first start is as fast as every other. The locks are complete: --no-deps keeps pip
 # from looking past them, which fails for a dependency with extras once a newer release of it exists.
 $(VENV)/.run: requirements.lock pyproject.toml | $(VENV)/bin/python
-	@echo "Installing zktui and what it needs ..."
+	@echo "Installing zktui and its dependencies ..."
 	@$(PIP) install --no-deps --require-hashes --compile -r requirements.lock
 	@$(PIP) install --no-deps --require-hashes --compile -r requirements-build.lock
 	@$(PIP) install --no-deps --no-build-isolation --editable .
@@ -147,6 +154,6 @@ $(VENV)/.run: requirements.lock pyproject.toml | $(VENV)/bin/python
 	@touch $@
 
 $(VENV)/.dev: $(VENV)/.run requirements-dev.lock
-	@echo "Installing what the tests need ..."
+	@echo "Installing the test dependencies ..."
 	@$(PIP) install --no-deps --require-hashes --compile -r requirements-dev.lock
 	@touch $@

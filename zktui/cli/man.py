@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import argparse
 import re
 from collections.abc import Iterator
 
 from zktui import __version__
 from zktui.cli.arguments import Parser, get_subcommands
+from zktui.cli.option_list import list_options
 from zktui.cli.parser import DESCRIPTION, EXIT_CODES, build_parser
 
 
@@ -47,23 +47,7 @@ def _format_command(parser: Parser) -> Iterator[str]:
 
 
 def _format_options(parser: Parser) -> Iterator[str]:
-    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
-        # Global flags are documented once, at the top level.
-        if action.help and action.dest not in _get_inherited_flags(parser):
-            yield from _format_terms((_format_invocation(action), action.help.replace("%%", "%")))
-
-
-def _get_inherited_flags(parser: Parser) -> frozenset[str]:
-    is_top_level = " " not in parser.prog
-    global_flags = ("kubeconfig", "context", "namespace", "all_namespaces", "ensemble", "read_only", "theme", "help")
-    return frozenset() if is_top_level else frozenset((*global_flags, "plain", "debug_log"))
-
-
-def _format_invocation(action: argparse.Action) -> str:
-    value = action.metavar or ("|".join(map(str, action.choices)) if action.choices else action.dest.upper())
-    if not action.option_strings:
-        return str(value)
-    return ", ".join(action.option_strings) + ("" if action.nargs == 0 else f" {value}")
+    yield from _format_terms(*((option.invocation, option.description) for option in list_options(parser)))
 
 
 def _format_terms(*terms: tuple[str, str]) -> Iterator[str]:

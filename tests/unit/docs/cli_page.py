@@ -1,0 +1,94 @@
+"""The generator of docs/reference/cli.md. `make docs` runs it."""
+
+from __future__ import annotations
+
+import sys
+import textwrap
+from collections.abc import Iterator, Sequence
+
+from zktui.cli.arguments import Parser, get_subcommands
+from zktui.cli.option_list import Option, list_options
+from zktui.cli.parser import EXIT_CODES, build_parser
+
+INTRODUCTION = """\
+# CLI reference
+
+This page lists every command, option and exit code. `make docs` generates it from the argument parser, and
+`zktui COMMAND --help` and `zktui man` show the same text.
+
+Without a command, `zktui` opens the UI. If zktui is on the `PATH`, `kubectl zktui` works too. Options cannot be
+abbreviated. A DURATION is written as in kubectl, such as `90s`, `5m` or `1h30m`, and a bare number means seconds.
+[JSON output](json.md) describes `-o json` and `-o jsonl`.
+"""
+
+
+def render_page() -> str:
+    parser = build_parser()
+    commands = get_subcommands(parser)
+    without_cluster = [f"`{name}`" for name, command in commands.items() if not _selects_cluster(command)]
+    blocks = [
+        INTRODUCTION.rstrip(),
+        _format_table(("Command", "Description"), [_summarize(command) for command in commands.values()]),
+        "## Global options",
+        _wrap(
+            "Global options go before or after the command, but `--theme` and `--version` only before it. These "
+            f"commands take only `--debug-log` and their own options after their name: {', '.join(without_cluster)}."
+        ),
+        _format_options(list_options(parser)),
+        "## Exit codes",
+        _format_table(("Code", "Meaning"), [(str(code), meaning) for code, meaning in EXIT_CODES.items()]),
+        *(block for command in commands.values() for block in _describe_command(command)),
+    ]
+    return "\n\n".join(blocks) + "\n"
+
+
+def _selects_cluster(command: Parser) -> bool:
+    return any(map(_selects_cluster, get_subcommands(command).values())) or "--context" in command.format_help()
+
+
+def _summarize(command: Parser) -> tuple[str, str]:
+    summary = (command.description or "").partition(". ")[0].rstrip(".")
+    return f"[`{command.prog}`](#{command.prog.replace(' ', '-')})", _escape(summary)
+
+
+def _describe_command(command: Parser, inherited: Sequence[Option] = ()) -> Iterator[str]:
+    """Yield the command's section. Options that all of its subcommands share are listed once, in this section."""
+    subcommands = get_subcommands(command).values()
+    yield f"{'#' * len(command.prog.split())} {command.prog}"
+    yield _wrap(_escape(command.description or ""))
+    usage = " ".join(command.format_usage().removeprefix("usage:").split())
+    yield f"```text\n{usage}\n```"
+    if options := [option for option in list_options(command) if option not in inherited]:
+        yield _format_options(options)
+    option_lists = [list_options(subcommand) for subcommand in subcommands]
+    shared = [option for options in option_lists[:1] for option in options if all(option in o for o in option_lists)]
+    if shared:
+        yield "All subcommands accept:"
+        yield _format_options(shared)
+    if command.examples:
+        yield "\n".join(("```sh", *command.format_examples(command.prog), "```"))
+    for subcommand in subcommands:
+        yield from _describe_command(subcommand, shared)
+
+
+def _format_options(options: Sequence[Option]) -> str:
+    rows = [(f"`{option.invocation}`", _escape(option.description)) for option in options]
+    return _format_table(("Option", "Description"), rows)
+
+
+def _format_table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    lines = (header, ["---"] * len(header), *rows)
+    return "\n".join("| " + " | ".join(cell.replace("|", r"\|") for cell in line) + " |" for line in lines)
+
+
+def _escape(text: str) -> str:
+    """Escape the characters of a help text that Markdown would interpret."""
+    return text.replace("<", r"\<").replace("*", r"\*").replace("$", r"\$")
+
+
+def _wrap(text: str) -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False)
+
+
+if __name__ == "__main__":
+    sys.stdout.write(render_page())

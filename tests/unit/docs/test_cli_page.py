@@ -1,0 +1,30 @@
+"""Tests that docs/reference/cli.md is current and complete."""
+
+from __future__ import annotations
+
+import re
+
+from tests.unit.docs.cli_page import render_page
+from tests.unit.docs.pages import ROOT
+from zktui.cli.arguments import get_subcommands
+from zktui.cli.parser import build_parser
+
+PAGE_PATH = ROOT / "docs" / "reference" / "cli.md"
+
+
+def test_page_is_current() -> None:
+    assert PAGE_PATH.read_text("utf-8") == render_page(), "run `make docs`"
+
+
+def test_every_flag_is_listed_under_its_command_or_a_parent() -> None:
+    _, *parts = re.split(r"^#+ (Global options|Exit codes|zktui .*)\n", render_page(), flags=re.MULTILINE)
+    sections = dict(zip(parts[::2], parts[1::2], strict=True))
+
+    def check(parser, inherited: str) -> None:
+        for command in get_subcommands(parser).values():
+            text = inherited + sections[command.prog]
+            listed = set(re.findall(r"-[\w-]+", " ".join(re.findall(r"^\| `(.*?)` \|", text, re.MULTILINE))))
+            assert {flag for action in command._actions for flag in action.option_strings} <= listed, command.prog
+            check(command, text)
+
+    check(build_parser(), sections["Global options"])
