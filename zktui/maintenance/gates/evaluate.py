@@ -1,7 +1,7 @@
 """The gates for stopping one member, as pure functions from a fresh snapshot to a `Gate` with its evidence.
 
 The gates need only `srvr`. Evidence older than 2 s counts as unknown, and a gate with unknown evidence waits.
-docs/maintenance.md has the rules and their sources, and each function states its own rule.
+docs/maintenance.md has the rules and their reasons, and each function states its own rule.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ from zktui.util.text import format_count, format_duration, summarize_names
 RECENT_START_WINDOW = 60.0
 """Seconds for which a Ready member counts as newly started.
 
-Readiness has been observed up to 40 s before serving (docs/maintenance.md).
+Readiness has been observed up to 40 s before serving.
 """
 
 

@@ -143,7 +143,7 @@ def test_weights_without_groups_are_ignored() -> None:
 
 
 class TestCaughtUp:
-    """The "Caught up" rule of docs/maintenance.md: never compare zxids across epochs, never require equal epochs."""
+    """The "In sync" rule of docs/maintenance.md: never compare zxids across epochs, never require equal epochs."""
 
     leader_pod, member_pod = make_pod("zk-0").key, make_pod("zk-1").key
 

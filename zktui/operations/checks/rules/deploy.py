@@ -1,7 +1,7 @@
 """Chapter 1: check that the tutorial's four objects exist and match each other.
 
 Sources: "Creating a ZooKeeper ensemble" in the Kubernetes tutorial (two Services, a PDB and a StatefulSet), and
-docs/maintenance.md on making a PDB count serving members.
+docs/guides/deploy.md on making a PDB count serving members.
 """
 
 from __future__ import annotations

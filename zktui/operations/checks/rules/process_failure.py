@@ -1,8 +1,8 @@
 """Chapter 9: check what happens when a server exits, and whether an unresponsive one is detected.
 
 Sources: "Handling process failure", "Testing for liveness" and "Testing for readiness" in the Kubernetes tutorial,
-and core/v1 ContainerStatus. docs/maintenance.md lists what a StatefulSet needs for a readiness probe that tests for
-serving.
+and core/v1 ContainerStatus. docs/guides/deploy.md lists what a StatefulSet needs for a readiness probe that tests
+for serving.
 """
 
 from __future__ import annotations
