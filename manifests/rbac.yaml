@@ -1,6 +1,6 @@
-# Who may look, and who may also maintain. Bind them to people or groups, for example:
+# zktui-view can read the cluster and reach ZooKeeper. zktui-maintain can also drain nodes. Bind them, for example:
 #   kubectl create clusterrolebinding zktui-viewers --clusterrole=zktui-view --group=sre
-#   kubectl create clusterrolebinding zktui-operators --clusterrole=zktui-maintain --group=sre-oncall
+#   kubectl create clusterrolebinding zktui-oncall --clusterrole=zktui-maintain --group=sre-oncall
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -12,12 +12,12 @@ rules:
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]
-  # What happened to an ensemble is told by Events too.
+  # Details and incidents show Events.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
-  # The way to the members' client port. A WebSocket takes `get`, and since Kubernetes 1.35 `create` too; SPDY, for
-  # gateways that let no WebSocket through, takes `create`.
+  # Reaches the members' client port, which also allows znode changes unless ZooKeeper's ACLs forbid them.
+  # WebSocket needs `get`, and since Kubernetes 1.35 also `create`. SPDY needs `create`.
   - apiGroups: [""]
     resources: [pods/portforward]
     verbs: [get, create]
@@ -27,7 +27,7 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch]
-  # How many volumes a node can still attach: asked where a member's volume has to be attached.
+  # Shows how many volumes a node can still attach.
   - apiGroups: [storage.k8s.io]
     resources: [csinodes]
     verbs: [list]
@@ -55,7 +55,7 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch]
-  # How many volumes a node can still attach: asked where a member's volume has to be attached.
+  # Shows how many volumes a node can still attach.
   - apiGroups: [storage.k8s.io]
     resources: [csinodes]
     verbs: [list]
@@ -66,17 +66,17 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # The Lease that keeps two operators apart, in the ensemble's namespace.
+  # The Lease that keeps two runs apart, in the ensemble's namespace.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update]
-  # What a run writes on nodes and StatefulSets for `kubectl describe`. Events about nodes are in namespace default.
+  # A run records Events on nodes and StatefulSets. Events about nodes are in the namespace default.
   - apiGroups: [""]
     resources: [events]
     verbs: [create, list]
 ---
-# What zktui offers and never does by itself, beside zktui-maintain: make a budget, delete a member whose node is gone
-# for good, together with its claims. (The taint of a dead node is a patch of nodes.)
+# In addition to zktui-maintain: the fixes that zktui offers and applies only after a confirmation. They create a PDB,
+# or delete the pod and the PVCs of a member whose node is permanently lost.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -89,9 +89,8 @@ rules:
     resources: [pods, persistentvolumeclaims]
     verbs: [delete]
 ---
-# What `zktui check` reads beside zktui-view. It runs commands in the members' containers (hostname, cat of zoo.cfg, ls,
-# df, ps, and the probes' own commands), and Kubernetes has no right to look into a container that is not the right to
-# run anything in it.
+# In addition to zktui-view: what `zktui check` reads. It runs commands such as hostname, cat, ls, df, ps and the probes'
+# own commands in the members' containers. pods/exec cannot be limited to those: it allows any command.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -109,7 +108,7 @@ rules:
   - apiGroups: [apps]
     resources: [controllerrevisions]
     verbs: [get, list]
-  # What makes the members' pods, where that is no StatefulSet.
+  # The owners of members that are not in a StatefulSet.
   - apiGroups: [apps]
     resources: [deployments, replicasets, daemonsets]
     verbs: [get]
@@ -117,8 +116,8 @@ rules:
     resources: [pods/exec]
     verbs: [get, create]
 ---
-# What `zktui deploy`, `rollout` and `set-resources` change, beside zktui-view; zktui-maintain lets OnDelete's members be
-# evicted as well. Server-side apply is a patch, and a create where nothing is there yet.
+# In addition to zktui-view: what `zktui deploy`, `rollout` and `set-resources` change. The OnDelete strategy also needs
+# the evictions of zktui-maintain. Server-side apply needs `patch`, and `create` for a new object.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -136,13 +135,13 @@ rules:
   - apiGroups: [apps]
     resources: [controllerrevisions]
     verbs: [get, list]
-  # The Lease by which nobody else moves members while an update replaces them.
+  # The Lease that blocks other operations while a rollout replaces members.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update]
 ---
-# What `zktui drill` needs beside zktui-maintain and zktui-check (which may run commands in containers): it deletes the
-# StatefulSet and creates it again. Ending a member's server takes no more than a command in its container.
+# In addition to zktui-maintain and zktui-check: the storage drill deletes and recreates the StatefulSet.
+# The process drill does not need this role.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
