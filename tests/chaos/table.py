@@ -9,34 +9,43 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.chaos.faults import FAULTS
+from tests.chaos.faults import FAULTS, FaultStorm
 from tests.chaos.soak import SoakResult
 from tests.chaos.workloads import WORKLOADS, WorkloadResult
 
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "verification" / "faults.md"
 INTRO_TEMPLATE = """# Behavior under network faults
 
-`make chaos` generates this page. It runs each workload on the demo cluster, with real ZooKeeper servers. A proxy
-between zktui and the API server injects one kind of fault into 70% of the requests, including port-forwards.
+This page shows how zktui behaves when its connection to the API server fails; `make chaos` generates it.
 
-| workload | faults start at | duration |
+Each workload runs on the demo cluster, once for each fault. For a few seconds, a proxy between zktui and the API server
+injects that fault into {share:.0%} of the requests, including port-forwards. A number is the HTTP status that the proxy
+returns.
+
+| Workload | Faults start at | Faults last |
 |---|---|--:|
 {method}
 
-Every run must meet these conditions:
+Every test must meet these conditions. A row that does not is marked as **failed**.
 
 - zktui reports no internal error, and a 429 never makes a command fail.
-- A command that fails says what was not changed, or what to do next.
+- A command that fails says what was not changed, what is unknown, or what to do next.
 - No member is replaced needlessly or twice, and at most one is down at a time.
 - Every cordon is removed or reported, and the journal records the outcome.
 - Interrupted work can be completed after the faults end.
-- The UI keeps running, and shows current data again after the faults end. Its rows quote the first alert.
+- The UI keeps running, and shows current data again after the faults end.
 
-The soak test fails if its last third uses over 5% more memory than its second, or if it ends with over 3 more idle file
-descriptors than after an earlier third. Run it on an idle machine: on a busy one zktui opens connections in advance,
-and each takes three descriptors.
+"Output" is the last unindented line of a command's output. For the UI, it is the first line of the first alert.
 """
-TABLE_HEADER = "| fault | requests hit | exit code | time | outcome |\n|---|--:|--:|--:|---|"
+TABLE_HEADER = "| Fault | Requests affected | Exit code | Output |\n|---|--:|--:|---|"
+TRIGGER_DESCRIPTIONS = {
+    "": "the first request",
+    "limit=": "the first list",
+    "/statefulsets/": "the first request for the StatefulSet",
+    "PATCH .*/statefulsets": "the first patch of the StatefulSet",
+    "eviction": "the eviction",
+    "watch=true": "the first watch",
+}
 SOAK_TITLE = "Soak test: `make chaos SOAK=SECONDS`"
 
 
@@ -63,31 +72,24 @@ def _read_sections() -> dict[str, str]:
 
 def _write_page(sections: dict[str, str]) -> None:
     method = "\n".join(
-        f"| {name} | {_describe_trigger(workload.trigger)} | {workload.seconds:.0f}s |"
+        f"| {_format_name(name)} | {TRIGGER_DESCRIPTIONS[workload.trigger]} | {workload.seconds:.0f}s |"
         for name, workload in WORKLOADS.items()
     )
     order = (*map(_format_title, WORKLOADS), SOAK_TITLE)
     rendered = (f"## {title}\n\n{sections[title].strip()}\n" for title in order if title in sections)
-    PAGE_PATH.write_text("\n".join((INTRO_TEMPLATE.format(method=method), *rendered)))
+    PAGE_PATH.write_text("\n".join((INTRO_TEMPLATE.format(method=method, share=FaultStorm.share), *rendered)))
+
+
+def _format_name(name: str) -> str:
+    return name.capitalize() if WORKLOADS[name].command else "UI"
 
 
 def _format_title(name: str) -> str:
-    return f"{name.capitalize()}: `{f'zktui {WORKLOADS[name].command}'.strip()}`"
-
-
-def _describe_trigger(trigger: str) -> str:
-    descriptions = {
-        "": "the first request",
-        "eviction": "the eviction",
-        "watch=true": "the first watch",
-        "limit=": "the first list",
-    }
-    return descriptions.get(trigger, "the StatefulSet request")
+    return f"{_format_name(name)}: `{f'zktui {WORKLOADS[name].command}'.strip()}`"
 
 
 def _format_row(result: WorkloadResult) -> str:
-    quoted = (
-        re.sub(r" --kubeconfig \S+|(?<=127\.0\.0\.1):\d+", "", result.outcome).replace("|", "\\|").replace("<", "&lt;")
-    )
-    outcome = f"**failed: {result.problems[0].splitlines()[0]}**" if result.problems else quoted
-    return f"| {result.fault} | {result.hits} | {result.code} | {result.seconds:.0f}s | {outcome} |"
+    output = f"**failed:** {result.problems[0].splitlines()[0]}" if result.problems else result.outcome
+    portable = re.sub(r" --kubeconfig \S+|(?<=127\.0\.0\.1):\d+", "", output)
+    escaped = portable.replace("|", "\\|").replace("<", "&lt;")
+    return f"| {result.fault} | {result.hits} | {result.code} | {escaped} |"

@@ -1,13 +1,14 @@
 """Parity cases for `kubectl drain` and `zktui maintain`, and the generator of docs/verification/drain.md.
 
 Each case runs with both programs on the real cluster, and on the embedded cluster if that supports the case's pods (see
-test_parity.py here and in tests/embedded). ``python -m tests.e2e.parity >docs/verification/drain.md`` regenerates the page.
+test_parity.py here and in tests/embedded). Run as a module, it prints the page, for `make docs`.
 """
 
 from __future__ import annotations
 
 import enum
 import sys
+import textwrap
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -153,7 +154,7 @@ STUCK_UNMANAGED = CasePod(
     deleted=True,
 )
 LONG_GRACE = CasePod("patient", "a pod with terminationGracePeriodSeconds 7", grace_period=7)
-HIGH_TIER = CasePod("upper", "a pod labelled tier=5", tier="5")
+HIGH_TIER = CasePod("upper", "a pod labeled tier=5", tier="5")
 WITH_PDB = CasePod("guarded", "a pod whose PDB allows 0 disruptions", budgets=1)
 WITH_TWO_PDBS = CasePod("twice", "a pod that matches two PDBs", budgets=2)
 
@@ -394,7 +395,7 @@ INTENDED_DIFFERENCES = (
     (
         "A failed cordon",
         "kubectl reports the error, and still evicts from the schedulable node. zktui stops, and detects a missing "
-        "permission in the review (exit code 4). The test runs both as a user who can evict pods but not patch nodes.",
+        "permission in the review (exit code 4).",
     ),
     (
         "Pod identity",
@@ -409,6 +410,11 @@ INTENDED_DIFFERENCES = (
         "ZooKeeper members",
         "kubectl evicts all pods of a node at once, as far as their PDBs allow. zktui evicts the other pods first, and "
         "then one member at a time. A member waits until its pre-eviction checks pass, and zktui shows which fail.",
+    ),
+    (
+        "Uncordon",
+        "kubectl leaves the node cordoned. zktui removes its own cordon after the hold. The cordon stays after a "
+        "failed drain, and with `--hold leave`.",
     ),
     (
         "Several nodes",
@@ -430,6 +436,10 @@ INTENDED_DIFFERENCES = (
         "PDBs, pods or members.",
     ),
     (
+        "--grace-period=0",
+        "zktui refuses it for a ZooKeeper member, whose old server could still run when the new one starts.",
+    ),
+    (
         "--dry-run",
         "`server` and `client` both mean `--plan`, which reads from the API server and changes nothing. It exits with "
         "3 if the plan is blocked.",
@@ -444,26 +454,26 @@ INTENDED_DIFFERENCES = (
     ),
 )
 
+INTRO = """# Comparison with kubectl drain
+
+This page shows where `zktui maintain` behaves like `kubectl drain` and where it differs; `make docs` generates it from
+the test cases in `tests/e2e/parity.py`.
+
+## Test cases
+
+Each row is a test that runs both programs, on a real Kubernetes (`make e2e`) and on the demo cluster (`make test-all`).
+Unless the row says otherwise, both must evict the same pods, compared by UID, and report the same pods."""
+
 
 def render_page() -> str:
     """Return the text of docs/verification/drain.md."""
-    lines = [
-        "# Comparison with kubectl drain",
-        "",
-        "`zktui maintain` evicts a node's pods by the rules of `kubectl drain`, and has the same flags. Each row below "
-        "is a test that runs both programs on a real Kubernetes 1.37 and on the demo cluster (test_parity.py in "
-        "tests/e2e and tests/embedded). Both must delete the same pods, compared by UID, and report the same pods. "
-        "`make drain-table` generates this page from the test cases.",
-        "",
-        "| On the node | Options | Drain | Pods |",
-        "| --- | --- | --- | --- |",
-    ]
+    lines = [INTRO, "", "| On the node | Options | Drain | Pods |", "| --- | --- | --- | --- |"]
     lines += [_format_row(case) for case in CASES]
-    lines += ["", "The node stays cordoned after a failed drain, and after any drain with `--hold leave`.", ""]
-    lines += ["## Intended differences", ""]
-    lines += [f"- **{topic}.** {explanation}" for topic, explanation in INTENDED_DIFFERENCES]
+    lines += ["", "## Intended differences", ""]
     differing = [case for case in CASES if case.difference_reason]
-    lines += [f"- **{_capitalize_first(case.pods[0].description)}.** {case.difference_reason}" for case in differing]
+    case_differences = [(_capitalize_first(case.pods[0].description), case.difference_reason) for case in differing]
+    for topic, explanation in (*INTENDED_DIFFERENCES, *case_differences):
+        lines += textwrap.wrap(f"- **{topic}.** {explanation}", 120, subsequent_indent="  ", break_on_hyphens=False)
     return "\n".join(lines) + "\n"
 
 
@@ -478,11 +488,11 @@ def _format_row(case: ParityCase) -> str:
 
 def _format_pods(case: ParityCase) -> str:
     if case.pods == DOZEN:
-        member_note = ", and a member of the ensemble" if case.with_member else ""
-        return f"{case.key}: {', '.join(pod.key for pod in DOZEN)}{member_note}"
-    cordon_note = "; already cordoned" if case.cordoned_before else ""
+        return f"{len(DOZEN)} of the pods above{', and a ZooKeeper member' if case.with_member else ''}"
+    cordon_note = "; the node is already cordoned" if case.cordoned_before else ""
     cluster_note = f" (real cluster only: {case.real_only_reason})" if case.real_only_reason else ""
-    return ("; ".join(pod.description for pod in case.pods) or "nothing") + cordon_note + cluster_note
+    pods = "; ".join(f"`{pod.key}`: {pod.description}" for pod in case.pods)
+    return (pods or "no pods") + cordon_note + cluster_note
 
 
 def _format_outcome(case: ParityCase) -> str:
@@ -496,14 +506,14 @@ def _format_pod_outcomes(case: ParityCase) -> str:
     _, zktui_outcomes = case.get_expected("zktui")
     parts: list[str] = []
     for pod_outcome in PodOutcome:
-        if keys := [key for key, value in kubectl_outcomes.items() if value is pod_outcome]:
+        if keys := [f"`{key}`" for key, value in kubectl_outcomes.items() if value is pod_outcome]:
             label = "to be evicted" if case.dry_run and pod_outcome is PodOutcome.EVICTED else pod_outcome.value
             grace_note = f" with a grace period of {case.grace_period}s" if case.grace_period is not None else ""
             parts.append(f"{', '.join(keys)}: {label}{grace_note}")
     if case.with_member:
         parts.append("the member: evicted last, rejoins on another node")
     if zktui_outcomes != kubectl_outcomes:
-        parts.append(f"zktui: {', '.join(f'{key} {value.value}' for key, value in zktui_outcomes.items())}")
+        parts.append(f"zktui: {', '.join(f'`{key}` {value.value}' for key, value in zktui_outcomes.items())}")
     return "; ".join(parts) or "–"
 
 

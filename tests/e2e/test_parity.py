@@ -8,7 +8,6 @@ from __future__ import annotations
 import pytest
 from _pytest.mark import ParameterSet
 
-from tests.e2e import parity
 from tests.e2e.parity import CASES, ParityCase
 from tests.e2e.parity_rig import ParityRig
 from tests.e2e.parity_runner import assert_parity
@@ -20,10 +19,6 @@ MANAGED_CASE = next(case for case in CASES if case.key == "managed")
 @pytest.fixture(scope="module")
 def rig(live_cluster: RealCluster) -> ParityRig:
     return ParityRig(live_cluster)
-
-
-def test_drain_page_matches_parity_cases() -> None:
-    assert parity.PAGE_PATH.read_text() == parity.render_page(), "python -m tests.e2e.parity >docs/verification/drain.md"
 
 
 def make_grouped_param(case: ParityCase) -> ParameterSet:

@@ -1,7 +1,4 @@
-"""The generator of docs/verification/rules.md.
-
-``python -m tests.unit.maintenance.rules_page >docs/verification/rules.md``
-"""
+"""Prints docs/verification/rules.md, for `make docs`."""
 
 from __future__ import annotations
 
@@ -10,6 +7,7 @@ import sys
 from tests.unit.maintenance.rules import (
     EVIDENCE_RULES,
     NODE_RULES,
+    PLAN_RULES,
     PRECONDITION_RULES,
     REPLY_RULES,
     RUN_RULES,
@@ -19,44 +17,34 @@ from tests.unit.maintenance.rules import (
 SECTIONS = (
     ("Member state", EVIDENCE_RULES),
     ("Pre-eviction checks", PRECONDITION_RULES),
-    ("Eviction replies", REPLY_RULES),
+    ("The plan", PLAN_RULES),
+    ("Evictions and their responses", REPLY_RULES),
     ("Nodes", NODE_RULES),
     ("Runs", RUN_RULES),
 )
+INTRO = """# Safety rules and their tests
+
+This page shows which tests enforce each [safety rule](../maintenance.md); `make docs` generates it from
+`tests/unit/maintenance/rules.py`. Paths are relative to `tests/`. Tests in `scenarios/` run on the demo cluster and on
+a real Kubernetes, and tests in `e2e/` only on a real one."""
 
 
 def render_page() -> str:
-    lines = [
-        "# Safety rules and their tests",
-        "",
-        "This page lists every rule of [maintenance.md](../maintenance.md), its result on a real cluster (Kubernetes 1.37 "
-        "with ZooKeeper 3.9, see tests/e2e), and the tests that enforce it. Test paths are relative to tests/. The "
-        "page is generated from tests/unit/maintenance/rules.py, and a unit test checks that each listed test exists.",
-        "",
-        "| On the real cluster | Meaning |",
-        "| --- | --- |",
-        "| **observed** | The rule was derived from behavior observed on the real cluster. |",
-        "| **scenario** | A scenario test covers the rule on both the real and the demo cluster. |",
-        "| a description | The result of a trial of the rule. |",
-        "| – | The rule is covered only by unit tests or on the demo cluster. |",
-    ]
+    lines = [INTRO]
     for title, rules in SECTIONS:
-        lines += ["", f"## {title}", "", "| Rule | On the real cluster | Tests |", "| --- | --- | --- |"]
-        lines += [f"| {rule.text} | {_format_evidence(rule)} | {_format_tests(rule)} |" for rule in rules]
+        lines += ["", f"## {title}", "", "| Rule | Tests |", "| --- | --- |"]
+        lines += [f"| {rule.text} | {_format_tests(rule)} |" for rule in rules]
     return "\n".join(lines) + "\n"
 
 
-def _format_evidence(rule: SafetyRule) -> str:
-    parts = ["**observed**"] if rule.observed else []
-    if rule.trial:
-        parts.append(rule.trial)
-    elif not rule.observed and any(test.startswith(("/scenarios/", "/e2e/")) for test in rule.tests):
-        parts.append("**scenario**")
-    return "; ".join(parts) or "–"
-
-
 def _format_tests(rule: SafetyRule) -> str:
-    return "<br>".join(f"`{test.lstrip('/') if test.startswith('/') else f'unit/{test}'}`" for test in rule.tests)
+    """Return a line for each file, with the names of its tests. A file without names stands for all its tests."""
+    names_by_file: dict[str, list[str]] = {}
+    for test in rule.tests:
+        file, _, name = test.partition("::")
+        names = names_by_file.setdefault(file[1:] if file.startswith("/") else f"unit/{file}", [])
+        names += [f"`{name}`"] if name else []
+    return "<br>".join(f"`{file}`: {', '.join(names) or 'all tests'}" for file, names in names_by_file.items())
 
 
 if __name__ == "__main__":

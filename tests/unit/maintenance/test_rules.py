@@ -39,4 +39,4 @@ def test_rules_are_unique() -> None:
 
 
 def test_rules_page_is_up_to_date() -> None:
-    assert PAGE_PATH.read_text() == render_page(), "python -m tests.unit.maintenance.rules_page >docs/verification/rules.md"
+    assert PAGE_PATH.read_text() == render_page(), "run `make docs`"
