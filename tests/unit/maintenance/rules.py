@@ -109,7 +109,7 @@ PRECONDITION_RULES = (
         f"{STATE_MACHINE}::test_override_requires_pod_name_and_opens_one_gate_for_one_pod",
     ),
     make_rule(
-        "PDB: a healthy pod needs exactly one PDB, with a current status that allows a disruption.",
+        "PDB: at most one PDB may cover the pod. Its status must be current, and must allow a disruption.",
         f"{GATES}::test_budget_gate_waits_and_shows_counts_when_no_disruptions_allowed",
         f"{GATES}::test_budget_gate_blocks_when_pdb_never_allows_disruption",
         f"{PDB}::test_predict_eviction_matches_api_server",
@@ -186,7 +186,7 @@ PRECONDITION_RULES = (
         f"{REMEDIATIONS}::test_run_offers_discard_when_node_is_deleted_during_hold",
     ),
     make_rule(
-        "Schedulable: a dataDir on emptyDir needs a typed override, and all other members must be up.",
+        "Schedulable: in a StatefulSet, a dataDir on emptyDir needs an override, and all other members must be up.",
         f"{GATES}::test_empty_dir_data_requires_override_and_all_others_serving",
     ),
     make_rule(
@@ -361,7 +361,7 @@ NODE_RULES = (
         f"{REMEDIATIONS}::test_node_dying_during_drain_blocks_until_taken_out_of_service",
     ),
     make_rule(
-        "After a hold, a node is uncordoned only once it is Ready and its kubelet has renewed its Lease.",
+        "After a hold longer than zero, a node stays cordoned until it is Ready and its kubelet has renewed its Lease.",
         "maintenance/engine/test_node_heartbeat.py::test_powered_off_node_stays_cordoned_until_heartbeat_and_ready",
         "/scenarios/test_unhealthy_nodes.py::test_node_switched_off_during_hold_stays_cordoned",
     ),
