@@ -89,7 +89,7 @@ rules:
     resources: [pods, persistentvolumeclaims]
     verbs: [delete]
 ---
-# In addition to zktui-view: what `zktui check` reads. It runs commands such as hostname, cat, ls, df, ps and the probes'
+# In addition to zktui-view: what `zktui check` reads. It runs commands such as cat, ls, df, ps and the probes'
 # own commands in the members' containers. pods/exec cannot be limited to those: it allows any command.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
