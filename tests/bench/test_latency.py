@@ -27,7 +27,8 @@ def test_member_failure_latency(
 ) -> None:
     """Kill a follower's process, which its kubelet restarts, and then freeze the leader."""
     env = tools.build_env(small_cluster)
-    ours = tools.start_zktui(env=env)
+    # At the default width, the long status of a crashed member hides the RST column.
+    ours = TerminalProgram(tools.ZKTUI_COMMAND, env, columns=160)
     theirs = None if isinstance(other_tools.k9s, str) else TerminalProgram([str(other_tools.k9s)], env)
     ours.wait("roles", tools.shows_roles)
     if theirs is not None:

@@ -1,4 +1,4 @@
-"""Tests that the links and paths in the docs resolve, in the repository and in the source distribution."""
+"""Tests that the links, paths and figures in the docs match the repository and the source distribution."""
 
 from __future__ import annotations
 
@@ -57,3 +57,10 @@ def test_sdist_has_what_the_docs_and_tests_need() -> None:
 
 def _is_temporary(path: Path) -> bool:
     return any(part == "__pycache__" or part.startswith(".") for part in path.relative_to(ROOT).parts)
+
+
+def test_readme_repeats_the_measured_figures() -> None:
+    figure = re.compile(r"\| (\d[\d.]* s(?: \([\d.]+\))?)(?= \|)")
+    headline = set(figure.findall((ROOT / "README.md").read_text("utf-8")))
+    assert headline
+    assert headline <= set(figure.findall((ROOT / "docs" / "measurements.md").read_text("utf-8")))

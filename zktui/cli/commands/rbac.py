@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 RANK = 140
 HELP = "print the RBAC roles that zktui needs"
 EXAMPLES = (
-    "viewer | kubectl apply -f -  # Create the read-only role",
+    "viewer | kubectl apply -f -  # Create the role for viewing",
     "operator | kubectl apply -f -  # Create the role for node maintenance",
 )
 ROLES = {
@@ -33,8 +33,8 @@ def add_flags(parser: Parser) -> None:
         "role",
         nargs="?",
         choices=tuple(ROLES),
-        help="role to print: viewer is read-only, operator adds node maintenance, mend adds repairs, and check, deploy "
-        "and drill add what those commands need (default: all)",
+        help="role to print: viewer changes nothing in Kubernetes but can edit znodes, operator adds node "
+        "maintenance, mend adds repairs, and check, deploy and drill add what those commands need (default: all)",
     )
 
 

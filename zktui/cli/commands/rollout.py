@@ -95,7 +95,7 @@ def add_change_flags(parser: Parser) -> None:
         "--override",
         default="",
         metavar="NAME",
-        help="start even if a safety check fails; NAME must be the StatefulSet's name",
+        help="start even if the ensemble is not healthy; NAME must be the StatefulSet's name",
     )
     parser.add_argument(
         "--timeout",

@@ -72,7 +72,7 @@ class NavigationHistory:
 
     def _write(self, bookmarks: dict[str, object]) -> None:
         """Replace the file atomically, because another zktui process may be reading it."""
-        self._file.parent.mkdir(parents=True, exist_ok=True)
+        self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         temp_file = self._file.with_suffix(f".{os.getpid()}")
         temp_file.write_text(json.dumps(bookmarks, indent=2), "utf-8")
         temp_file.replace(self._file)
