@@ -58,7 +58,8 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         _check_absent_run(overview, request)
     run = select_run(overview.runs, request)
     if run is None:
-        echo(f"No unfinished runs in context {sanitize(session.context.context)}.")
+        report = echo if request.output == "text" else warn
+        report(f"No unfinished runs in context {sanitize(session.context.context)}.")
         return EXIT_OK
     _check_resumable(run, request)
     if request.output == "text":

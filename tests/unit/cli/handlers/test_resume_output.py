@@ -7,7 +7,7 @@ from zktui.cli.handlers import resume
 from zktui.cli.handlers.resume import ResumeRequest, run_resume
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.maintenance.model.options import NO_HOLD, OptionChanges
-from zktui.util.errors import EXIT_FAILED
+from zktui.util.errors import EXIT_FAILED, EXIT_OK
 
 
 @pytest.mark.parametrize(
@@ -29,3 +29,14 @@ async def test_declined_confirmation(tmp_path, monkeypatch, capsys, snapshot, re
     out = capsys.readouterr().out
     assert out.count(ABORTED.next_step) == (resume_request == ResumeRequest()), "only if it still applies"
     assert out == snapshot
+
+
+@pytest.mark.parametrize("output", ["text", "jsonl"])
+async def test_without_a_run_only_text_output_goes_to_stdout(tmp_path, monkeypatch, capsys, output):
+    async def read_overview(session):
+        return UnfinishedOverview(session.context, ())
+
+    monkeypatch.setattr(resume, "read_overview", read_overview)
+    assert await run_resume(make_world().make_session(tmp_path), ResumeRequest(output=output)) == EXIT_OK
+    captured = capsys.readouterr()
+    assert (bool(captured.out), bool(captured.err)) == (output == "text", output == "jsonl")
