@@ -2,6 +2,7 @@
 
 The figures are from evictions of the leader on a real cluster with another pod on every node. The clients had default
 settings and connected to pod addresses. Those for lingering pods cover both the start script and a second container.
+docs/measurements.md has the figures for whole runs.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ LINGERING_WORST_GAP = 3.5
 NOT_LINGERING_WORST_GAP = 23.6
 
 _LINGERING_FIGURES = (
-    f"In tests, the median disconnection was 0.7s to 1.4s (worst {LINGERING_WORST_GAP}s). "
-    "A kazoo client with default settings that connects to pod addresses can still lose its session."
+    f"In tests of one eviction, clients were disconnected for up to {LINGERING_WORST_GAP}s. "
+    "In a whole run, kazoo with default settings can take over 10s and lose its session."
 )
 _NOT_LINGERING_FIGURES = (
-    f"In tests, the median disconnection was 10.4s for kazoo (worst {NOT_LINGERING_WORST_GAP}s; some sessions expired) "
-    "and 3.3s for Java clients (worst 8.1s)."
+    f"In tests of one eviction, clients were disconnected for up to {NOT_LINGERING_WORST_GAP}s, "
+    "and some kazoo sessions expired."
 )
 PROBE_LIMITS = (
     "Your clients may see longer gaps than zktui's probe. The probe connects through the API server, never to a "

@@ -55,7 +55,7 @@ def make_plan(
 @pytest.mark.parametrize(
     ("lingering", "coverage", "gap", "statement"),
     [
-        (MEMBERS, "all", 3.5, "can still lose its session"),
+        (MEMBERS, "all", 3.5, "lose its session"),
         (("zk-0", "zk-2"), "mixed", 23.6, "(ZK_LINGER_SECONDS has no value in the pod spec); zk-0 and zk-2 will."),
         ((), "none", 23.6, "zk-0, zk-1 and zk-2 will not linger after eviction (ZK_LINGER_SECONDS has no value"),
     ],
