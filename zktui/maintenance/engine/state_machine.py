@@ -274,7 +274,7 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
     if ctx.state.abandoning:
         if has_leases:
             exec_steps.stop_command(ctx)
-            reason = "Abandoned" if ctx.run.stopping_command else "Run discarded; nothing was changed"
+            reason = "Abandoned" if ctx.run.stopping_command else "Run discarded without further changes"
             close_run(ctx, RunStatus.ABORTED, reason)
         return
     if ctx.state.resume_message and not ctx.state.acquired_namespaces:
