@@ -175,7 +175,8 @@ async def _finish_interrupted(
 ) -> int:
     matching = [drill for drill in unfinished if request.name in ("", drill.name, f"{drill.namespace}/{drill.name}")]
     if not matching:
-        echo("No unfinished storage drill found for this cluster.")
+        report = echo if request.output == "text" else warn
+        report("No unfinished storage drill found for this cluster.")
         return EXIT_OK
     codes: list[int] = []
     for drill in matching:

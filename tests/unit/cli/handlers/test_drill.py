@@ -1,4 +1,4 @@
-"""The text output of `zktui drill`."""
+"""The output of `zktui drill`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from zktui.cli.handlers.drill import build_event_printer
+from zktui.cli.handlers.drill import StorageDrillRequest, _finish_interrupted, build_event_printer
 from zktui.cli.handlers.where import format_unfinished_drill
 from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.storage_recovery import DrillRecovery
@@ -34,3 +34,10 @@ def test_interrupted_storage_drill_shows_recovery_commands(tmp_path: Path) -> No
     assert "default/zk" in text and "zktui drill storage --finish" in text
     assert f"kubectl --context 'prod eu' -n default create --save-config=false -f {folder}/statefulset.json" in text
     assert f"{folder}/BY-HAND.txt" in text
+
+
+@pytest.mark.parametrize("output", ["text", "jsonl"])
+async def test_with_nothing_to_finish_only_text_output_goes_to_stdout(capsys, output):
+    assert await _finish_interrupted(None, (), StorageDrillRequest(finish=True, output=output)) == 0
+    captured = capsys.readouterr()
+    assert (bool(captured.out), bool(captured.err)) == (output == "text", output == "jsonl")
