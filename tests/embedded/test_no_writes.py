@@ -1,7 +1,7 @@
 """Tests that no command writes under --plan, --diff, --dry-run, --read-only or a broken config.toml.
 
 Commands and their flags come from the real parser. Add a new command to `READ_COMMANDS`, `INTERACTIVE_COMMANDS` or
-`WRITE_CASES`.
+`WRITE_CASES`. test_targets.py walks the `WRITE_CASES` too.
 """
 
 from __future__ import annotations

@@ -43,7 +43,10 @@ class WitnessedCluster:
         self.folder = folder
         self.api = api
         self.zookeeper = zookeeper
+        self.namesake: KazooClient | None = None
+        """A session to a second ensemble, for the tests that create one."""
         self.writes: list[str] = []
+        self.written_namespaces: set[str] = set()
         self._should_reject: Callable[[str], bool] = lambda _: False
         self._stall_at = ""
         self._environment = {
@@ -59,6 +62,7 @@ class WitnessedCluster:
             return
         write = f"{info.verb} {info.rbac_resource}"
         self.writes.append(write)
+        self.written_namespaces.add(info.namespace)
         if write == self._stall_at:
             await asyncio.Event().wait()  # The server cancels this when the client disconnects.
         if self._should_reject(write):
@@ -67,6 +71,7 @@ class WitnessedCluster:
     def run(self, argv: Sequence[str], **environment: str) -> CommandResult:
         """Run a command. Its writes to the API server are recorded and refused, so that the cluster stays healthy."""
         self.writes.clear()
+        self.written_namespaces.clear()
         self._should_reject = lambda _: True
         try:
             return CommandResult(*fork_server.run_forked(argv, self._environment | environment, CLUSTER_DEADLINE))
@@ -86,14 +91,15 @@ class WitnessedCluster:
                 process.kill()
                 self._stall_at = ""
 
-    def dump_znodes(self) -> dict[str, Any]:
+    def dump_znodes(self, zookeeper: KazooClient | None = None) -> dict[str, Any]:
         """Return the data, ACL and stat of every znode. A parent's cversion reveals a child that came and went."""
-        self.zookeeper.sync("/")
+        zookeeper = zookeeper or self.zookeeper
+        zookeeper.sync("/")
         dump, paths = {}, ["/"]
         for path in paths:
-            data, stat = self.zookeeper.get(path)
-            dump[path] = (data, self.zookeeper.get_acls(path)[0], stat)
-            paths += [f"{path.rstrip('/')}/{name}" for name in self.zookeeper.get_children(path)]
+            data, stat = zookeeper.get(path)
+            dump[path] = (data, zookeeper.get_acls(path)[0], stat)
+            paths += [f"{path.rstrip('/')}/{name}" for name in zookeeper.get_children(path)]
         return dump
 
     def list_containers(self) -> dict[str, int]:
@@ -102,6 +108,16 @@ class WitnessedCluster:
             pod["metadata"]["uid"]: get_container_status(pod)["restartCount"]
             for pod in self.api.get(PODS_PATH)["items"]
         }
+
+
+@contextmanager
+def connect_zookeeper(host: str) -> Generator[KazooClient]:
+    zookeeper = KazooClient(f"{host}:2181", timeout=DEADLINE)
+    with ExitStack() as stack:
+        stack.callback(zookeeper.close)
+        stack.callback(zookeeper.stop)
+        zookeeper.start(DEADLINE)
+        yield zookeeper
 
 
 @contextmanager
@@ -125,8 +141,5 @@ def start_witnessed_cluster(folder: Path) -> Generator[WitnessedCluster]:
         cluster.write_kubeconfig(folder / "kubeconfig")
         api = RawApiClient(folder / "kubeconfig")
         stack.callback(api.close)
-        zookeeper = KazooClient(f"{api.get(f'{PODS_PATH}/zk-0')['status']['podIP']}:2181", timeout=DEADLINE)
-        stack.callback(zookeeper.close)
-        stack.callback(zookeeper.stop)
-        zookeeper.start(DEADLINE)
+        zookeeper = stack.enter_context(connect_zookeeper(api.get(f"{PODS_PATH}/zk-0")["status"]["podIP"]))
         yield WitnessedCluster(cluster, folder, api, zookeeper)

@@ -138,6 +138,15 @@ def test_ensemble_across_two_namespaces_is_drained_one_member_at_a_time(
             plan = empty_cluster.zktui("-A", "maintain", node, "--plan")
             assert plan.code == 0, plan
 
+            # With one part selected, the voters of the other still count, and the parts' common name is unambiguous.
+            (part,) = empty_cluster.zktui("-A", "--ensemble", "west/zk", "status", "-o", "json").json()["ensembles"]
+            assert (part["namespace"], part["quorum"]["serving"]) == ("west", 5)
+            east_nodes = {find_pod_node(empty_cluster, east, f"zk-{n}") for n in range(3)}
+            east_only = min(east_nodes - {member["node"] for member in part["members"]})
+            for selection in ("east/zk", "zk"):
+                plan = empty_cluster.zktui("-A", "--ensemble", selection, "maintain", east_only, "--plan")
+                assert plan.code == 0, plan
+
             # The run is killed after its first eviction, and resumed without -A.
             command = [sys.executable, "-m", "zktui", "-A", "maintain", node, "--yes", *SHORT_WAIT_FLAGS, "-o", "jsonl"]
             with subprocess.Popen(command, env=empty_cluster.build_env(), stdout=subprocess.PIPE, text=True) as run:

@@ -18,6 +18,8 @@ from dataclasses import replace
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from msgspec import structs
+
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
 from zktui.core import command_hints
 from zktui.core.cache.store import Store
@@ -367,8 +369,9 @@ async def open_session(
         config=config,
         start_streams=feeds.start,
     )
+    scope = settings.namespace or (command_hints.ALL_NAMESPACES if settings.all_namespaces else "")
     try:
-        with command_hints.use_cluster(connection.connection_flags, connection.context):
+        with command_hints.use_cluster(structs.replace(connection.connection_flags, scope=scope), connection.context):
             yield session
     finally:
         await feeds.stop()

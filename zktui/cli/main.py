@@ -18,6 +18,7 @@ from zktui.config.settings import (
     get_state_dir,
     is_absent,
     is_served,
+    resolve_target,
 )
 from zktui.util import terminal
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, UsageError, ZktuiError
@@ -136,9 +137,7 @@ def _apply_config_errors(settings: Settings) -> Settings:
 
 def _build_settings(args: argparse.Namespace) -> Settings:
     flags = vars(args)
-    if flags.get("all_namespaces") and flags.get("namespace"):
-        raise UsageError("--namespace and --all-namespaces cannot be used together.")
-    return Settings(
+    settings = Settings(
         kubeconfig=flags.get("kubeconfig"),
         context=flags.get("context"),
         namespace=flags.get("namespace"),
@@ -153,3 +152,4 @@ def _build_settings(args: argparse.Namespace) -> Settings:
         state_dir=get_state_dir(),
         config_path=get_config_path(),
     )
+    return resolve_target(settings, flags.get("statefulset") or "")

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
+
+from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
     from zktui.core.interfaces import ClusterContext
@@ -18,6 +21,7 @@ EVERY_CONTEXT = "*"
 READ_ONLY_FLAG_REASON = "zktui is read-only because of --read-only; run it without that flag to make changes."
 READ_ONLY_REASON_VARIABLE = "ZKTUI_READ_ONLY_REASON"
 """The environment variable through which zktui explains to a child zktui why it passes --read-only."""
+_CONFLICT_HINT = "Nothing was changed. Specify only one of them."
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,10 +31,12 @@ class Settings:
     kubeconfig: str | None = None
     context: str | None = None
     namespace: str | None = None
-    """None means the context's namespace."""
+    """The namespace that the command line names in any way. None means the context's, or all of them."""
     all_namespaces: bool = False
     ensemble: str | None = None
     """The only ensemble to show, as `name` or `namespace/name`. None shows all."""
+    statefulset: str = ""
+    """The name of the StatefulSet in the command's own argument, or "" if it has none."""
     read_only: bool = False
     read_only_reason: str = ""
     """A sentence on why zktui is read-only and how to lift that. It is empty if and only if `read_only` is false."""
@@ -58,18 +64,42 @@ class Settings:
         options = {
             "kubeconfig": context.kubeconfig,
             "context": context.contexts and context.context,
-            "namespace": self.namespace,
+            "namespace": None if "/" in (self.ensemble or "") else self.namespace,
             "ensemble": self.ensemble,
             "theme": self.theme,
         }
         switches = {"--all-namespaces": self.all_namespaces, "--read-only": self.read_only}
         return [*(f"--{name}={value}" for name, value in options.items() if value), *filter(switches.get, switches)]
 
+    @property
+    def ensemble_name(self) -> str:
+        """The name in --ensemble without its namespace, or ""."""
+        return (self.ensemble or "").rpartition("/")[2]
+
     def selects_ensemble(self, namespace: str, name: str) -> bool:
-        """Return whether --ensemble selects the ensemble with this namespace and name."""
-        if self.ensemble is None:
-            return True
-        return self.ensemble in (name, f"{namespace}/{name}")
+        """Return whether -n and --ensemble select the ensemble with this namespace and name."""
+        return self.namespace in (None, namespace) and self.ensemble in (None, name, f"{namespace}/{name}")
+
+
+def resolve_target(settings: Settings, name: str = "") -> Settings:
+    """Combine -n, -A, --ensemble and the StatefulSet's `name` into the target of a command. Raises UsageError.
+
+    Whichever of them has a namespace overrides the context's, and no two may have different ones.
+    """
+    if settings.all_namespaces and settings.namespace:
+        raise UsageError("--namespace and --all-namespaces cannot be used together.", _CONFLICT_HINT)
+    name = re.sub(r"^(statefulset|statefulset\.apps|sts)/(?=.)", "", name)
+    sources = {settings.namespace: f"--namespace {settings.namespace}"} if settings.namespace else {}
+    for label, value in (("--ensemble", settings.ensemble), ("the name", name or None)):
+        if value is None:
+            continue
+        if not (match := re.fullmatch(r"(?:([^/]+)/)?[^/]+", value)):
+            raise UsageError(f"Cannot parse {label} {value!r}.", "Nothing was changed. Use NAME or NAMESPACE/NAME.")
+        if match[1]:
+            sources.setdefault(match[1], f"{label} {value}")
+    if len(sources) > 1:
+        raise UsageError(f"Conflicting namespaces in {' and '.join(sources.values())}.", _CONFLICT_HINT)
+    return replace(settings, namespace=next(iter(sources), None), statefulset=name.rpartition("/")[2])
 
 
 class ScreenSettings(NamedTuple):

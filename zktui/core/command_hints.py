@@ -19,6 +19,8 @@ from msgspec import Struct
 
 from zktui.core.interfaces.kube import ClusterContext
 
+ALL_NAMESPACES = "*"
+
 
 class ConnectionFlags(Struct, frozen=True):
     """The flags that a command needs to reach one cluster. They are empty if a bare command reaches it."""
@@ -28,6 +30,8 @@ class ConnectionFlags(Struct, frozen=True):
     """The kubeconfig in $KUBECONFIG format: one file, or several that are merged."""
     namespace: str = "default"
     """The namespace that a command uses if it names none."""
+    scope: str = ""
+    """The namespace of this process, or `ALL_NAMESPACES`. A zktui command that is given no namespace keeps it."""
 
     def format_kubectl(self, *args: str, namespace: str = "") -> str:
         """Return a shell-quoted kubectl command. Pass `namespace` for namespaced objects."""
@@ -41,7 +45,9 @@ class ConnectionFlags(Struct, frozen=True):
     def format_zktui(self, *args: str, namespace: str = "") -> str:
         """Return a shell-quoted zktui command. `namespace` is included only if it differs from the default."""
         config_flags = ["--kubeconfig", self.kubeconfig] if self.kubeconfig else []
-        namespace_flags = ["-n", namespace] if namespace not in ("", self.namespace) else []
+        namespace = namespace or self.scope
+        selection = ["-A"] if namespace == ALL_NAMESPACES else ["-n", namespace]
+        namespace_flags = selection if namespace not in ("", self.namespace) else []
         return shlex.join(["zktui", *config_flags, *self._build_context_flags(), *namespace_flags, *args])
 
     @classmethod

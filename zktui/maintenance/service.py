@@ -129,7 +129,7 @@ class MaintenanceService:
         initial_scope = SnapshotScope((), names, for_drain_filters=True)
         initial = await read_snapshot(self._cluster, self._members, self._clock, initial_scope)
         # Every ensemble with a member on one of these nodes is part of the plan, even if the view is narrower.
-        shown = (e.ensemble for e in view.ensembles)
+        shown = (e.ensemble for e in view.polled_ensembles)
         discovered = await find_ensembles(self._cluster, self._members, shown, initial)
         scope = SnapshotScope(
             discovered,
@@ -184,7 +184,7 @@ class MaintenanceService:
             lease = snapshot.leases[namespace].value if namespace in snapshot.leases else None
             text = unfinished_run_reason(lease, own_run_id) if lease is not None else ""
             if text:
-                command = command_hints.format_zktui("where")
+                command = command_hints.format_zktui("where", namespace=namespace)
                 yield Finding(FindingLevel.STOP, text, command, "unfinished", command=command)
 
     async def select_nodes(

@@ -316,7 +316,7 @@ async def test_chapter_details_list_only_problems(world: FakeWorld, session: Ses
         details = read_details(pilot)
         assert [check.code for check in sample_reports.IDENTITY if check.code in details] == ["identity.myid"]
         assert [name for name in ("zk-0", "zk-1", "zk-2") if name in details] == ["zk-1", "zk-2"]
-        assert details.endswith("$ zktui check identity")
+        assert details.endswith("$ zktui check identity --ensemble zk")
 
 
 @pytest.mark.parametrize("result", list(CheckResult))

@@ -43,6 +43,15 @@ def test_zktui_command_names_namespace_only_if_not_default() -> None:
     assert PROD.format_zktui("where", namespace="default").endswith("--context prod -n default where")
 
 
+@pytest.mark.parametrize(
+    ("scope", "expected"), [("zoo", "zktui -n zoo where"), ("*", "zktui -A where"), ("default", "zktui where")]
+)
+def test_zktui_command_without_namespace_keeps_that_of_the_process(scope: str, expected: str) -> None:
+    flags = ConnectionFlags(scope=scope)
+    assert flags.format_zktui("where") == expected
+    assert flags.format_zktui("where", namespace="other") == "zktui -n other where"
+
+
 def test_arguments_are_shell_quoted() -> None:
     assert command_hints.format_kubectl("get", "pods", "-l", "app in (a,b)") == "kubectl get pods -l 'app in (a,b)'"
 

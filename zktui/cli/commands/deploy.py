@@ -22,7 +22,10 @@ EXAMPLES = ("--diff  # Preview the changes", "--members 5 --size 20Gi  # Deploy 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
     parser.add_argument(
-        "--name", default="zk", help="name of the ensemble, used as the prefix of its objects (default: zk)"
+        "--name",
+        dest="statefulset",
+        metavar="NAME",
+        help="name of the ensemble, used as the prefix of its objects (default: zk)",
     )
     parser.add_argument(
         "--members", type=_parse_member_count, metavar="N", help="number of members; must be odd (default: 3)"
@@ -61,7 +64,7 @@ def build_request(args: argparse.Namespace) -> DeployRequest:
     from zktui.cli.handlers.deploy import DeployRequest
     from zktui.core.kube.quantity import parse_quantity
     from zktui.core.zookeeper.jvm_heap import parse_heap_size
-    from zktui.operations.rollout.manifest import DeploySpec, find_spec_error
+    from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
 
     for flag in ("size", "cpu", "memory"):
         value = getattr(args, flag)
@@ -71,7 +74,7 @@ def build_request(args: argparse.Namespace) -> DeployRequest:
         raise UsageError(f"--heap {args.heap!r} is not a valid heap size (examples: 512M, 2G).")
     spec = DeploySpec(
         namespace="",
-        name=args.name,
+        name=DEFAULT_NAME if args.statefulset is None else args.statefulset,
         members=args.members,
         storage_class=args.storage_class,
         volume_size=args.size,

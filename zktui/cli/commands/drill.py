@@ -32,7 +32,7 @@ def add_flags(parser: Parser) -> None:
     storage = add_command(subparsers, "storage", STORAGE_HELP, "", "--finish")
     add_global_flags(storage)
     storage.add_argument(
-        "name", nargs="?", default="", metavar="NAME", help="name of the StatefulSet, if there are several"
+        "statefulset", nargs="?", default="", metavar="NAME", help="name of the StatefulSet, if there are several"
     )
     storage.add_argument("--cascade", choices=("orphan", "background"), default="orphan", help=CASCADE_HELP)
     storage.add_argument(
@@ -58,7 +58,6 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.handlers.drill import StorageDrillRequest, run_storage_drill
 
     storage_request = StorageDrillRequest(
-        name=args.name,
         orphan=args.cascade == "orphan",
         accept_outage=args.accept_outage,
         finish=args.finish,

@@ -83,7 +83,11 @@ def run_verb(args: argparse.Namespace, settings: Settings, verb: str) -> int:
 
 def add_name_argument(parser: Parser) -> None:
     parser.add_argument(
-        "name", nargs="?", default="", metavar="STATEFULSET", help="name of the StatefulSet, if there are several"
+        "statefulset",
+        nargs="?",
+        default="",
+        metavar="STATEFULSET",
+        help="name of the StatefulSet, if there are several",
     )
 
 
@@ -139,7 +143,6 @@ def build_request(args: argparse.Namespace, verb: str) -> RolloutRequest:
         raise UsageError(f"{error}.", "Nothing was changed.") from error
     return RolloutRequest(
         verb=verb,
-        name=args.name,
         revision=flags.get("revision"),
         watch=flags.get("watch", True),
         resources=resources,

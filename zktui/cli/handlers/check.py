@@ -6,7 +6,8 @@ from collections.abc import Sequence
 
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json
-from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.select_ensemble import require_ensembles
+from zktui.cli.handlers.status import wait_for_sync
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.checks.document import build_report_document
 from zktui.operations.checks.model import Chapter, Check, CheckReport, CheckResult
@@ -32,10 +33,8 @@ async def run_check(
     if writes:
         selected = (*selected, Chapter.SANITY) if selected else tuple(Chapter)
     await wait_for_sync(session, "missing data is reported as unknown")
-    view = session.store.rebuild_view()
-    if not view.ensembles:
-        raise build_no_ensemble_error(session)
-    reports = [await session.inspector.inspect(e.ensemble, selected) for e in view.ensembles]
+    views = await require_ensembles(session, writes=Chapter.SANITY in selected and not session.settings.read_only)
+    reports = [await session.inspector.inspect(e.ensemble, selected) for e in views]
     if output == "json":
         entries: list[JsonValue] = [build_report_json(report) for report in reports]
         echo_json({"apiVersion": "zktui/v1", "kind": "Check", "ensembles": entries}, indent=2)

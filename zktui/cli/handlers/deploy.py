@@ -19,12 +19,14 @@ from zktui.cli.handlers.rollout_common import (
     get_exit_code,
     require_workloads,
     run_interruptible,
+    select_statefulset,
 )
+from zktui.cli.handlers.select_ensemble import find_ensembles
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, to_json
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
-from zktui.operations.rollout.manifest import DeploySpec
+from zktui.operations.rollout.manifest import DeploySpec, find_spec_error
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import to_sentence
 from zktui.session import Session
@@ -42,7 +44,7 @@ from zktui.util.text import format_count, sanitize
 
 class DeployRequest(Struct, frozen=True):
     spec: DeploySpec
-    """The desired deployment. Its namespace is filled in from the session."""
+    """The desired deployment. Its namespace, and its name if --ensemble has one, come from the session."""
     diff: bool = False
     """Only show what would change."""
     force: bool = False
@@ -60,10 +62,10 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     The code is 0 once there is a quorum, and 3 after a timeout or if a gate or a conflict blocks the change.
     """
     if session.settings.all_namespaces:
-        raise UsageError("deploy needs a single namespace.", "Use --namespace instead of -A.")
+        raise UsageError("deploy needs a single namespace.", "Nothing was changed. Use --namespace instead of -A.")
     workloads, options = require_workloads(session), request.options
     deployment = await workloads.plan_deploy(
-        replace(request.spec, namespace=session.context.namespace),
+        await _select_target(session, request.spec),
         lambda reason: warn(sanitize(to_sentence(reason))),
         force=request.force,
         preview_only=request.diff,
@@ -99,6 +101,17 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
         )
     )
     return _report_result(deployment, result, request)
+
+
+async def _select_target(session: Session, spec: DeploySpec) -> DeploySpec:
+    """Return the spec for the ensemble that the command line selects, which need not exist yet. Raises ZktuiError."""
+    name = session.settings.ensemble_name or spec.name
+    if session.settings.ensemble and await find_ensembles(session):
+        name = (await select_statefulset(session)).name
+    spec = replace(spec, namespace=session.context.namespace, name=name)
+    if problem := find_spec_error(spec):
+        raise UsageError(f"Cannot deploy: {problem}.", "Nothing was changed.")
+    return spec
 
 
 def _report_rejection(deployment: DeployPlan, request: DeployRequest) -> int:

@@ -11,7 +11,7 @@ from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_l
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.rollout_common import check_findings
-from zktui.cli.handlers.select_ensemble import select_ensemble
+from zktui.cli.handlers.select_ensemble import build_ambiguity_error, find_ensembles, is_selected, select_ensemble
 from zktui.cli.handlers.where import format_unfinished_drill
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalEvent
@@ -28,7 +28,7 @@ from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
-from zktui.util.text import format_time, sanitize
+from zktui.util.text import format_time, join_names, sanitize
 
 OutputFormat = Literal["text", "jsonl"]
 T = TypeVar("T")
@@ -132,7 +132,6 @@ def build_event_printer(output: OutputFormat) -> Callable[[JournalEvent], None]:
 
 
 class StorageDrillRequest(Struct, frozen=True):
-    name: str = ""
     orphan: bool = True
     accept_outage: bool = False
     finish: bool = False
@@ -149,12 +148,12 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
     drills = require_drills(session)
     unfinished = drills.list_unfinished()
     if request.finish:
-        return await _finish_interrupted(drills, unfinished, request)
+        return await _finish_interrupted(session, drills, unfinished, request)
     if unfinished:
         for drill in unfinished:
             warn(format_unfinished_drill(drill))
         return EXIT_BLOCKED
-    view = await select_ensemble(session, name=request.name)
+    view = await select_ensemble(session)
     review = await drills.review_storage(view.ensemble, orphan=request.orphan, accept_outage=request.accept_outage)
     _check_preview(build_storage_preview(review), request)
     question = f"\nType {sanitize(review.confirmation)} to delete and recreate this StatefulSet: "
@@ -171,12 +170,24 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
 
 
 async def _finish_interrupted(
-    drills: DrillService, unfinished: tuple[DrillRecovery, ...], request: StorageDrillRequest
+    session: Session, drills: DrillService, unfinished: tuple[DrillRecovery, ...], request: StorageDrillRequest
 ) -> int:
-    matching = [drill for drill in unfinished if request.name in ("", drill.name, f"{drill.namespace}/{drill.name}")]
+    settings = session.settings
+    # A drill may have deleted its StatefulSet, so the cluster is needed only for the ensemble's other names.
+    found = await find_ensembles(session) if settings.ensemble else ()
+    matching = [
+        drill
+        for drill in unfinished
+        if settings.statefulset in ("", drill.name) and is_selected(session, found, drill.namespace, drill.name)
+    ]
+    names = sorted({f"{drill.namespace}/{drill.name}" for drill in matching})
+    if len(names) > 1 and (settings.statefulset or settings.ensemble):
+        raise build_ambiguity_error(join_names(names))
     if not matching:
         report = echo if request.output == "text" else warn
-        report("No unfinished storage drill found for this cluster.")
+        report(f"No unfinished storage drill found for this {'ensemble' if unfinished else 'cluster'}.")
+        for drill in unfinished:
+            warn(format_unfinished_drill(drill))
         return EXIT_OK
     codes: list[int] = []
     for drill in matching:

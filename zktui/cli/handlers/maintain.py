@@ -14,7 +14,8 @@ from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.plan_format import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.run_prompts import prompt_user
-from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.select_ensemble import require_ensembles
+from zktui.cli.handlers.status import wait_for_sync
 from zktui.core import command_hints
 from zktui.maintenance.engine.finish import describe_command
 from zktui.maintenance.engine.runner import Engine
@@ -78,8 +79,7 @@ class MaintainRequest(Struct, frozen=True):
 async def run_maintain(session: Session, request: MaintainRequest) -> int:
     """Plan, confirm and run a maintenance, and return the exit code. Raises ZktuiError if planning is impossible."""
     await wait_for_sync(session, "the plan may be incomplete")
-    if not session.store.get_view().ensembles:
-        raise build_no_ensemble_error(session)
+    await require_ensembles(session, writes=True)
     nodes = await _select_nodes(session, request)
     plan = await session.maintenance.review(nodes, resolve_options(request, len(nodes)))
     _print_plan(plan, request)

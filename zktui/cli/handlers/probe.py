@@ -9,7 +9,8 @@ from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
-from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.select_ensemble import require_ensembles
+from zktui.cli.handlers.status import wait_for_sync
 from zktui.core.interfaces import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.probe_gaps import list_open_gaps
@@ -45,8 +46,7 @@ async def run_probe(session: Session, request: ProbeRequest) -> int:
     if session.make_probe is None:
         raise ZktuiError("The probe is not available without a cluster connection.")
     await wait_for_sync(session, "probing the members found so far", lambda view: view.is_loaded)
-    if not session.store.get_view().ensembles:
-        raise build_no_ensemble_error(session)
+    await require_ensembles(session, writes=request.writes)
     summary = await _ProbeRunner(session, session.make_probe(request.writes), request).run()
     _print_summary(summary, request)
     return EXIT_BLOCKED if summary.failures or not summary.operations else EXIT_OK

@@ -12,6 +12,7 @@ from zktui.cli.handlers.console import is_interactive, read_line
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.maintain import follow_run
 from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.select_ensemble import filter_runs
 from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
 from zktui.core import command_hints
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
@@ -56,7 +57,7 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
     overview = await read_overview(session)
     if not overview.runs or (request.run and all(candidate.run_id != request.run for candidate in overview.runs)):
         _check_absent_run(overview, request)
-    run = select_run(overview.runs, request)
+    run = select_run(filter_runs(session, overview.runs, request.run, "abort" if request.abort else "resume"), request)
     if run is None:
         report = echo if request.output == "text" else warn
         report(f"No unfinished runs in context {sanitize(session.context.context)}.")

@@ -58,7 +58,6 @@ QUESTIONS = {
 class RolloutRequest(Struct, frozen=True):
     verb: str
     """One of status, history, undo, restart, pause, resume and set-resources."""
-    name: str = ""
     revision: int | None = None
     """The revision to show for history, or to roll back to for undo."""
     watch: bool = True
@@ -76,7 +75,7 @@ async def run_rollout(session: Session, request: RolloutRequest) -> int:
 
     Raises ZktuiError if the verb cannot start.
     """
-    ensemble = await select_statefulset(session, request.name)
+    ensemble = await select_statefulset(session)
     if request.verb == "status":
         return await _run_status(session, ensemble, request)
     if request.verb == "history":

@@ -11,9 +11,9 @@ from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import echo, warn
-from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
+from zktui.cli.handlers.status import build_no_ensemble_error
 from zktui.core import command_hints
-from zktui.core.deltas import SourceKind
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
@@ -69,22 +69,19 @@ def require_workloads(session: Session) -> RolloutService:
     return session.rollouts
 
 
-async def select_statefulset(session: Session, name: str) -> Ensemble:
-    """Return the ensemble of the named StatefulSet, or the only such ensemble if `name` is empty. Raises ZktuiError."""
-    if name:
-        bare_name = name.removeprefix("statefulset/").removeprefix("statefulset.apps/").removeprefix("sts/")
-        return await read_ensemble(session, bare_name)
-    await wait_for_sync(session, is_ready=lambda view: view.is_loaded and SourceKind.OTHER_PODS in view.sources)
-    all_ensembles = [e.ensemble for e in session.store.get_view().ensembles]
-    if not all_ensembles:
+async def select_statefulset(session: Session) -> Ensemble:
+    """Return the ensemble of the StatefulSet that the command selects. Raises ZktuiError."""
+    settings, name = session.settings, session.settings.statefulset
+    if name and not settings.all_namespaces and settings.ensemble_name in ("", name):
+        return await read_ensemble(session, session.context.namespace, name)  # this needs no permission to list
+    if not await find_ensembles(session):
         raise build_no_ensemble_error(session)
-    ensembles = [ensemble for ensemble in all_ensembles if ensemble.is_statefulset]
-    if not ensembles:
-        raise UsageError(*describe_unsupported_owner(all_ensembles[0]))
-    if len(ensembles) > 1:
-        names = ", ".join(f"{e.namespace}/{e.name}" for e in ensembles)
-        raise UsageError(f"Found several ensembles: {sanitize(names)}.", "Specify the StatefulSet's name.")
-    return ensembles[0]
+    ensemble = (await select_ensemble(session, prefer_statefulset=True)).ensemble
+    if f"statefulset/{name}" in ensemble.owner_names:
+        return await read_ensemble(session, ensemble.namespace, name)
+    if not ensemble.is_statefulset:
+        raise UsageError(*describe_unsupported_owner(ensemble))
+    return ensemble
 
 
 def describe_unsupported_owner(ensemble: Ensemble) -> tuple[str, str]:
@@ -98,9 +95,8 @@ def describe_unsupported_owner(ensemble: Ensemble) -> tuple[str, str]:
     return text, f"Nothing was changed. Use {command}"
 
 
-async def read_ensemble(session: Session, name: str) -> Ensemble:
-    """Return the ensemble of this StatefulSet in the session's namespace. Raises ZktuiError."""
-    namespace = session.context.namespace
+async def read_ensemble(session: Session, namespace: str, name: str) -> Ensemble:
+    """Return the ensemble of this StatefulSet. Raises ZktuiError."""
     reply = await session.cluster.get_statefulset(namespace, name)
     if not isinstance(reply, Success):
         raise build_read_error(reply, f"StatefulSet {name} in namespace {namespace}")

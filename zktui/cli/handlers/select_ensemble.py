@@ -1,34 +1,129 @@
-"""Selects the ensemble that a command applies to."""
+"""Finds a command's target in the cluster. `resolve_target` has already made the flags agree on its namespace."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
 from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
 from zktui.core import command_hints
-from zktui.core.cache.view import EnsembleView
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.deltas import SourceKind
 from zktui.session import Session
-from zktui.util.errors import UsageError
-from zktui.util.text import sanitize
+from zktui.util.errors import NoEnsembleError, UsageError
+from zktui.util.text import join_names, sanitize
+
+if TYPE_CHECKING:
+    from zktui.maintenance.model.run import UnfinishedRun
 
 
-async def select_ensemble(session: Session, *, member: str = "", name: str = "") -> EnsembleView:
-    """Return the ensemble with this member or name, or the only ensemble if neither is given. Raises ZktuiError."""
-    await wait_for_sync(session, is_ready=lambda view: view.is_loaded)
-    view = session.store.rebuild_view()
-    if not view.ensembles:
-        raise build_no_ensemble_error(session)
-    matches = [e for e in view.ensembles if _is_match(e, member, name)]
-    if len(matches) == 1:
-        return matches[0]
-    names = ", ".join(f"{e.ensemble.namespace}/{e.ensemble.name}" for e in matches or view.ensembles)
-    if not matches:
+async def find_ensembles(session: Session) -> tuple[EnsembleView, ...]:
+    """Return the ensembles that the flags and the StatefulSet's name select, which may be none.
+
+    Raises ZktuiError if the name and --ensemble disagree. Only the cluster can tell, as an ensemble has several names.
+    """
+    settings = session.settings
+
+    def is_complete(view: ClusterView) -> bool:
+        # Pods outside StatefulSets are slow to list, and matter only if they may be the target or its namesake.
+        is_found = any(e.ensemble.is_statefulset for e in view.ensembles) and not settings.all_namespaces
+        return view.is_loaded and (is_found or SourceKind.OTHER_PODS in view.sources)
+
+    await wait_for_sync(session, "using the data received so far", is_complete)
+    selected = session.store.rebuild_view().ensembles
+    named = tuple(view for view in selected if settings.statefulset in ("", *view.ensemble.names))
+    if not named and settings.ensemble and settings.statefulset not in ("", settings.ensemble_name):
+        if not selected and not isinstance(error := build_no_ensemble_error(session), NoEnsembleError):
+            raise error
         raise UsageError(
-            f"{'Member' if member else 'Ensemble'} {sanitize(member or name)} not found. Ensembles: {sanitize(names)}.",
-            f"List the members with: {command_hints.format_zktui('status')}",
+            sanitize(f"The name {settings.statefulset} and --ensemble {settings.ensemble} select different ensembles."),
+            "Nothing was changed. Specify only one of them.",
         )
-    raise UsageError(f"Multiple ensembles match: {sanitize(names)}.", "Choose one with --ensemble NAMESPACE/NAME.")
+    return named
 
 
-def _is_match(view: EnsembleView, member: str, name: str) -> bool:
-    if member:
-        return any(m.pod.name == member for m in view.members)
-    return not name or name in (view.ensemble.name, f"{view.ensemble.namespace}/{view.ensemble.name}")
+async def select_ensemble(session: Session, *, member: str = "", prefer_statefulset: bool = False) -> EnsembleView:
+    """Return the one ensemble that the command selects, and that has `member` if it is given. Raises ZktuiError.
+
+    With `prefer_statefulset`, a command that names no ensemble passes over those that are not a single StatefulSet.
+    """
+    settings = session.settings
+    matches = [e for e in await find_ensembles(session) if not member or any(m.pod.name == member for m in e.members)]
+    if not matches:
+        if not (found := session.store.get_view().ensembles):
+            raise build_no_ensemble_error(session)
+        subject = f"Member {member}" if member else f"Ensemble {settings.statefulset}"
+        raise UsageError(
+            sanitize(f"{subject} not found. Searched: {_format_names(found)}."),
+            f"Nothing was changed. List the members with: {command_hints.format_zktui('status')}",
+        )
+    if prefer_statefulset and not (settings.statefulset or settings.ensemble):
+        matches = [view for view in matches if view.ensemble.is_statefulset] or matches[:1]
+    if len(matches) > 1:
+        raise build_ambiguity_error(_format_names(matches))
+    return matches[0]
+
+
+async def require_ensembles(session: Session, *, writes: bool) -> tuple[EnsembleView, ...]:
+    """Return the ensembles of a command that works on several. Raises ZktuiError if there is none.
+
+    If the command `writes`, --ensemble must select one ensemble, although its voters may run in several namespaces.
+    """
+    is_name_open = writes and session.settings.all_namespaces and session.settings.ensemble is not None
+    if is_name_open:
+        await wait_for_sync(session)  # only the servers know whether two namesakes are one ensemble
+    views = session.store.rebuild_view().ensembles
+    if not views:
+        raise build_no_ensemble_error(session)
+    namespaces = {view.ensemble.namespace for view in views}
+    spans = ({view.ensemble.namespace, *(voter.namespace for voter in view.remote_voters)} for view in views)
+    if is_name_open and not any(span >= namespaces for span in spans):
+        raise build_ambiguity_error(_format_names(views))
+    return views
+
+
+def filter_runs(session: Session, runs: Sequence[UnfinishedRun], run_id: str, verb: str) -> tuple[UnfinishedRun, ...]:
+    """Return the runs that -n and --ensemble select. Journals also lead to the runs of other namespaces.
+
+    Raises UsageError if the flags exclude the run `run_id` or, if that is empty, every run.
+    """
+    from zktui.maintenance.resume.from_journals import list_journaled_runs  # noqa: PLC0415  # only runs need it
+
+    settings, found = session.settings, session.store.get_view().ensembles
+    # A run that was started with -n may move only members of other namespaces. The same -n must continue it.
+    is_explicit = not settings.ensemble and settings.namespace != command_hints.get_connection_flags().namespace
+    journaled = list_journaled_runs(settings.state_dir) if is_explicit and settings.namespace else ()
+    started_here = {run.run_id for run in journaled if run.context and run.context.namespace == settings.namespace}
+
+    def is_match(run: UnfinishedRun) -> bool:
+        workloads = run.workloads or {(run.namespace, settings.ensemble_name)}
+        return run.run_id in started_here or any(is_selected(session, found, *workload) for workload in workloads)
+
+    requested = [run for run in runs if run_id in ("", run.run_id)]
+    if requested and not any(map(is_match, requested)):
+        run = requested[0]
+        names = join_names(sorted(map("/".join, run.workloads))) or f"namespace {run.namespace}"
+        target = f"ensemble {settings.ensemble}" if settings.ensemble else f"namespace {settings.namespace}"
+        command = command_hints.format_zktui(verb, run.run_id, namespace=run.namespace)
+        raise UsageError(
+            sanitize(f"Run {run.run_id} belongs to {names}, not to {target}."),
+            sanitize(f"Nothing was changed. To {verb} it: {command}"),
+        )
+    return tuple(filter(is_match, runs))
+
+
+def is_selected(session: Session, found: Sequence[EnsembleView], namespace: str, name: str) -> bool:
+    """Return whether -n and --ensemble select a recorded ensemble, which may be gone, or be `found` by another name."""
+    is_found = any((view.ensemble.namespace, view.ensemble.name) == (namespace, name) for view in found)
+    return is_found or session.settings.selects_ensemble(namespace, name)
+
+
+def build_ambiguity_error(names: str) -> UsageError:
+    return UsageError(
+        f"Found several ensembles: {sanitize(names)}.",
+        "Nothing was changed. Choose one with --ensemble NAMESPACE/NAME.",
+    )
+
+
+def _format_names(views: Sequence[EnsembleView]) -> str:
+    return join_names([f"{view.ensemble.namespace}/{view.ensemble.name}" for view in views])

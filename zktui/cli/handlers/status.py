@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.diagnosis import add_causes
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
+from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
@@ -179,7 +180,7 @@ async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -
                 for m in e.members
             )
         return is_synced(view) and all(
-            is_conclusive(m.report, view.at) for e in view.ensembles for m in e.members if m.pod.uid in expected
+            is_conclusive(m.report, view.at) for e in view.polled_ensembles for m in e.members if m.pod.uid in expected
         )
 
     with suppress(TimeoutError):  # a list may have succeeded while its watch was told to retry later
@@ -194,7 +195,7 @@ async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -
 def _find_responding_uids(view: ClusterView) -> set[str]:
     return {
         m.pod.uid
-        for e in view.ensembles
+        for e in view.polled_ensembles
         for m in e.members
         if m.report.mode not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
     }
@@ -204,7 +205,7 @@ def is_synced(view: ClusterView) -> bool:
     """Return whether every source has reported, and every running member has been polled once."""
     if not view.is_loaded or SourceKind.OTHER_PODS not in view.sources or view.unresolved_groups:
         return False
-    return all(_is_polled(ensemble) for ensemble in view.ensembles)
+    return all(_is_polled(ensemble) for ensemble in view.polled_ensembles)
 
 
 def _is_leader_settled(view: ClusterView) -> bool:
@@ -239,11 +240,14 @@ def build_no_ensemble_error(session: Session) -> ZktuiError:
         if freshness.state is SourceState.STALE and freshness.last_seen_at == float("-inf"):
             hint = f"Nothing was changed. Check context {context}, or choose another with --context."
             return ConnectionFailedError(f"Cannot list objects from the API server: {sanitize(freshness.error)}.", hint)
-    scope = "any namespace" if session.settings.all_namespaces else f"namespace {session.context.namespace}"
-    named = f' named "{session.settings.ensemble}"' if session.settings.ensemble else ""
+    settings = session.settings
+    is_everywhere = settings.all_namespaces and not settings.namespace
+    scope = "any namespace" if is_everywhere else f"namespace {session.context.namespace}"
+    named = f' named "{name}"' if (name := settings.ensemble or settings.statefulset) else ""
+    command = command_hints.format_zktui("status", "--explain")
     return NoEnsembleError(
         f"No ZooKeeper ensemble{named} was found in {scope} of context {context}.",
-        "Try --namespace or --all-namespaces. To see why a workload was not detected, run zktui status --explain.",
+        f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}",
     )
 
 

@@ -89,7 +89,7 @@ def format_unfinished_drill(drill: DrillRecovery) -> str:
 def _format_remote_drill(drill: DrillRecovery) -> str:
     name = f"{drill.namespace}/{drill.name}"
     lines = [f"A storage drill of {name} was interrupted in another cluster: {drill.server}"]
-    command = drill.connection_flags.format_zktui("drill", "storage", "--finish", namespace=drill.namespace)
+    command = drill.format_finish_command(drill.connection_flags)
     lines.append(f"  To finish it: {command}")
     return "\n".join(sanitize(line) for line in lines)
 

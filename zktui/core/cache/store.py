@@ -31,7 +31,7 @@ from zktui.core.deltas import (
 )
 from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup
 from zktui.core.discovery.owner_groups import OwnerGroupRegistry
-from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
+from zktui.core.discovery.remote_voters import evaluate_with_remote_voters, find_remote_parts
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
@@ -181,6 +181,8 @@ class Store:
         views = tuple(
             self._build_ensemble_view(merged, ensembles, budgets, now) for merged in compress(ensembles, selected)
         )
+        hidden = [merged for merged, is_selected in zip(ensembles, selected, strict=True) if not is_selected]
+        remote = {p.ensemble.key: p for m in compress(ensembles, selected) for p in find_remote_parts(m, hidden)}
         if self._nodes is None:
             nodes = cast(Iterable[Node], self._get_objects(SourceKind.NODES))
             self._nodes = tuple(sorted(nodes, key=lambda node: natural_sort_key(node.name)))
@@ -200,10 +202,11 @@ class Store:
             volumes={volume.name: volume for volume in volumes},
             unresolved_groups=tuple(
                 group
-                for merged, is_selected in zip(ensembles, selected, strict=True)
-                if not is_selected
+                for merged in hidden
+                if merged.ensemble.key not in remote
                 for group in self._iter_unresolved_groups(merged)
             ),
+            remote_parts=tuple(self._build_ensemble_view(part, ensembles, budgets, now) for part in remote.values()),
         )
 
     def _merge_ensembles(self) -> tuple[MergedEnsemble, ...]:

@@ -85,13 +85,19 @@ class ClusterView(Struct, frozen=True):
     volumes: Mapping[str, PersistentVolume]
     unresolved_groups: OwnerGroupPods = ()
     """Owner groups that are filtered out, but may still report that they belong to a selected ensemble."""
+    remote_parts: tuple[EnsembleView, ...] = ()
+    """The parts of selected ensembles that run in other namespaces and are filtered out. Their voters still count."""
+
+    @property
+    def polled_ensembles(self) -> tuple[EnsembleView, ...]:
+        return (*self.ensembles, *self.remote_parts)
 
     @property
     def owner_groups(self) -> OwnerGroupPods:
         """The owner groups whose servers should be polled."""
         visible = (
             (group, tuple(m.pod for m in view.members if group.owns(m.pod)))
-            for view in self.ensembles
+            for view in self.polled_ensembles
             for group in view.ensemble.parts
         )
         return (*visible, *self.unresolved_groups)

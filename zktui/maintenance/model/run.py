@@ -387,6 +387,8 @@ class UnfinishedRun(Struct, frozen=True):
     """Whether the run's journal is in the local state folder."""
     needs_command: bool = False
     """Whether the run has yet to start its --exec command. `options.exec` holds it if this machine knows it."""
+    workloads: frozenset[tuple[str, str]] = frozenset()
+    """The namespace and name of each of the run's ensembles and owner groups. Empty if the record is unreadable."""
 
 
 class JournalEvent(Struct, frozen=True):

@@ -54,6 +54,7 @@ from zktui.maintenance.state.journal_metadata import is_same_context
 from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
 from zktui.maintenance.state.node_annotations import format_uncordon_commands, get_cordon_run_id
+from zktui.maintenance.state.stored_ensemble import list_workloads
 
 MAX_LOCAL_RUNS = 5
 """The number of recent runs whose journals are searched for namespaces, and for the state of a deleted Lease."""
@@ -348,6 +349,7 @@ def to_unfinished_run(
         blocking_reason=_blocking_reason(run),
         has_local_journal=bool(run.events),
         needs_command=record is not None and is_command_needed(record, run.events),
+        workloads=list_workloads(record.ensembles, record.owner_groups) if record is not None else frozenset(),
     )
 
 

@@ -124,11 +124,13 @@ def unfinished_run_reason(lease: Lease, run_id: str) -> str:
     try:
         record = decode_record(payload)
     except LeaseRecordError as error:
-        where_command = command_hints.format_zktui("where")
+        where_command = command_hints.format_zktui("where", namespace=lease.namespace)
         return f"{describe_lease(lease)} belongs to run {lease_run_id}. {error} For details: {where_command}"
     if record.status.has_ended:
         return ""
-    resume_command, abort_command = command_hints.format_zktui("resume"), command_hints.format_zktui("abort")
+    resume_command, abort_command = (
+        command_hints.format_zktui(verb, namespace=lease.namespace) for verb in ("resume", "abort")
+    )
     return (
         f"Run {record.run_id} by {parse_holder(record.holder).identity} is unfinished. First run {resume_command} or "
         f"{abort_command}"

@@ -5,12 +5,13 @@ It holds enough to find the ensemble's pods again, even if none exists at the mo
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, cast
 
 from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import OwnerReference, StatefulSet
+from zktui.core.kube.unstructured import get_mapping
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.run import JsonValue
 
@@ -61,6 +62,15 @@ def list_namespaces(keys: Iterable[EnsembleKey], groups: Iterable[object]) -> fr
     entries = (entry for value in groups if isinstance(value, list) for entry in cast("list[object]", value))
     others = (cast("dict[str, object]", entry).get("namespace") for entry in entries if isinstance(entry, dict))
     return frozenset({key.namespace for key in keys} | {name for name in others if isinstance(name, str)})
+
+
+def list_workloads(keys: Sequence[EnsembleKey], groups: Iterable[object]) -> frozenset[tuple[str, str]]:
+    """Return the namespace and name of a record's ensembles and their owner groups. See `list_namespaces`."""
+    workloads = {(key.namespace, key.name) for key in keys}
+    for key, value in zip(keys, groups, strict=False):
+        entries = map(get_mapping, cast("list[object]", value) if isinstance(value, list) else ())
+        workloads.update((str(entry.get("namespace", key.namespace)), str(entry.get("name"))) for entry in entries)
+    return frozenset(workloads)
 
 
 def _decode_group(

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from zktui.core import command_hints
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.operations.checks.model import (
     Chapter,
     Check,
@@ -65,12 +66,15 @@ def build_report_document(reports: Sequence[CheckReport], *, verbose: bool = Fal
 
 
 def build_chapter_document(
-    chapter: Chapter, checks: Sequence[Check] | None, skipped: Sequence[SkippedCheck]
+    ensemble: EnsembleKey, chapter: Chapter, checks: Sequence[Check] | None, skipped: Sequence[SkippedCheck]
 ) -> Document:
     """Build a chapter's summary, its problems and the related commands. `checks` is None if it has not been run."""
     summary = "not run yet" if checks is None else summarize_results(checks, skipped)
     can_run_more = checks is None or any(item.applies for item in skipped)
-    subcommands = (f"check {chapter.cli_name}", *RELATED_COMMANDS.get(chapter, ()))
+    commands = (
+        command_hints.format_zktui(*subcommand.split(), "--ensemble", ensemble.name, namespace=ensemble.namespace)
+        for subcommand in (f"check {chapter.cli_name}", *RELATED_COMMANDS.get(chapter, ()))
+    )
     return (
         build_section(
             "",
@@ -78,7 +82,7 @@ def build_chapter_document(
             Hint("run this chapter", key="c") if can_run_more else None,
         ),
         *_build_problem_sections(checks or ()),
-        build_section("Related commands", (Command(command_hints.format_zktui(*s.split())) for s in subcommands)),
+        build_section("Related commands", map(Command, commands)),
     )
 
 

@@ -83,7 +83,12 @@ class DrillRecovery(Struct, frozen=True):
     @property
     def finish_command(self) -> str:
         """The command that finishes the drill from the shell in which zktui was started."""
-        return command_hints.format_zktui("drill", "storage", "--finish", namespace=self.namespace)
+        return self.format_finish_command(command_hints.get_connection_flags())
+
+    def format_finish_command(self, flags: ConnectionFlags) -> str:
+        """Return the command that finishes this drill and no other."""
+        name = f"{self.namespace}/{self.name}"
+        return flags.format_zktui("drill", "storage", "--finish", name, namespace=self.namespace)
 
     def format_manual_commands(self) -> tuple[str, ...]:
         """Return the commands that finish the drill manually, in order."""
@@ -110,7 +115,7 @@ def to_manifest(document: Document) -> Document:
 def write_recovery_files(recovery: DrillRecovery) -> None:
     """Write the files durably, readable only by the user. After a `RunStartError`, nothing may be deleted."""
     get, create, status, read_znode, delete_znode, touch = recovery.format_manual_commands()
-    finish = recovery.connection_flags.format_zktui("drill", "storage", "--finish", namespace=recovery.namespace)
+    finish = recovery.format_finish_command(recovery.connection_flags)
     instructions = (
         f"zktui deleted StatefulSet {recovery.namespace}/{recovery.name} for a storage drill.\n"
         f"If the drill was interrupted, finish it with:\n  {finish}\n\nOr follow these steps.\n\n"

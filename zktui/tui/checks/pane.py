@@ -154,16 +154,16 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     def _paint_detail(self, now: float) -> None:
         chapter, check, skipped = self._selected_chapter, self.selected_check, self._selected_skipped
         outcome = self.results.get(chapter) if chapter is not None else None
-        if chapter is None:
+        if chapter is None or self._view is None:
             document = ()
         elif check is not None:
             document = build_check_document(check)
         elif skipped is not None:
             document = build_skipped_document(skipped)
         elif outcome is None:
-            document = build_chapter_document(chapter, None, ())
+            document = build_chapter_document(self._view.key, chapter, None, ())
         else:
-            document = build_chapter_document(chapter, outcome.checks, outcome.skipped)
+            document = build_chapter_document(self._view.key, chapter, outcome.checks, outcome.skipped)
         # Evidence and advice can contain commands, whose names must not be shortened.
         self._page.show(build_document_rows(document, full_names=True))
         age = [Span(f"  checked {rows.format_ago(now - outcome.at)}", Tone.DIM)] if outcome is not None else []

@@ -91,7 +91,7 @@ def _iter_rollout_commands(
         return lambda: open_update(action)
 
     def format_command(*args: str) -> str:
-        return command_hints.format_zktui(*args, namespace=ensemble.namespace)
+        return command_hints.format_zktui(*args, ensemble.name, namespace=ensemble.namespace)
 
     yield SystemCommand(
         HISTORY_TITLE, f"{format_command('rollout', 'status')}, {format_command('rollout', 'history')}", open_history
@@ -137,5 +137,5 @@ def _iter_drill_commands(
     for orphan, scope in ((True, "pods keep running"), (False, "with outage")):
         create_operation = partial(StorageDrillOperation, drills, view.ensemble, orphan=orphan)
         title = f"Drill: delete and recreate the StatefulSet ({scope})"
-        command = f"{command_hints.format_zktui('drill', 'storage', namespace=view.ensemble.namespace)} {hint}"
-        yield SystemCommand(title, command, lambda create=create_operation: open_operation(create()))
+        command = command_hints.format_zktui("drill", "storage", view.ensemble.name, namespace=view.ensemble.namespace)
+        yield SystemCommand(title, f"{command} {hint}", lambda create=create_operation: open_operation(create()))

@@ -12,6 +12,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from zktui.config.settings import Settings
+from zktui.core.command_hints import ALL_NAMESPACES
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.theme import Tone
@@ -22,8 +23,6 @@ from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableRow, build_cell
 from zktui.util.short_names import ShortNames
-
-ALL_NAMESPACES = "*"
 
 
 class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):

@@ -441,12 +441,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
                 get_app(self), self._session, self._painter, self._operation_runner, None
             )
             return
-        yield SystemCommand("Run all checks", command_hints.format_zktui("check"), self._make_check_command())
+        key = self.ensemble.key if self.ensemble is not None else None
+        flags = ("--ensemble", key.name) if key is not None else ()
+        command = command_hints.format_zktui("check", *flags, namespace=key.namespace if key is not None else "")
+        yield SystemCommand("Run all checks", command, self._make_check_command())
         for chapter in Chapter:
             name = f"Run checks: {int(chapter)} {chapter.title}"
-            yield SystemCommand(
-                name, command_hints.format_zktui("check", str(int(chapter))), self._make_check_command(chapter)
-            )
+            yield SystemCommand(name, f"{command} {int(chapter)}", self._make_check_command(chapter))
 
         yield from iter_operation_commands(
             get_app(self), self._session, self._painter, self._operation_runner, self.ensemble

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
 from zktui.cli.handlers.drill import StorageDrillRequest, _finish_interrupted, build_event_printer
 from zktui.cli.handlers.where import format_unfinished_drill
+from zktui.config.settings import Settings
 from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.storage_recovery import DrillRecovery
 
@@ -38,6 +40,9 @@ def test_interrupted_storage_drill_shows_recovery_commands(tmp_path: Path) -> No
 
 @pytest.mark.parametrize("output", ["text", "jsonl"])
 async def test_with_nothing_to_finish_only_text_output_goes_to_stdout(capsys, output):
-    assert await _finish_interrupted(None, (), StorageDrillRequest(finish=True, output=output)) == 0
+    assert (
+        await _finish_interrupted(Mock(settings=Settings()), None, (), StorageDrillRequest(finish=True, output=output))
+        == 0
+    )
     captured = capsys.readouterr()
     assert (bool(captured.out), bool(captured.err)) == (output == "text", output == "jsonl")

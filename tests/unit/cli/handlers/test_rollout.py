@@ -24,6 +24,7 @@ from zktui.cli.handlers.rollout_common import (
     get_exit_code,
 )
 from zktui.cli.parser import build_parser
+from zktui.config.settings import Settings
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode
 from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
@@ -82,7 +83,7 @@ def test_rollout_flags_build_request() -> None:
     undo = build_rollout_request(
         parse_args("rollout", "undo", "zk", "--to-revision", "2", "-y", "--dwell", "3s"), "undo"
     )
-    assert (undo.verb, undo.name, undo.revision, undo.options) == ("undo", "zk", 2, ChangeOptions(yes=True, dwell=3.0))
+    assert (undo.verb, undo.revision, undo.options) == ("undo", 2, ChangeOptions(yes=True, dwell=3.0))
     status = build_rollout_request(parse_args("rollout", "status", "--watch=false", "--timeout", "1m"), "status")
     assert (status.verb, status.watch, status.options.timeout) == ("status", False, 60.0)
     resources = build_rollout_request(
@@ -163,8 +164,8 @@ async def test_deploy_tells_lost_reply_from_rejection(reply, result, exit_code, 
 
     world = RolloutSimulator()
     clients = replace(world.make_clients(), objects=FailingClient(world, "statefulsets"))
-    session = Mock(rollouts=RolloutService(clients, read_only=False))
-    session.configure_mock(**{"settings.all_namespaces": False, "context.namespace": "default", "context.context": "c"})
+    session = Mock(rollouts=RolloutService(clients, read_only=False), settings=Settings())
+    session.configure_mock(**{"context.namespace": "default", "context.context": "c"})
     assert await run_deploy(session, build_deploy_request(parse_args("deploy", "-y", "-o", "json"))) == exit_code
     output = capsys.readouterr()
     assert json.loads(output.out)["result"] == result

@@ -117,7 +117,7 @@ async def test_recovery_files_are_written_before_delete(tmp_path: Path) -> None:
     harness.objects.on_delete = assert_recovery_files
     await run_drill(harness)
     finish, *lines = [line.strip() for line in instructions[0].splitlines() if line.startswith("  ")]
-    assert finish.endswith("drill storage --finish")
+    assert finish.endswith("drill storage --finish default/zk")
     kubectl = "kubectl --context prod -n default"
     assert lines[0] == f"{kubectl} get statefulset zk"
     assert shlex.split(lines[1]) == [

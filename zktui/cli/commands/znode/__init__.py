@@ -199,9 +199,9 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
 def _build_connection_flags(args: argparse.Namespace) -> tuple[str, ...]:
     """Return the flags that select this ensemble, except those that `command_hints` adds. They hold no password."""
     flags: list[str] = []
-    for name in ("namespace", "ensemble", "connect", "port", "auth", "password_file", "tls_ca", "tls_cert", "tls_key"):
+    for name in ("ensemble", "connect", "port", "auth", "password_file", "tls_ca", "tls_cert", "tls_key"):
         if value := getattr(args, name, None):
-            flags += ("-n" if name == "namespace" else f"--{name.replace('_', '-')}", str(value))
+            flags += (f"--{name.replace('_', '-')}", str(value))
     return (*flags, *(["--tls"] if args.tls else []))
 
 

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import warn
-from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.znode.output import OutputWriter
 from zktui.core import command_hints
 from zktui.core.cache.view import EnsembleView
@@ -68,6 +68,8 @@ class ZnodeRequest(Struct, frozen=True):
     connection_flags: tuple[str, ...] = ()
     """The flags that select the same ensemble and the same user."""
     credentials: ClientCredentials = ClientCredentials()
+    namespace: str = ""
+    """The namespace of the ensemble, or "" without a cluster."""
 
 
 class CommandContext:
@@ -86,7 +88,9 @@ class CommandContext:
 
     def format_command(self, *args: str) -> str:
         """Return a `zktui znode` command line for the same ensemble."""
-        return command_hints.format_zktui("znode", *args, *self.request.connection_flags)
+        return command_hints.format_zktui(
+            "znode", *args, *self.request.connection_flags, namespace=self.request.namespace
+        )
 
     def connect(self, member: str = "") -> ZnodeClient:
         """Open a session that is closed when the command ends. Warn if its member has no quorum and may be stale."""
@@ -224,13 +228,7 @@ def get_exit_code(error: Exception | None) -> int:
 
 async def run_on_cluster(session: Session, request: ZnodeRequest, handler: ZnodeHandler) -> int:
     """Run the handler against the selected ensemble, of which there must be exactly one. Raises ZktuiError."""
-    await wait_for_sync(session, "using the data received so far", lambda view: view.is_loaded)
-    ensembles = list(session.store.get_view().ensembles)
-    if not ensembles:
-        raise build_no_ensemble_error(session)
-    if len(ensembles) > 1:
-        names = join_names(sorted(f"{view.ensemble.namespace}/{view.ensemble.name}" for view in ensembles))
-        raise UsageError(f"Found several ensembles: {sanitize(names)}.", "Choose one with --ensemble.")
+    selected = await select_ensemble(session)
     connector = session.znode_connector
     if connector is None:
         raise ZktuiError("Cannot connect to ZooKeeper from this session.")
@@ -238,13 +236,12 @@ async def run_on_cluster(session: Session, request: ZnodeRequest, handler: Znode
     def open_client(member: str, credentials: ClientCredentials) -> ZnodeClient:
         """Open a session, using the ensemble's pods as they are at the time of the call."""
         latest = session.store.get_view().ensembles
-        view = next((candidate for candidate in latest if candidate.key == ensembles[0].key), ensembles[0])
+        view = next((candidate for candidate in latest if candidate.key == selected.key), selected)
         return connector.open(view.ensemble, _select_pods(view, member), credentials)
 
     # The configuration file may make this context read-only.
-    return await run_in_thread(
-        open_client, replace(request, read_only_reason=session.settings.read_only_reason), handler
-    )
+    request = replace(request, read_only_reason=session.settings.read_only_reason)
+    return await run_in_thread(open_client, replace(request, namespace=selected.ensemble.namespace), handler)
 
 
 def run_offline(request: ZnodeRequest, handler: ZnodeHandler) -> int:

@@ -100,7 +100,8 @@ def check_linger(inventory: Inventory) -> Check:
         f"the pod lingers for {LINGER_SECONDS}s after its server stops, clients fail over immediately. "
     )
     if any(_runs_manifest_script(pod) for pod in inventory.pods):
-        deploy = command_hints.format_zktui("deploy", "--diff", namespace=inventory.ensemble.namespace)
+        ensemble = inventory.ensemble
+        deploy = command_hints.format_zktui("deploy", "--diff", "--name", ensemble.name, namespace=ensemble.namespace)
         advice += (
             f"The current zktui manifest does this with its start script and {LINGER_VARIABLE}={LINGER_SECONDS}. "
             f"Preview the upgrade with `{deploy}` and your original options, then run it without --diff."
