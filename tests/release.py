@@ -1,4 +1,4 @@
-"""The source of the last release, taken from the repository's history. It runs with this interpreter's libraries."""
+"""The source of a release, taken from the repository's history. It runs with this interpreter's libraries."""
 
 from __future__ import annotations
 
@@ -7,15 +7,18 @@ from pathlib import Path
 
 import pytest
 
-RELEASE = "4ae89d2"
+RELEASE = "46ae3541"
+"""The last release, 0.2.0."""
+RELEASE_WITHOUT_EXEC = "4ae89d2"
+"""The last commit that was released as 0.1.0. It knows neither --exec nor --until."""
 CHECKOUT = Path(__file__).parents[1]
 
 
-def extract_release(folder: Path) -> Path:
+def extract_release(folder: Path, commit: str = RELEASE) -> Path:
     """Write the release's package into the folder, and return the folder. Skip in a clone without that commit."""
-    archive = subprocess.run(["git", "archive", RELEASE, "zktui"], cwd=CHECKOUT, capture_output=True, check=False)
+    archive = subprocess.run(["git", "archive", commit, "zktui"], cwd=CHECKOUT, capture_output=True, check=False)
     if archive.returncode:
-        pytest.skip(f"this clone does not have commit {RELEASE} (git fetch --unshallow)")
+        pytest.skip(f"this clone does not have commit {commit} (git fetch --unshallow)")
     subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
     return folder
 

@@ -15,7 +15,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # tests/scenarios/test_older_release.py runs the last release
+          fetch-depth: 0 # tests/scenarios/test_older_release.py runs earlier releases
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"

@@ -17,7 +17,8 @@ from tests.bench.test_start import add_cost_rows
 from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
 from tests.scenarios.cluster import ScenarioCluster
 
-SECTION = f"Comparison with the previous release (commit {RELEASE})"
+SECTION = "Comparison with an earlier release"
+"""The rows name the commit, so that `--update` replaces this section also after `RELEASE` has changed."""
 ROUNDS, LARGE_ROUNDS = 21, 3
 
 

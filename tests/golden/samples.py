@@ -4,10 +4,12 @@ import shlex
 from pathlib import Path
 
 from zktui.cli.parser import build_parser
+from zktui.clients.kube.codec.structs import get_decoder
 from zktui.core.interfaces import ClusterContext, ProbeGap, ProbeSession, ProbeSummary
 from zktui.operations.drills.storage_recovery import list_unfinished_drills
 
 STORED = Path(__file__).parent / "stored"
+V0_1, V0_2 = STORED / "4ae89d2", STORED / "0.2.0"
 STORED_CLUSTER = ClusterContext("zktui-demo", "", "https://cluster.example:6443", "", "default")
 """The cluster on which the stored files were written."""
 
@@ -26,6 +28,11 @@ def parse_command(command):
     return build_parser().parse_args(shlex.split(command))
 
 
-def read_unfinished_drill():
-    (drill,) = list_unfinished_drills(STORED / "4ae89d2/state-unfinished/zktui", STORED_CLUSTER)
+def read_object(resource, file):
+    """Decode a stored cluster object as if the API server had sent it."""
+    return resource.convert(get_decoder(resource.wire_type).decode(file.read_bytes()))
+
+
+def read_unfinished_drill(release=V0_1):
+    (drill,) = list_unfinished_drills(release / "state-unfinished/zktui", STORED_CLUSTER)
     return drill

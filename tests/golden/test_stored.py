@@ -11,14 +11,13 @@ import pytest
 from msgspec.structs import replace
 
 from tests.golden.compare import parse_documents
-from tests.golden.samples import STORED, STORED_CLUSTER, read_unfinished_drill
+from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, read_object, read_unfinished_drill
 from tests.ui.fakes import FakeWorld
 from tests.unit.maintenance.resume.test_from_journals import STORED_JOURNALS_DIR as V1_JOURNALS
 from tests.unit.znodes.transfer.test_export_file import RELEASED_DIR
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.clients.kube.codec.decode import encode_lease
-from zktui.clients.kube.codec.structs import get_decoder
 from zktui.config.loader import read_config
 from zktui.core.kube.objects import Node
 from zktui.logs.incident.from_events import convert_kube_events
@@ -41,10 +40,14 @@ from zktui.znodes.edit.backup import _encode_entry, list_backups, read_entries
 from zktui.znodes.transfer.export_file import load_export
 from zktui.znodes.transfer.export_format import encode_record
 
-RELEASE = STORED / "4ae89d2"
-STATE = RELEASE / "state/zktui"
-CONFIG = RELEASE / "config/zktui/config.toml"
-JOURNALS = [file for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl")) if ".report" not in file.name]
+STATE = "state/zktui"
+CONFIG = "config/zktui/config.toml"
+JOURNALS = [
+    file
+    for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl"))
+    if ".report" not in file.name and file.parent.name not in ("exports", "znodes")
+]
+for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2], ids=lambda release: release.name)
 
 
 def load(file):
@@ -56,7 +59,8 @@ def for_each_file(files, count):
     """Parametrize a test by files, whose count guards against a pattern that no longer matches."""
     files = sorted(files)
     assert len(files) == count
-    return pytest.mark.parametrize("file", files, ids=[file.name for file in files])
+    ids = [str(file.relative_to(STORED)) if file.is_relative_to(STORED) else file.name for file in files]
+    return pytest.mark.parametrize("file", files, ids=ids)
 
 
 def restrict(actual, stored):
@@ -81,6 +85,20 @@ def assert_record_is_read(stored):
             "ensemble": record.ensembles.index(pod.ensemble) if pod.member else None,
             "successor": pod.successor and pod.successor.uid,
             "on": pod.successor_node,
+            "zxid": pod.watermark and pod.watermark.zxid,
+            "znodes": pod.watermark and pod.watermark.znodes,
+        }
+
+    def encode_info(info):
+        return {"bootId": info.boot_id, "kernelVersion": info.kernel_version, "kubeletVersion": info.kubelet_version}
+
+    def encode_work(work):
+        return {
+            "status": work.result.status,
+            "bootId": work.boot_id,
+            "attempts": work.attempts,
+            "exitCode": work.result.exit_code,
+            "outcome": work.outcome,
         }
 
     def encode_node(node):
@@ -90,12 +108,15 @@ def assert_record_is_read(stored):
             "step": node.step,
             "cordoned": node.cordoned_by_us,
             "since": node.since,
+            "stopped": record.get_step(node),
             "note": node.note,
+            "before": node.health and encode_info(node.health.before),
+            "work": node.work and encode_work(node.work),
             "pods": list(map(encode_pod, node.pods)),
         }
 
+    options = record.options
     actual = {
-        "v": 1,
         "run": record.run_id,
         "who": record.holder,
         "started": record.started,
@@ -103,17 +124,18 @@ def assert_record_is_read(stored):
         "at": record.current,
         "ensembles": list(map(list, record.ensembles)),
         "nodes": list(map(encode_node, record.nodes)),
-        "options": _encode_options(record.options),
+        "options": _encode_options(options),
+        "work": {"exec": options.exec is not None, "until": options.until, "timeout": options.hold_timeout},
         "sent": sorted(record.evicted),
         "doing": list(record.intent or ()),
         "note": record.note,
         "part": record.part,
         "message": record.message,
     }
-    assert restrict(actual, stored) == stored
+    assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
 
 
-@for_each_file(JOURNALS, 10)
+@for_each_file(JOURNALS, 28)
 def test_journal(file):
     events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
@@ -124,15 +146,32 @@ def test_journal(file):
             assert context_to_json(parse_context(event.data)) == event.data["place"]
 
 
+def locate_saved_report(release, run, name):
+    runs = release / STATE / "runs"
+    return pytest.param(runs, run, runs / run, id=f"{release.name}-{name}")
+
+
+def locate_printed_report(release, run, name):
+    runs = release / f"state-{name}/zktui/runs"
+    return pytest.param(runs, run, release / "printed" / name, id=f"{release.name}-{name}")
+
+
 @pytest.mark.parametrize(
     ("journals", "run", "report"),
     [
-        (V1_JOURNALS, "20261217-213833-4f71", STORED / "v1/20261217-213833-4f71"),
-        (STATE / "runs", "20261225-224003-feaa", STATE / "runs/20261225-224003-feaa"),
-        (STATE / "runs", "20261225-224025-eac9", STATE / "runs/20261225-224025-eac9"),
-        (RELEASE / "state-unfinished/zktui/runs", "20261225-224025-eac9", RELEASE / "printed/unfinished"),
+        pytest.param(V1_JOURNALS, "20261217-213833-4f71", STORED / "v1/20261217-213833-4f71", id="v1"),
+        locate_saved_report(V0_1, "20261225-224003-feaa", "finished"),
+        locate_saved_report(V0_1, "20261225-224025-eac9", "resumed"),
+        locate_printed_report(V0_1, "20261225-224025-eac9", "unfinished"),
+        locate_saved_report(V0_2, "20261227-131930-dfc5", "finished"),
+        locate_saved_report(V0_2, "20261227-132002-1f8f", "resumed"),
+        locate_saved_report(V0_2, "20261227-132100-d875", "exec-resumed"),
+        locate_saved_report(V0_2, "20261227-132155-fc00", "exec-aborted"),
+        locate_printed_report(V0_2, "20261227-132002-1f8f", "unfinished"),
+        locate_printed_report(V0_2, "20261227-132100-d875", "exec-killed"),
+        locate_printed_report(V0_2, "20261227-132155-fc00", "exec-failed"),
+        locate_printed_report(V0_2, "20261227-132229-d238", "exec-stopped"),
     ],
-    ids=["v1", "finished", "resumed", "unfinished"],
 )
 def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
     shutil.copytree(journals, tmp_path / "runs")
@@ -151,36 +190,47 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 
-@for_each_file(STORED.rglob("lease-*.json"), 6)
+@for_each_file(STORED.rglob("lease-*.json"), 16)
 def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
     stored["spec"].setdefault("holderIdentity", "")
-    lease = LEASES.convert(get_decoder(LEASES.wire_type).decode(file.read_bytes()))
+    lease = read_object(LEASES, file)
     assert encode_lease(lease) == stored
     assert_record_is_read(json.loads(lease.annotations[STATE_ANNOTATION]))
     kinds = {"lease-drill": OperationKind.DRILL, "lease-rollout": OperationKind.ROLLOUT}
     assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
-def test_cordoned_node():
-    node = NODES.convert(get_decoder(NODES.wire_type).decode((RELEASE / "cluster/node-cordoned.json").read_bytes()))
-    assert get_cordon_run_id(node) == "20261225-224025-eac9"
+@pytest.mark.parametrize(
+    ("file", "run", "keep_node"),
+    [
+        ("4ae89d2/cluster/node-cordoned.json", "20261225-224025-eac9", True),
+        ("0.2.0/cluster/node-cordoned.json", "20261227-132002-1f8f", True),
+        ("0.2.0/cluster/node-exec-killed.json", "20261227-132100-d875", False),
+        ("0.2.0/cluster/node-exec-failed.json", "20261227-132155-fc00", False),
+    ],
+)
+def test_cordoned_node(file, run, keep_node):
+    node = read_object(NODES, STORED / file)
+    assert get_cordon_run_id(node) == run
     assert build_uncordon_annotations(node) == dict.fromkeys(node.annotations)
-    annotations = build_cordon_annotations(Node(node.name, node.uid), get_cordon_run_id(node), keep_node=True)
+    annotations = build_cordon_annotations(Node(node.name, node.uid), run, keep_node=keep_node)
     assert annotations == node.annotations
 
 
-def test_statefulset_in_rollout():
-    (statefulset,) = load(RELEASE / "cluster/statefulset-in-rollout.json")
+@for_each_release
+def test_statefulset_in_rollout(release):
+    (statefulset,) = load(release / "cluster/statefulset-in-rollout.json")
     assert is_held(statefulset)
     patch = build_release_patch(statefulset)
     assert patch["metadata"]["annotations"] == {"zktui/partition": None}
     assert patch["spec"]["updateStrategy"]["rollingUpdate"] is None
 
 
-def test_events():
-    (events,) = load(RELEASE / "cluster/events.json")
+@for_each_release
+def test_events(release):
+    (events,) = load(release / "cluster/events.json")
     stored = [e for e in events["items"] if e["reason"].startswith("Zktui") and e["involvedObject"]["kind"] == "Node"]
     nodes = {event["involvedObject"]["name"] for event in stored}
     assert stored
@@ -190,37 +240,39 @@ def test_events():
         assert entry.text.endswith(event["message"])
 
 
-def test_storage_drill(tmp_path):
-    drill = read_unfinished_drill()
+@for_each_release
+def test_storage_drill(release, tmp_path):
+    drill = read_unfinished_drill(release)
     write_recovery_files(replace(drill, folder=tmp_path))
     for name in ("drill.json", "statefulset.json"):
         assert load(tmp_path / name) == load(drill.folder / name)
     assert not is_cleared(drill)
-    assert is_cleared(replace(drill, folder=STATE / "drills" / drill.folder.name))
-    assert list_unfinished_drills(STATE, STORED_CLUSTER) == ()
+    assert is_cleared(replace(drill, folder=release / STATE / "drills" / drill.folder.name))
+    assert list_unfinished_drills(release / STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file((RELEASED_DIR / "exports").iterdir(), 3)
+@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 4)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file((RELEASED_DIR / "znodes").glob("*.jsonl"), 10)
+@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 19)
 def test_znode_undo_file(file):
     header, *rows = load(file)
-    (backup,) = (backup for backup in list_backups(RELEASED_DIR) if backup.file == file)
+    (backup,) = (backup for backup in list_backups(file.parents[1]) if backup.file == file)
     assert (backup.ensemble_id, backup.description) == (header["place"], header["what"])
     assert backup.created_at == header["at"]
-    assert backup.undone == (file.stem == "20261225-224000")
+    assert backup.undone == (file.stem in ("20261225-224000", "20261227-132650"))
     entries = list(read_entries(backup))
     assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]
     assert [[entry.path, entry.revision] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
 
 
-def test_configuration():
-    config = read_config(CONFIG)
+@for_each_release
+def test_configuration(release):
+    config = read_config(release / CONFIG)
     assert (config.warnings, config.keys) == ((), (("ctrl+d", "pagedown"), ("f2", "m")))
     screen = config.screen
     assert (screen.theme, screen.time_zone, screen.reduced_motion) == ("zktui-contrast", "Europe/Berlin", True)
@@ -242,11 +294,14 @@ def test_configuration():
     ]
 
 
-async def test_bookmarks_theme_and_lesson(tmp_path):
-    folder = shutil.copytree(STATE, tmp_path / "zktui")
+@pytest.mark.parametrize(
+    ("release", "bookmark", "lesson"), [(V0_1, "/aaa", 2), (V0_2, "/app", 3)], ids=[V0_1.name, V0_2.name]
+)
+async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
+    folder = shutil.copytree(release / STATE, tmp_path / "zktui")
     bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
     bookmarks.set_ensemble("default/zk")
-    assert bookmarks.suggestions == ("/aaa",)
-    session = dataclasses.replace(FakeWorld().make_session(folder), config=read_config(CONFIG))
+    assert bookmarks.suggestions == (bookmark,)
+    session = dataclasses.replace(FakeWorld().make_session(folder), config=read_config(release / CONFIG))
     assert resolve_initial_theme(session, ("nord", "zktui-contrast")) == "nord"
-    assert LessonPanel(session, None)._lesson_index == 2
+    assert LessonPanel(session, None)._lesson_index == lesson

@@ -1,7 +1,8 @@
-"""The last release, run on the Leases and journals that this version leaves. It knows neither --exec nor --until."""
+"""Earlier releases, run on the Leases and journals that this version leaves."""
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.gated_command import GatedCommand
-from tests.release import build_import_env, extract_release
+from tests.release import RELEASE, RELEASE_WITHOUT_EXEC, build_import_env, extract_release
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command
 from tests.scenarios.node_work import EmptyNode, decode_state, read_state, uncordon
@@ -19,18 +20,25 @@ from tests.scenarios.waits import LEASE_PATH, LEASES_PATH
 pytestmark = pytest.mark.no_nodes
 
 Release = Callable[..., CommandResult]
+VERSIONS = {RELEASE: "0.2.0", RELEASE_WITHOUT_EXEC: "0.1.0"}
 
 
 @pytest.fixture(scope="module")
-def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return extract_release(tmp_path_factory.mktemp("release"))
+def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
+    commits = (RELEASE, RELEASE_WITHOUT_EXEC)
+    return {commit: extract_release(tmp_path_factory.mktemp("release"), commit) for commit in commits}
 
 
 @pytest.fixture
-def release(source: Path, cluster: ScenarioCluster) -> Release:
-    """Run the release's zktui with the same kubeconfig and state folder."""
-    environment = {**cluster.build_env(), **build_import_env(source)}
-    return lambda *arguments: run_command([sys.executable, "-m", "zktui", *arguments], environment)
+def release(commit: str, sources: dict[str, Path], cluster: ScenarioCluster) -> Release:
+    """Run the zktui of the test's `commit` with the same kubeconfig and state folder."""
+    environment = {**cluster.build_env(), **build_import_env(sources[commit])}
+
+    def run(*arguments: str) -> CommandResult:
+        return run_command([sys.executable, "-m", "zktui", *arguments], environment)
+
+    assert run("--version").out.split() == ["zktui", VERSIONS[commit]]
+    return run
 
 
 def assert_cannot_resume(release: Release, api: RawApiClient, empty_node: EmptyNode) -> None:
@@ -46,6 +54,41 @@ def assert_can_start(release: Release, empty_node: EmptyNode) -> None:
     assert (result.code, empty_node.is_cordoned) == (0, False), result
 
 
+def assert_reports_done(release: Release, api: RawApiClient, empty_node: EmptyNode) -> None:
+    run_id = read_state(api)["run"]
+    listing, report = release("runs"), release("runs", run_id)
+    assert (listing.code, listing.err, report.code, report.err) == (0, "", 0, ""), (listing, report)
+    assert "done" in next(line for line in listing.out.splitlines() if run_id in line).split()
+    assert empty_node.name in report.out
+
+
+@pytest.mark.parametrize("commit", [RELEASE])
+def test_release_resumes_killed_run_without_repeating_its_command(
+    release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
+) -> None:
+    boot_id = empty_node.boot_id
+    with empty_node.start_command(gated, "--until", "rebooted", then=cluster.get_reboot_command()) as process:
+        kill(process)
+    gated.release()
+    result = release("resume", "--yes")
+    assert (result.code, empty_node.is_cordoned) == (0, False), result
+    assert gated.started == [empty_node.name] and empty_node.boot_id != boot_id
+    assert_reports_done(release, api, empty_node)
+
+
+@pytest.mark.parametrize("commit", [RELEASE])
+def test_release_retries_failed_command(
+    release: Release, empty_node: EmptyNode, gated: GatedCommand, tmp_path: Path
+) -> None:
+    fixed = tmp_path / "fixed"
+    assert empty_node.maintain("--exec", gated.build(f"test -e {shlex.quote(str(fixed))}", gated=False)).code == 1
+    fixed.touch()
+    result = release("resume", "--yes")
+    assert (result.code, empty_node.is_cordoned) == (0, False), result
+    assert gated.started == [empty_node.name] * 2
+
+
+@pytest.mark.parametrize("commit", [RELEASE_WITHOUT_EXEC])
 def test_release_refuses_killed_run_and_starts_after_it_is_done(
     release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
@@ -54,15 +97,11 @@ def test_release_refuses_killed_run_and_starts_after_it_is_done(
     assert_cannot_resume(release, api, empty_node)
     gated.release()
     assert cluster.zktui("resume", "--yes").code == 0
-
-    run_id = read_state(api)["run"]
-    listing, report = release("runs"), release("runs", run_id)
-    assert (listing.code, listing.err, report.code, report.err) == (0, "", 0, ""), (listing, report)
-    assert "done" in next(line for line in listing.out.splitlines() if run_id in line).split()
-    assert empty_node.name in report.out
+    assert_reports_done(release, api, empty_node)
     assert_can_start(release, empty_node)
 
 
+@pytest.mark.parametrize("commit", [RELEASE_WITHOUT_EXEC])
 @pytest.mark.parametrize(
     "options", [("--exec", "exit 7"), ("--until", "rebooted", "--hold-timeout", "1s")], ids=" ".join
 )
@@ -76,7 +115,8 @@ def test_release_refuses_failed_run_and_starts_after_it_is_aborted(
     assert_can_start(release, empty_node)
 
 
-def test_release_resumes_run_without_these_options(
+@pytest.mark.parametrize("commit", VERSIONS)
+def test_release_resumes_run_without_exec_or_until(
     release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode
 ) -> None:
     version = api.get(LEASES_PATH)["metadata"]["resourceVersion"]

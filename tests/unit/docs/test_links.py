@@ -44,7 +44,8 @@ def test_readme_links_to_every_page_of_the_manual() -> None:
 
 
 def test_changelog_has_the_current_version() -> None:
-    assert re.search(rf"^## {re.escape(__version__)} ", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
+    newest = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)[0]
+    assert newest == ("Unreleased" if ".dev" in __version__ else __version__)
 
 
 def test_sdist_has_what_the_docs_and_tests_need() -> None:

@@ -1,0 +1,133 @@
+"""Checks that the --exec runs that 0.2.0 left are found and resumed, on a simulated cluster."""
+
+import json
+import shutil
+
+import pytest
+from msgspec.structs import replace
+
+from tests.golden.samples import STORED_CLUSTER, V0_2, read_object
+from tests.unit.maintenance.engine.helpers import wait_for_run_end
+from tests.unit.maintenance.engine.work_helpers import advance_time, is_cordoned, make_work_harness
+from tests.unit.maintenance.sim.controllers import EPOCH
+from zktui.cli.handlers.runs import RunsRequest, show_runs
+from zktui.cli.handlers.unfinished import UnfinishedOverview
+from zktui.cli.handlers.where import build_overview_document
+from zktui.clients.kube.api.resources import LEASES, NODES
+from zktui.core.interfaces.clock import SystemClock
+from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.run import STATE_ANNOTATION, RunStatus
+from zktui.maintenance.state.exec_process import ShellLauncher
+
+HOLDER = "operator@workstation/1"
+WORDING_KEYS = ("next", "byHand")
+
+
+def restore_cluster(name, tmp_path):
+    """Return a harness on the run's own machine, with the stored state folder, Lease and nodes.
+
+    The simulation chooses the UIDs of its StatefulSet and pods, so they replace the stored ones in the copies.
+    """
+    folder = shutil.copytree(V0_2 / f"state-{name}/zktui", tmp_path / "zktui")
+    lease = read_object(LEASES, V0_2 / f"cluster/lease-{name}.json")
+    state = json.loads(lease.annotations[STATE_ANNOTATION])
+    harness = make_work_harness(folder)
+    harness.service = harness.create_service(folder, harness.launcher, HOLDER)
+    world = harness.world
+    world.clock_offset = lease.renewed_at + 60 - EPOCH
+
+    for stored in state["nodes"]:
+        world.nodes[stored["node"]].uid = stored["uid"]
+    drained = state["nodes"][0]
+    node = world.nodes[drained["node"]]
+    if drained.get("cordoned"):
+        stored = read_object(NODES, V0_2 / f"cluster/node-{name}.json")
+        node.unschedulable, node.annotations, node.info = stored.unschedulable, dict(stored.annotations), stored.info
+        node.cordoned_by_engine = True
+    (moved,) = drained["pods"]
+    for member, place in {moved["pod"]: moved["on"], "zk-1": "node-4"}.items():
+        world.find_pod(member).node = place
+    for pod in [pod for pod in world.pods.values() if pod.node == node.name]:
+        del world.pods[pod.uid]
+
+    def replace_uids(text):
+        text = text.replace(state["ensembles"][0][2], world.get_statefulset().uid)
+        return text.replace(moved["successor"], world.find_pod(moved["pod"]).uid)
+
+    for journal in folder.glob("runs/*.jsonl"):
+        journal.write_text(replace_uids(journal.read_text("utf-8")), "utf-8")
+    annotations = {key: replace_uids(value) for key, value in lease.annotations.items()}
+    world.leases[lease.namespace] = replace(lease, annotations=annotations)
+    return harness
+
+
+def reboot(harness, name):
+    node = harness.world.nodes[name]
+    node.info = replace(node.info, boot_id="rebooted")
+
+
+async def resume(harness):
+    (run,) = await harness.run_until_complete(harness.service.list_unfinished())
+    await harness.run_until_complete(harness.service.resume(run))
+
+
+async def assert_finishes(harness, node, capsys):
+    """Check that the run ends without another eviction, and that its report spans both releases' journals."""
+    run = await wait_for_run_end(harness)
+    assert (run.status, is_cordoned(harness, node), harness.world.evicted) == (RunStatus.DONE, False, [])
+    show_runs(harness.state_dir, RunsRequest(output="json"))
+    (listed,) = json.loads(capsys.readouterr().out)["runs"]
+    assert (listed["run"], listed["status"], listed["problem"], listed["cordoned"]) == (run.id, "done", None, [])
+    assert (len(listed["journals"]), listed["membersMoved"]) == (2, 1)
+
+
+@pytest.mark.parametrize(("name", "count"), [("exec-killed", 1), ("exec-failed", 1), ("exec-stopped", 0)])
+async def test_unfinished_runs_are_those_that_the_release_listed(name, count, tmp_path):
+    harness = restore_cluster(name, tmp_path)
+    runs = await harness.run_until_complete(harness.service.list_unfinished())
+    actual = build_overview_document(UnfinishedOverview(STORED_CLUSTER, runs))["runs"]
+    printed = json.loads((V0_2 / f"printed/{name}.where.json").read_text("utf-8"))["runs"]
+    assert len(actual) == count
+    for found, stored in zip(actual, printed, strict=True):
+        keys = stored.keys() - WORDING_KEYS
+        assert {key: found[key] for key in keys} == {key: stored[key] for key in keys}
+
+
+async def test_killed_run_waits_for_the_reboot_and_does_not_repeat_the_command(tmp_path, capsys):
+    harness = restore_cluster("exec-killed", tmp_path)
+    await resume(harness)
+    await advance_time(harness)
+    assert is_cordoned(harness, "node-2")
+    reboot(harness, "node-2")
+    await assert_finishes(harness, "node-2", capsys)
+    assert not harness.launcher.processes
+
+
+async def test_failed_run_retries_the_stored_command(tmp_path, capsys):
+    harness = restore_cluster("exec-failed", tmp_path)
+
+    async def patch_node(name):
+        reboot(harness, name)
+        return 0
+
+    harness.launcher.script = patch_node
+    await resume(harness)
+    await assert_finishes(harness, "node-1", capsys)
+    started = {attempt: process.line for attempt, process in harness.launcher.processes.items()}
+    assert started == {("node-1", 2): "./patch-node.sh node-1"}
+
+
+@pytest.mark.parametrize(
+    ("name", "run", "node", "status", "exit_code", "last_lines"),
+    [
+        ("exec-killed", "20261227-132100-d875", "node-2", ExecStatus.UNKNOWN, None, []),
+        ("exec-failed", "20261227-132155-fc00", "node-1", ExecStatus.FAILED, 7, ["error: no space left on device"]),
+        ("exec-stopped", "20261227-132229-d238", "node-2", ExecStatus.SUCCEEDED, 0, ["rebooting node-2"]),
+    ],
+)
+async def test_command_output_and_exit_code(name, run, node, status, exit_code, last_lines, tmp_path):
+    folder = shutil.copytree(V0_2 / f"state-{name}/zktui", tmp_path / "zktui")
+    lines = []
+    result = await ShellLauncher(folder, STORED_CLUSTER.context, SystemClock()).attach(run, node, 1).wait(lines.extend)
+    assert (result.status, result.exit_code) == (status, exit_code)
+    assert lines == [f"upgrading {node}", "warning: 2 packages were kept back", *last_lines]
