@@ -21,8 +21,9 @@ from tests.unit.operations.drills.fakes import DrillHarness
 from tests.unit.operations.drills.test_storage_drill import _interrupt_drill
 from tests.unit.operations.drills.test_storage_drill import run_drill as run_storage_drill
 from zktui.cli.commands.maintain import build_request
-from zktui.cli.handlers.maintain import _RunFollower, resolve_options
+from zktui.cli.handlers.maintain import resolve_options
 from zktui.cli.handlers.plan_json import plan_to_json
+from zktui.cli.handlers.run_follower import RunFollower
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.merge_groups import merge_owner_groups
@@ -73,7 +74,7 @@ async def test_maintenance(tmp_path, capsys):
     lines = describe_documents("plan", [plan_to_json(plan), plan_to_json(make_review_plan(FindingLevel.STOP))])
     engine = harness.service.start(plan, "new kernel")
     harness.probes[0].summary = PROBE_SUMMARY
-    await harness.run_until_complete(_RunFollower(engine, jsonl=True).follow())
+    await harness.run_until_complete(RunFollower(engine, jsonl=True).follow())
     *events, result = parse_documents(capsys.readouterr().out)
     assert events == json.loads(json.dumps([to_json(event) for event in engine.journal.events]))
     lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
@@ -96,9 +97,13 @@ async def test_maintenance_with_work(tmp_path, capsys):
 
 
 def test_journal_lines_of_runs_with_faults():
-    """Fixed schedules of faults, takeovers and operator commands reach the rare kinds of lines."""
+    """Fixed schedules of faults, takeovers and operator commands reach the rare kinds of lines.
+
+    A change of the engine can send a schedule another way. If that loses a line, add a seed that reaches it.
+    """
     operators = {}
-    for mix, seeds in ((DIRECTED, range(10)), ("stormy", range(20)), ("worst", range(10))):
+    schedules = {DIRECTED: range(10), "stormy": (*range(20), 23, 57, 76), "worst": (*range(10), 23, 51)}
+    for mix, seeds in schedules.items():
         for seed in seeds:
             simulation = make_schedule(mix, seed)
             simulation.checker.on_step = lambda operator, *_: operators.setdefault(id(operator), operator)

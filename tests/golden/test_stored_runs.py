@@ -8,7 +8,14 @@ from msgspec.structs import replace
 
 from tests.golden.samples import STORED_CLUSTER, V0_2, read_object
 from tests.unit.maintenance.engine.helpers import wait_for_run_end
-from tests.unit.maintenance.engine.work_helpers import advance_time, is_cordoned, make_work_harness
+from tests.unit.maintenance.engine.work_helpers import (
+    advance_time,
+    is_cordoned,
+    list_started,
+    make_work_harness,
+    read_record,
+    resume_by_id,
+)
 from tests.unit.maintenance.sim.controllers import EPOCH
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.cli.handlers.unfinished import UnfinishedOverview
@@ -20,7 +27,7 @@ from zktui.maintenance.model.run import STATE_ANNOTATION, RunStatus
 from zktui.maintenance.state.exec_process import ShellLauncher
 
 HOLDER = "operator@workstation/1"
-WORDING_KEYS = ("next", "byHand")
+WORDING_KEYS = ("message", "next", "byHand")
 
 
 def restore_cluster(name, tmp_path):
@@ -47,8 +54,8 @@ def restore_cluster(name, tmp_path):
     (moved,) = drained["pods"]
     for member, place in {moved["pod"]: moved["on"], "zk-1": "node-4"}.items():
         world.find_pod(member).node = place
-    for pod in [pod for pod in world.pods.values() if pod.node == node.name]:
-        del world.pods[pod.uid]
+    for pod in [pod for pod in world.pods.values() if pod.node == node.name or not pod.name.startswith("zk-")]:
+        del world.pods[pod.uid]  # the stored cluster had no other workloads
 
     def replace_uids(text):
         text = text.replace(state["ensembles"][0][2], world.get_statefulset().uid)
@@ -64,6 +71,14 @@ def restore_cluster(name, tmp_path):
 def reboot(harness, name):
     node = harness.world.nodes[name]
     node.info = replace(node.info, boot_id="rebooted")
+
+
+def reboot_on_command(harness):
+    async def patch_node(name):
+        reboot(harness, name)
+        return 0
+
+    harness.launcher.script = patch_node
 
 
 async def resume(harness):
@@ -105,12 +120,7 @@ async def test_killed_run_waits_for_the_reboot_and_does_not_repeat_the_command(t
 
 async def test_failed_run_retries_the_stored_command(tmp_path, capsys):
     harness = restore_cluster("exec-failed", tmp_path)
-
-    async def patch_node(name):
-        reboot(harness, name)
-        return 0
-
-    harness.launcher.script = patch_node
+    reboot_on_command(harness)
     await resume(harness)
     await assert_finishes(harness, "node-1", capsys)
     started = {attempt: process.line for attempt, process in harness.launcher.processes.items()}
@@ -131,3 +141,12 @@ async def test_command_output_and_exit_code(name, run, node, status, exit_code, 
     result = await ShellLauncher(folder, STORED_CLUSTER.context, SystemClock()).attach(run, node, 1).wait(lines.extend)
     assert (result.status, result.exit_code) == (status, exit_code)
     assert lines == [f"upgrading {node}", "warning: 2 packages were kept back", *last_lines]
+
+
+async def test_run_stopped_between_two_nodes_continues_by_its_id(tmp_path):
+    harness = restore_cluster("exec-stopped", tmp_path)
+    reboot_on_command(harness)
+    record = read_record(harness)
+    _, remaining = (node["node"] for node in record["nodes"])
+    await resume_by_id(harness, record["run"])
+    assert ((await wait_for_run_end(harness)).status, list_started(harness)) == (RunStatus.DONE, [remaining])

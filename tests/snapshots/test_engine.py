@@ -16,7 +16,7 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.cli.handlers.maintain import format_status
+from zktui.cli.handlers.run_follower import format_status
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus

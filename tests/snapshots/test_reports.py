@@ -23,6 +23,7 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.timestamps import format_log_stamp
+from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, Options, PodRun, PodStep, RunStatus, UnfinishedRun
 from zktui.maintenance.report.blind_spots import BlindSpot
 from zktui.maintenance.report.markdown import to_markdown
@@ -205,7 +206,17 @@ def test_unfinished_run_output(snapshot):
 
 def test_markdown_report(snapshot):
     report = make_past_run(GKE.nodes[:2], RUN_ID).report
-    assert to_markdown(replace(report, status="aborted", message="Aborted.", cordoned=GKE.nodes[:1])) == snapshot
+    assert (
+        to_markdown(
+            replace(
+                report,
+                status="aborted",
+                message="Aborted.",
+                outcome=RunOutcome("", cordoned=GKE.nodes[:1], is_resumable=True),
+            )
+        )
+        == snapshot
+    )
 
 
 @pytest.mark.parametrize(("state", "run"), [("state", "20261225-224025-eac9"), ("state-unfinished", "")])

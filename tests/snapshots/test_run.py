@@ -46,6 +46,7 @@ SCENES = {
     "exec": (work_states.STATES["running"], {}),
     "aborted": (run_states.STATES["aborted"], {}),
     "done": (run_states.STATES["done"], {}),
+    "degraded": (run_states.STATES["degraded"], {0: DOWN}),
     "quorum-lost": (run_states.STATES["scheduled"], {0: DOWN, 1: LOOKING}),
 }
 

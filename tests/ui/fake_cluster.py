@@ -80,7 +80,7 @@ class FakeCluster:
     ) -> Reply[tuple[Pod, ...]]:
         return self._succeed(tuple(p for p in self._world.store.get_view().pods if p.namespace == namespace))
 
-    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
         return self._succeed(tuple(p for p in self._world.store.get_view().pods if p.node == node))
 
     async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:

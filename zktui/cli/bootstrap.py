@@ -199,7 +199,7 @@ async def _finish_active_run(session: Session, *, unattended: bool) -> int:
     from zktui.cli.handlers.maintain import attach_to_run, detach_from_run
 
     if unattended:
-        return await detach_from_run(session.maintenance, engine.run)
+        return await detach_from_run(session.maintenance, engine)
     return await attach_to_run(engine)
 
 

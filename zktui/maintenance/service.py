@@ -43,7 +43,9 @@ from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.preflight import should_read_again
 from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON, add_work_findings
+from zktui.maintenance.resume.from_journals import list_last_records
 from zktui.maintenance.resume.from_leases import LeasedRun, LeaseObserver, needs_attention, to_unfinished_run
+from zktui.maintenance.resume.stopped_runs import can_be_continued, check_repeated_nodes
 from zktui.maintenance.resume.takeover import RunLoader, require_takeover_allowed
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
 from zktui.maintenance.snapshot.certificates import check_certificates
@@ -150,6 +152,7 @@ class MaintenanceService:
         reviewed = add_work_findings(reviewed, snapshot, ensembles, can_exec=self.can_exec)
         leftovers = (
             *self._check_unfinished_runs(snapshot, reviewed),
+            *self._check_stopped_runs(snapshot, reviewed),
             *check_out_of_service(snapshot.nodes.value or ()),
         )
         certificates = await self._check_certificates(snapshot, reviewed, ensembles)
@@ -186,6 +189,12 @@ class MaintenanceService:
             if text:
                 command = command_hints.format_zktui("where", namespace=namespace)
                 yield Finding(FindingLevel.STOP, text, command, "unfinished", command=command)
+
+    def _check_stopped_runs(self, snapshot: ClusterSnapshot, plan: Plan) -> Iterator[Finding]:
+        if plan.options.exec is not None:
+            leases = [observation.value for observation in snapshot.leases.values() if observation.value is not None]
+            local = list_last_records(self._folder)
+            yield from check_repeated_nodes(plan, leases, local, snapshot.nodes.value)
 
     async def select_nodes(
         self, selector: str = "", *, ensemble_nodes: bool = False, ensemble: EnsembleKey | None = None
@@ -233,16 +242,26 @@ class MaintenanceService:
         The sources are the Leases of all known ensembles and the local journals. Only repeated calls can detect that a
         Lease has expired, which makes another holder's run `free`.
         """
-        selectors = {e.key: str(e.ensemble.statefulset.selector or "") for e in self._view().ensembles}
-        runs = await self._lease_observer.find_runs({key.namespace for key in selectors})
-        shown = [leased for leased in runs if needs_attention(leased) and not self._is_in_progress(leased.run_id)]
+        runs = await self._lease_observer.find_runs(self._list_namespaces())
         return tuple(
-            to_unfinished_run(leased, self._lease_observer.get_takeover_status(leased), selectors) for leased in shown
+            self._summarize(run) for run in runs if needs_attention(run) and not self._is_in_progress(run.run_id)
         )
+
+    async def find_stopped(self, run_id: str) -> UnfinishedRun | None:
+        """Return a run that can be continued, although `list_unfinished` ignores it for lack of a cordon."""
+        run = await self._lease_observer.find_run(run_id, self._list_namespaces())
+        return self._summarize(run) if run is not None and run.record and can_be_continued(run.record) else None
+
+    def _list_namespaces(self) -> set[str]:
+        return {e.key.namespace for e in self._view().ensembles}
+
+    def _summarize(self, run: LeasedRun) -> UnfinishedRun:
+        selectors = {e.key: str(e.ensemble.statefulset.selector or "") for e in self._view().ensembles}
+        return to_unfinished_run(run, self._lease_observer.get_takeover_status(run), selectors)
 
     @property
     def read_failures(self) -> tuple[ReadFailure, ...]:
-        """The failed reads of the last `list_unfinished`. If there are any, its result may be incomplete."""
+        """The failed reads of the last search for runs. If there are any, its result may be incomplete."""
         return self._lease_observer.read_failures
 
     async def resume(
@@ -278,12 +297,20 @@ class MaintenanceService:
                 self._cluster, self._members, self._clock, journal, ensembles, action, confirmation, self.holder
             )
 
-    async def set_cordon(self, node: Node, *, unschedulable: bool) -> str:
+    async def set_cordon(self, node: Node, *, unschedulable: bool, only_run_id: str = "") -> str:
         """Cordon or uncordon this node outside a run, and return a one-sentence summary. Raises like `remediate`."""
         self._require_can_change()
-        namespaces = {e.ensemble.namespace for e in self._view().ensembles}
+        namespaces = self._list_namespaces()
         with closing(self._open_action_journal()) as journal:
-            return await set_cordon(self._cluster, self._clock, journal, node, namespaces, unschedulable=unschedulable)
+            return await set_cordon(
+                self._cluster,
+                self._clock,
+                journal,
+                node,
+                namespaces,
+                unschedulable=unschedulable,
+                only_run_id=only_run_id,
+            )
 
     def _open_action_journal(self) -> FileJournal:
         """Open a journal for a change outside a run."""
@@ -300,8 +327,7 @@ class MaintenanceService:
 
     async def _find_for_takeover(self, run: UnfinishedRun, confirmation: str) -> LeasedRun:
         self._require_can_change()
-        runs = await self._lease_observer.find_runs({run.namespace})
-        match = next((leased for leased in runs if leased.run_id == run.run_id), None)
+        match = await self._lease_observer.find_run(run.run_id, {run.namespace})
         if match is None and self._lease_observer.read_failures:
             text = f"Cannot check whether run {run.run_id} can be resumed: {self._lease_observer.read_failures[0]}."
             raise RunStartError(text, "Nothing was changed. Try again.")

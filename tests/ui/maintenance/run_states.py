@@ -14,6 +14,7 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.node_work import ExecOutput
+from zktui.maintenance.model.outcome import EnsembleCondition, RunOutcome, UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import (
     POWERED_OFF_CONFIRMATION,
     Action,
@@ -393,7 +394,40 @@ def make_hold_run(*, unschedulable: bool = False) -> Run:
     return replace(run, nodes=(run.nodes[0], replace(run.nodes[1], note=note), *run.nodes[2:]))
 
 
+HEALTHY = EnsembleCondition("zk", "3/3 up, leader zk-1")
+
+
+def add_outcome(run: Run, condition: EnsembleCondition = HEALTHY) -> Run:
+    remaining = tuple(node.name for node in run.nodes if not node.step.is_finished)
+    outcome = RunOutcome(
+        run.message,
+        finished=tuple(node.name for node in run.nodes if node.is_maintained),
+        remaining=remaining,
+        cordoned=run.cordoned,
+        ensembles=(condition,),
+        unplanned=run.unplanned,
+        is_degraded=condition.is_degraded and run.status is RunStatus.DONE,
+        is_resumable=bool(remaining),
+        namespace="default",
+    )
+    return replace(run, outcome=outcome)
+
+
 def make_ended_run(status: RunStatus) -> Run:
+    return add_outcome(_make_last_state(status))
+
+
+def make_degraded_run() -> Run:
+    """Return a run that finished all nodes, but lost quorum on the way and ends with a member down."""
+    unplanned = (
+        UnplannedEvent(UnplannedKind.OUTAGE, "zk", count=1, seconds=50.0),
+        UnplannedEvent(UnplannedKind.MEMBER_DOWN, names=("zk-0",)),
+    )
+    condition = EnsembleCondition("zk", "2/3 up, leader zk-1; not up: zk-0", is_degraded=True)
+    return add_outcome(replace(_make_last_state(RunStatus.DONE), unplanned=unplanned), condition)
+
+
+def _make_last_state(status: RunStatus) -> Run:
     if status is RunStatus.DONE:
         verified = NodeRun(
             "node-3",
@@ -475,6 +509,7 @@ STATES: dict[str, Callable[[], Run]] = {
     "pausing": lambda: replace(STATES["evict"](), pausing=True),
     "aborting": lambda: replace(STATES["evict"](), aborting=True),
     "done": lambda: make_ended_run(RunStatus.DONE),
+    "degraded": make_degraded_run,
     "aborted": lambda: make_ended_run(RunStatus.ABORTED),
     "failed": lambda: make_ended_run(RunStatus.FAILED),
 }

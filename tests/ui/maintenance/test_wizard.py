@@ -90,7 +90,7 @@ class FakeMaintenanceService:
             raise self.selected_nodes
         return self.selected_nodes
 
-    async def set_cordon(self, node: Node, *, unschedulable: bool) -> str:
+    async def set_cordon(self, node: Node, *, unschedulable: bool, only_run_id: str = "") -> str:
         self.cordon_calls.append((node.name, unschedulable))
         if node.name in self.cordon_errors:
             raise self.cordon_errors[node.name]

@@ -69,7 +69,8 @@ def make_done_run():
         replace(run.nodes[0], work=rebooted, health=REBOOTED),
         replace(run.nodes[1], step=NodeStep.LEFT_CORDONED, cordoned_by_us=True, work=left, health=UNCHANGED),
     )
-    return replace(run, plan=replace(run.plan, options=OPTIONS), nodes=nodes, current=2, message="")
+    run = replace(run, plan=replace(run.plan, options=OPTIONS), nodes=nodes, current=2, message="")
+    return run_states.add_outcome(run)
 
 
 STATES = {

@@ -16,6 +16,7 @@ from tests.ui.maintenance.driver import SMALL, WIDE
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
+from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun
 from zktui.maintenance.report.model import (
@@ -89,7 +90,7 @@ UNATTENDED_RUN = replace(
         REPORT,
         status=STATUS_UNATTENDED,
         message="The program ended before the run did.",
-        cordoned=("node-3",),
+        outcome=RunOutcome("", cordoned=("node-3",)),
         parts=2,
         resume_count=1,
         outages=(),

@@ -33,6 +33,10 @@ REPORT = "maintenance/report/test_report.py"
 QUORUM = "core/zookeeper/test_quorum.py"
 PDB = "core/kube/test_pdb.py"
 LIVE = "clients/zookeeper/status/test_live.py"
+EXEC_STEPS = "maintenance/engine/test_exec_steps.py"
+OUTCOME = "maintenance/engine/test_outcome.py"
+STOPPED_RUNS = "maintenance/resume/test_stopped_runs.py"
+ADVICE_TEST = "maintenance/schedules/test_advice.py::test_following_the_advice_is_safe_and_completes_the_run"
 REPLY_TABLE_TEST = f"{EVICTION_RESULT}::test_classify_reply_maps_each_reply_to_outcome"
 
 EVIDENCE_RULES = (
@@ -446,6 +450,29 @@ RUN_RULES = (
         "A takeover from another machine needs an expired Lease and the typed run ID.",
         f"{FROM_LEASES}::test_remote_takeover_needs_lease_expiry_and_confirmation",
         "/scenarios/test_resume.py::test_takeover_from_another_machine_requires_run_id",
+    ),
+    make_rule(
+        "The `--exec` command runs only on a node that is drained at that moment, under the run's own cordon.",
+        f"{EXEC_STEPS}::test_pod_that_only_an_uncached_list_shows_is_evicted_before_the_next_attempt",
+        f"{EXEC_STEPS}::test_replacement_that_tolerates_the_cordon_is_named_and_stays",
+        f"{EXEC_STEPS}::test_resume_neither_uses_nor_lifts_a_later_cordon_of_someone_else",
+        ADVICE_TEST,
+    ),
+    make_rule(
+        "A stopped run can be continued, and skips the nodes that it or a later run has finished.",
+        f"{STOPPED_RUNS}::test_stopped_run_continues_with_its_remaining_nodes",
+        f"{STOPPED_RUNS}::test_resume_skips_what_a_later_run_has_finished",
+        ADVICE_TEST,
+    ),
+    make_rule(
+        "Without a terminal, a pause ends when its cause is gone, or at `--timeout`.",
+        "maintenance/engine/test_pause.py::test_pause_without_a_terminal_ends_with_its_cause",
+        "maintenance/engine/test_pause.py::test_timeout_ends_a_pause_without_a_terminal",
+    ),
+    make_rule(
+        "The outcome names unplanned events. A run that leaves an ensemble degraded exits with 3.",
+        f"{OUTCOME}::test_lost_quorum_and_a_member_that_stays_down_are_named_and_exit_with_3",
+        f"{OUTCOME}::test_member_that_waits_for_a_node_left_cordoned_does_not_count",
     ),
 )
 

@@ -36,13 +36,18 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument(
         "--hold-timeout", type=parse_duration, metavar="DURATION", help="override the run's --hold-timeout"
     )
+    parser.add_argument("--timeout", type=parse_duration, metavar="DURATION", help="override the run's --timeout")
 
 
 def add_takeover_flags(parser: Parser, hold_help: str) -> None:
     """Add the flags that `zktui abort` shares."""
     add_global_flags(parser)
     parser.add_argument(
-        "run", nargs="?", default="", metavar="RUN", help="run ID; required if several runs are unfinished"
+        "run",
+        nargs="?",
+        default="",
+        metavar="RUN",
+        help="run ID; required if several runs are unfinished, or if the run stopped with no node cordoned",
     )
     parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose Lease has expired")
     parser.add_argument("-y", "--yes", action="store_true", help="skip the confirmation prompt")
@@ -67,7 +72,9 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
         confirmation=args.take_over,
         abort=abort,
         yes=args.yes,
-        changes=OptionChanges() if abort else OptionChanges(args.hold, args.exec, args.until, args.hold_timeout),
+        changes=OptionChanges()
+        if abort
+        else OptionChanges(args.hold, args.exec, args.until, args.hold_timeout, args.timeout),
         output=args.output,
     )
     return run_with_session(settings, lambda session: run_resume(session, request))

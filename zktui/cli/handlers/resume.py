@@ -13,7 +13,7 @@ from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.maintain import follow_run
 from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.select_ensemble import filter_runs
-from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
+from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
 from zktui.core import command_hints
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.options import OptionChanges
@@ -23,16 +23,12 @@ from zktui.maintenance.resume.document import (
     build_resume_confirmation,
     build_unfinished_document,
     get_owner,
-    list_members_up,
 )
 from zktui.maintenance.resume.takeover import PERMISSION_HINT, describe_active_run, require_command
 from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
 from zktui.util.text import format_duration, sanitize, summarize_names
-
-LEASE_POLL_INTERVAL = 1.0
-"""Seconds between reads of a Lease while waiting for it to expire."""
 
 
 class ResumeRequest(Struct, frozen=True):
@@ -55,9 +51,15 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
     Return the exit code. Raises ZktuiError.
     """
     overview = await read_overview(session)
-    if not overview.runs or (request.run and all(candidate.run_id != request.run for candidate in overview.runs)):
+    runs = overview.runs
+    if request.run and all(candidate.run_id != request.run for candidate in runs):
+        stopped = await session.maintenance.find_stopped(request.run)
+        runs = (stopped,) if stopped is not None else ()
+        failures = (*overview.read_failures, *session.maintenance.read_failures)
+        overview = replace(overview, read_failures=tuple(dict.fromkeys(failures)))
+    if not runs:
         _check_absent_run(overview, request)
-    run = select_run(filter_runs(session, overview.runs, request.run, "abort" if request.abort else "resume"), request)
+    run = select_run(filter_runs(session, runs, request.run, "abort" if request.abort else "resume"), request)
     if run is None:
         report = echo if request.output == "text" else warn
         report(f"No unfinished runs in context {sanitize(session.context.context)}.")
@@ -79,7 +81,7 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         raise UsageError(error.message, error.hint) from error
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
-    code = await follow_run(engine, jsonl=request.output != "text", suggest_resume=not request.abort)
+    code = await follow_run(engine, jsonl=request.output != "text")
     aborted = request.abort and engine.run.status is RunStatus.ABORTED
     return EXIT_OK if aborted else code
 
@@ -89,9 +91,8 @@ def _print_run(session: Session, run: UnfinishedRun, request: ResumeRequest) -> 
     options = request.changes.apply(run.options)
     if options != run.options:  # the next step was derived from the recorded options
         run = replace(run, options=options, next_step="Continue the run with the changed options.")
-    members_up = list_members_up(run, session.store.get_view())
     details = build_unfinished_document(
-        replace(run, next_step=""), session.clock.timestamp(), members_up, with_actions=False
+        replace(run, next_step=""), session.clock.timestamp(), session.store.get_view(), with_actions=False
     )
     confirmation = build_discard_confirmation(run) if request.abort else build_resume_confirmation(run)
     echo(format_document((*details, *confirmation)))

@@ -8,11 +8,10 @@ from msgspec import Struct
 
 from zktui.cli.handlers.console import discard_pending_input, is_interactive, read_line
 from zktui.cli.handlers.output import echo, warn
-from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
 from zktui.maintenance.model.run import CommandKind, Run, RunCommand, RunStatus
-from zktui.util.text import sanitize
+from zktui.util.text import format_duration, sanitize
 
 _CHOICE_TEXTS = {
     WorkChoice.RETRY: "Run the command again",
@@ -88,8 +87,9 @@ async def _ask(engine: Engine, prompt: RunPrompt) -> None:
     if is_interactive():
         await _read_answers(engine, prompt)
     elif engine.run.status is RunStatus.PAUSED:
-        next_command = command_hints.format_zktui("resume") if engine.run.cordoned else "the same command again"
-        warn(f"The run is paused and cannot be resumed without a terminal. Stop it (SIGTERM), then run {next_command}.")
+        limit = engine.run.plan.options.timeout
+        ending = f"ends after {format_duration(limit)} (--timeout)" if limit > 0 else "waits until it gets SIGTERM"
+        warn(f"The run is paused without a terminal. It continues when the cause is gone, and otherwise {ending}.")
     if prompt.fallback is not None and find_prompt(engine.run) == prompt:
         engine.send_command(prompt.fallback)
 
@@ -100,6 +100,7 @@ async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
     while find_prompt(engine.run) == prompt:
         echo("\n".join(("", sanitize(prompt.text), *prompt.menu)))
         if (line := await read_line()) is None:
+            engine.continue_without_terminal()
             return
         if (command := prompt.answers.get(line.strip()) or prompt.answers.get("")) is not None:
             engine.send_command(command)

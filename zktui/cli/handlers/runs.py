@@ -12,6 +12,7 @@ from msgspec import Struct
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core.kube.unstructured import get_strings
+from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.archive import PastRun, list_runs, select_past_run
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
@@ -78,7 +79,8 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
             _from_report(lambda report: format_duration(report.ended_at - report.started_at)),
             align_right=True,
         ),
-        TextColumn("STATUS", lambda run: run.status),
+        TextColumn("STATUS", _format_status),
+        TextColumn("FINISHED", _from_report(_format_progress), align_right=True),
         TextColumn("MOVED", _from_report(lambda report: str(len(report.member_moves))), align_right=True),
         TextColumn("ELECTIONS", _from_report(lambda report: str(len(report.elections))), align_right=True),
         TextColumn("CORDONED", _from_report(lambda report: _format_nodes(report.cordoned))),
@@ -90,6 +92,14 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
 def _from_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRun], str]:
     """Wrap `format_cell` so that a run whose report cannot be read has an empty cell."""
     return lambda run: "" if run.report is None else format_cell(run.report)
+
+
+def _format_status(run: PastRun) -> str:
+    return f"{run.status},degraded" if run.report is not None and run.report.outcome.is_degraded else run.status
+
+
+def _format_progress(report: RunReport) -> str:
+    return f"{len(report.outcome.finished)}/{len(get_strings(report.plan, 'nodes'))}"
 
 
 def _format_nodes(names: Sequence[str]) -> str:
@@ -117,7 +127,7 @@ def _encode_run(run: PastRun) -> dict[str, JsonValue]:
         "nodes": [*get_strings(report.plan, "nodes")] if report else [],
         "membersMoved": len(report.member_moves) if report else None,
         "electionsSeen": len(report.elections) if report else None,
-        "cordoned": [*report.cordoned] if report else [],
+        **(report.outcome if report else RunOutcome("")).to_json(),
         "message": report.message if report else None,
         "problem": run.problem or None,
         "journals": [str(path) for path in run.paths],

@@ -17,6 +17,9 @@ from zktui.operations.drills.storage_recovery import DrillRecovery, list_other_c
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
 
+LEASE_POLL_INTERVAL = 1.0
+"""Seconds between reads of a Lease while watching whether its holder renews it."""
+
 
 class UnfinishedOverview(Struct, frozen=True):
     context: ClusterContext

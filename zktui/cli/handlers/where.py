@@ -5,17 +5,24 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
-from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
+from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
 from zktui.core.cache.view import ClusterView
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, UnfinishedRun
-from zktui.maintenance.resume.document import build_journaled_document, build_unfinished_document, list_members_up
+from zktui.maintenance.model.run import JsonValue, UnfinishedRun
+from zktui.maintenance.resume.document import (
+    SILENCE_SECONDS,
+    build_journaled_document,
+    build_unfinished_document,
+    get_owner,
+    seems_active,
+)
 from zktui.maintenance.resume.from_journals import JournaledRun
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
 from zktui.session import Session
-from zktui.util.text import sanitize
+from zktui.util.text import format_duration, sanitize, summarize_names
 
 Document = dict[str, JsonValue]
 
@@ -26,8 +33,25 @@ async def run_where(session: Session, output: str = "text") -> int:
     if output == "json":
         echo_json(build_overview_document(overview), indent=2)
     else:
+        overview = await _watch_leases(session, overview)
         echo(format_overview(overview, session.clock.timestamp(), session.store.get_view()))
     return overview.exit_code
+
+
+async def _watch_leases(session: Session, overview: UnfinishedOverview) -> UnfinishedOverview:
+    """Wait until the owner of each other machine's run renews its Lease or misses a renewal. One read cannot tell."""
+    clock = session.clock
+    unknown = {r.run_id: r for r in overview.runs if r.wait is not None and seems_active(r, clock.timestamp())}
+    if not unknown:
+        return overview
+    owners = summarize_names(map(get_owner, unknown.values()))
+    warn(sanitize(f"Checking for up to {format_duration(SILENCE_SECONDS)} whether {owners} is still active…"))
+    deadline = clock.now() + SILENCE_SECONDS
+    while unknown and clock.now() <= deadline:
+        await clock.sleep(LEASE_POLL_INTERVAL)
+        latest = await session.maintenance.list_unfinished()
+        unknown = {r.run_id: r for r in latest if r.run_id in unknown and r.renewed == unknown[r.run_id].renewed}
+    return await read_overview(session)
 
 
 def format_overview(overview: UnfinishedOverview, timestamp: float, view: ClusterView | None = None) -> str:
@@ -35,8 +59,7 @@ def format_overview(overview: UnfinishedOverview, timestamp: float, view: Cluste
     blocks = [f"context {sanitize(overview.context.context)}"]
     blocks += [format_unfinished_drill(drill) for drill in overview.drills]
     for run in overview.runs:
-        members_up = list_members_up(run, view) if view is not None else ()
-        blocks.append(format_document(build_unfinished_document(run, timestamp, members_up)))
+        blocks.append(format_document(build_unfinished_document(run, timestamp, view)))
     for journal_run in overview.journal_runs:
         document = build_journaled_document(journal_run, timestamp, can_forget=not journal_run.in_this_cluster)
         blocks.append(format_document(document))
@@ -106,7 +129,7 @@ def _build_drill_document(drill: DrillRecovery) -> Document:
 
 
 def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
-    run_id = node.annotations.get(RUN_ANNOTATION, "")
+    run_id = get_cordon_run_id(node)
     if not run_id:
         return "not zktui"
     if any(run.run_id == run_id for run in (*overview.runs, *overview.journal_runs)):
@@ -125,7 +148,7 @@ def build_overview_document(overview: UnfinishedOverview) -> Document:
         "remembered": [_build_journal_run_document(run) for run in overview.journal_runs],
         "cordoned": None
         if cordoned is None
-        else [{"node": n.name, "uid": n.uid, "run": n.annotations.get(RUN_ANNOTATION)} for n in cordoned],
+        else [{"node": n.name, "uid": n.uid, "run": get_cordon_run_id(n) or None} for n in cordoned],
         "outOfService": [
             {
                 "node": outage.node,

@@ -64,7 +64,7 @@ class KubeClient(Protocol):
         """
         ...
 
-    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
         """List the pods of all namespaces that are bound to a node (field selector spec.nodeName)."""
         ...
 

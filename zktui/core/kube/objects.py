@@ -14,6 +14,8 @@ from msgspec import Struct
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.kube.overrides import NO_OVERRIDE, Override
 
+FIELD_MANAGER = "zktui"
+"""The name under which the API server records zktui's writes in `managedFields`."""
 HOSTNAME_TOPOLOGY = "kubernetes.io/hostname"
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
@@ -168,6 +170,12 @@ class PodSpec(Struct, frozen=True):
         mounts = next((c.mounts for c in (*self.containers, *self.sidecars) if c.name == container), None)
         return self.mounts if mounts is None else mounts
 
+    @property
+    def tolerates_cordon(self) -> bool:
+        """Whether the scheduler may place the pod on a cordoned node."""
+        taint = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
+        return any(toleration.tolerates(taint) for toleration in self.tolerations)
+
 
 class Pod(Struct, frozen=True):
     namespace: str
@@ -274,6 +282,8 @@ class Node(Struct, frozen=True):
     address: str = ""
     """The first InternalIP, or else the first ExternalIP."""
     provider_id: str = ""
+    cordon_managers: tuple[str, ...] = ()
+    """The field managers that own `spec.unschedulable`."""
 
 
 class DisruptionBudget(Struct, frozen=True):

@@ -6,6 +6,7 @@ Each is acknowledged immediately.
 from __future__ import annotations
 
 from zktui.maintenance.engine import evict, exec_steps, hold, node_heartbeat, node_work, remediate
+from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import ReadSnapshot
@@ -26,7 +27,7 @@ def apply_command(ctx: StepContext, command: RunCommand) -> None:
         case CommandKind.RESUME:
             _resume(ctx)
         case CommandKind.ABORT:
-            _abort(ctx)
+            _abort(ctx, command.text)
         case CommandKind.UNCORDON:
             _uncordon(ctx, command)
         case CommandKind.OVERRIDE:
@@ -50,7 +51,7 @@ def _describe_in_flight(ctx: StepContext) -> str:
 
 
 def _pause(ctx: StepContext) -> None:
-    if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing:
+    if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing or ctx.run.aborting:
         return
     ctx.record("pause", f"Paused by {ctx.user}")
     in_flight = _describe_in_flight(ctx)
@@ -61,27 +62,19 @@ def _pause(ctx: StepContext) -> None:
 
 
 def _resume(ctx: StepContext) -> None:
-    if ctx.run.status is not RunStatus.PAUSED and not ctx.run.pausing:
+    if (ctx.run.status is not RunStatus.PAUSED and not ctx.run.pausing) or ctx.run.aborting:
         return
-    ctx.record("resume", f"Resumed by {ctx.user}")
-    ctx.update_run(
-        status=RunStatus.RUNNING,
-        pausing=False,
-        message="Resumed. Refreshing the cluster state",
-        reason="",
-        reason_code="",
-    )
-    # Time spent paused does not count toward --timeout.
-    ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now))
+    resume_run(ctx, f"Resumed by {ctx.user}")
 
 
-def _abort(ctx: StepContext) -> None:
+def _abort(ctx: StepContext, signal_name: str) -> None:
     if ctx.run.aborting:
         return
     in_flight = _describe_in_flight(ctx)
-    ctx.record("abort", f"Abort requested by {ctx.user}")
+    ctx.record("abort", f"Abort requested by {signal_name or ctx.user}")
     waiting = f" after the current request ({in_flight})" if in_flight else ""
     ctx.update_run(aborting=True, pausing=False, message=f"Aborting{waiting}")
+    ctx.update_run(reason=f"Aborted by {signal_name}" if signal_name else "Aborted")
     exec_steps.stop_command(ctx)
 
 
@@ -110,10 +103,10 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
             ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
     elif command.node in ctx.run.cordoned:
         ctx.record("uncordon", f"Early uncordon of {command.node} requested by {ctx.user}")
-        ctx.update(extra_uncordon=command.node)
+        ctx.update(extra_uncordon=command.node, extra_uncordon_confirmed=False)
     elif command.node and command.confirmation == command.node:
         ctx.record("uncordon", f"Uncordon of {command.node} confirmed by {ctx.user}")
-        ctx.update(extra_uncordon=command.node)
+        ctx.update(extra_uncordon=command.node, extra_uncordon_confirmed=True)
     elif command.node:
         text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
         ctx.update_run(message=text)

@@ -69,23 +69,22 @@ def _send_cordon(ctx: StepContext, observed: Node) -> None:
     ctx.send(change, "cordon", f"Cordoning {observed.name} early, so that no member moves twice")
 
 
-def track_early_cordons(ctx: StepContext) -> None:
-    """Detect early cordons that someone else has removed. Such a node is left alone until its turn."""
+def track_other_cordons(ctx: StepContext) -> None:
+    """Disown the early cordons, and those left on request, that someone else has removed or replaced."""
     if not ctx.snapshot.nodes.is_fresh(ctx.now):
         return
     by_name = {n.name: n for n in ctx.snapshot.nodes.value or ()}
-    for later_node in ctx.run.nodes[ctx.run.current + 1 :]:
-        if later_node.cordoned_by_us and later_node.name in ctx.state.cordon_ahead_done:
-            _check_early_cordon(ctx, later_node, by_name.get(later_node.name))
+    for node in ctx.run.nodes:
+        is_confirmed = node.name in ctx.state.cordon_ahead_done or node.step.is_finished
+        if node is not ctx.run.node and node.cordoned_by_us and is_confirmed:
+            _check_other_cordon(ctx, node, by_name.get(node.name))
 
 
-def _check_early_cordon(ctx: StepContext, later_node: NodeRun, observed: Node | None) -> None:
-    if observed is None or observed.uid != later_node.uid:
-        ctx.update_named_node(later_node.name, cordoned_by_us=False)
-        ctx.note(
-            "early-cordon-node-deleted", f"{later_node.name} was deleted after its early cordon; nothing to uncordon"
-        )
-    elif not observed.unschedulable:
-        ctx.update_named_node(later_node.name, cordoned_by_us=False)
-        text = f"{later_node.name} was uncordoned by someone else. It stays schedulable until its turn"
-        ctx.note("early-cordon-removed", text)
+def _check_other_cordon(ctx: StepContext, node: NodeRun, observed: Node | None) -> None:
+    if observed is None or observed.uid != node.uid:
+        ctx.update_named_node(node.name, cordoned_by_us=False)
+        ctx.note("early-cordon-node-deleted", f"{node.name} was deleted while it was cordoned; nothing to uncordon")
+    elif get_cordon_run_id(observed) != ctx.run.id:
+        ctx.update_named_node(node.name, cordoned_by_us=False)
+        state = "It now has their cordon" if observed.unschedulable else "It stays schedulable for now"
+        ctx.note("early-cordon-removed", f"{node.name} was uncordoned by someone else. {state}")

@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.gates.exec_checks import find_exec_blocker
+from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.gates.exec_checks import check_exec
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
-from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.model.run import JsonValue, NodeStep
 from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
 from zktui.maintenance.state.work_record import EXEC_INTENT
+from zktui.util.text import summarize_names
+
+MAX_REPEATED_DRAINS = 3
 
 
 def is_start_due(state: MachineState) -> bool:
@@ -22,22 +29,41 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
     """Announce the command in the Lease, and start it after the next snapshot. Return why it cannot start, or ""."""
     command, scope, node = ctx.run.plan.options.exec, ctx.state.scope, find_node(ctx.snapshot, ctx.node.name)
     assert command is not None and command.template, "a run that needs a command is not started without one"
-    if scope is None or not scope.for_gates or not scope.uncached:
+    if scope is None or scope.allows_cached or not scope.uncached_node_pods:
         return ""  # that snapshot follows immediately
-    blocker = find_exec_blocker(ctx) or ("" if has_leases else "the run's Lease could not be renewed")
-    if blocker or node is None:
+    verdict = check_exec(ctx)
+    blocker = verdict.blocker or ("" if has_leases else "the run's Lease could not be renewed")
+    if blocker or verdict.undrained or node is None:
         ctx.update(intent=None)
+        if verdict.undrained:
+            _drain_again(ctx, verdict.undrained)
         return blocker
     ctx.update_work(boot_id=node.info.boot_id)
     if not lease_renewal.announce_intent(ctx, EXEC_INTENT, node.name):
         return ""
     attempt = work.attempts + 1
-    ctx.update(intent=None)
+    ctx.update(intent=None, repeated_drains=0)
+    for pod in verdict.tolerated:
+        text = f"{pod.namespace}/{pod.name} stays on {node.name}: it tolerates the cordon and replaces an evicted pod"
+        ctx.note("pod-tolerates-cordon", text, pod.key)
     ctx.update_node(work=NodeWork(node.info.boot_id, attempt, ExecResult(ExecStatus.RUNNING)))
     suffix = f" (attempt {attempt})" if attempt > 1 else ""
     ctx.record("exec", f"Running the command for {node.name}{suffix}", data={"attempt": attempt})
     ctx.effects.append(StartExec(command, node, attempt))
     return ""
+
+
+def _drain_again(ctx: StepContext, pods: Sequence[Pod]) -> None:
+    """Go back to the drain, unless pods keep coming, as those with a fixed `nodeName` do."""
+    name, names = ctx.node.name, summarize_names(f"{pod.namespace}/{pod.name}" for pod in pods)
+    ctx.enter_node_step(NodeStep.DRAIN)
+    ctx.update(pods_listed=False, repeated_drains=ctx.state.repeated_drains + 1)
+    if ctx.state.repeated_drains <= MAX_REPEATED_DRAINS:
+        ctx.note("not-drained", f"{name} is no longer drained: found {names}. Draining it again before its command")
+        return
+    ctx.update_run(blocked=True)
+    reason = f"New pods keep landing on {name} despite its cordon ({names}), so its command was not started"
+    fail_run(ctx, "pods-keep-landing", f"{reason}. Stop whatever creates them before you resume the run")
 
 
 def attach_to_command(ctx: StepContext) -> None:

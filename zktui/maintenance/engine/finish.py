@@ -1,4 +1,4 @@
-"""Pausing and ending a run: releasing its Leases, and reporting every node that it leaves cordoned."""
+"""Ending a run: waiting for its ensembles, recording its outcome, and releasing its Leases."""
 
 from __future__ import annotations
 
@@ -7,63 +7,90 @@ import json
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success
-from zktui.core.kube.objects import Lease
+from zktui.core.kube.objects import Lease, Pod
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.node_health import record_health
-from zktui.maintenance.model.node_work import ExecStatus
-from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.engine.outcome import build_outcome
+from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.outcome import RunOutcome
+from zktui.maintenance.model.run import STATE_ANNOTATION, NodeStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
 from zktui.maintenance.state.lease_record import build_lease_annotations
-from zktui.maintenance.state.node_annotations import format_uncordon_commands
 from zktui.maintenance.state.run_state import StepContext
 from zktui.util.text import summarize_names
 
 MAX_RELEASE_CHECKS = 3
 """The number of reads that a closing run makes for Leases whose release or last renewal got no response."""
+FINAL_QUORUM_TIMEOUT = 10.0
+"""Seconds that a completed run keeps polling until every ensemble is observed with a quorum."""
+FINAL_RECOVERY_TIMEOUT = 30.0
+"""Seconds that a completed run waits for a degraded ensemble to recover."""
+FINAL_ELECTION_TIMEOUT = 75.0
+"""Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
+_FINAL_WAIT_KEY = "the end"
 
 
-def pause_run(ctx: StepContext, code: str, reason: str, next_action: str) -> None:
-    """Pause the run until the user resumes it, and explain how to continue."""
-    message = f"{reason}. {next_action}"
-    ctx.record("pause", f"Paused. {message}", data={"code": code})
-    ctx.update_run(status=RunStatus.PAUSED, message=f"Paused. {message}", reason=message, reason_code=code)
+def complete_run(ctx: StepContext) -> None:
+    """End the run as done after a short wait for its ensembles, so that it does not end on a slow read or election."""
+    if _FINAL_WAIT_KEY not in ctx.state.wait_started:
+        ctx.start_wait(_FINAL_WAIT_KEY)
+    waited = ctx.get_wait_time(_FINAL_WAIT_KEY)
+    for ensemble, condition in zip(ctx.state.ensembles, ctx.state.conditions, strict=True):
+        if condition.has_accepted_outage:
+            continue
+        looking = [pod.name for pod in ctx.snapshot.get_member_pods(ensemble) if _is_looking(ctx, pod)]
+        if ctx.state.quorum_observations[ensemble.key].health != QuorumHealth.QUORUM and waited < FINAL_QUORUM_TIMEOUT:
+            activity = f"Confirming the quorum of {ensemble.name}"
+        elif looking and waited < FINAL_ELECTION_TIMEOUT:
+            activity = f"Waiting for {summarize_names(looking)} to find the leader"
+        elif condition.is_degraded and waited < FINAL_RECOVERY_TIMEOUT:
+            activity = f"Waiting for {condition.name} to recover: {condition.description}"
+        else:
+            continue
+        ctx.set_message(f"All nodes complete. {activity}")
+        return
+    close_run(ctx, RunStatus.DONE, _describe_completion(ctx.run))
 
 
-def fail_run(ctx: StepContext, code: str, reason: str, leftovers: str | None = None) -> None:
-    """Fail the run without undoing anything.
+def _is_looking(ctx: StepContext, pod: Pod) -> bool:
+    """Return whether the server is running but has not joined its ensemble. Members rejoin one by one."""
+    report = ctx.snapshot.reports.get(pod.uid)
+    return report is not None and report.mode is ServerMode.LOOKING and not pod.is_terminating
 
-    `leftovers` replaces the description of the cordoned nodes when they belong to another process.
-    """
-    if ctx.state.closing is None:
+
+def _describe_completion(run: Run) -> str:
+    skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and not node.finished_by]
+    incomplete = [n.name for n in run.nodes if n.work is not None and n.work.outcome is WorkOutcome.LEFT_CORDONED]
+    noun = "node" if len(run.nodes) == 1 else "nodes"
+    counts = f"Done: {len(run.nodes) - len(skipped)}/{len(run.nodes)} {noun}"
+    text = f"{counts} ({summarize_names(skipped)} skipped)" if skipped else counts
+    return f"{text}. The work on {summarize_names(incomplete)} is incomplete" if incomplete else text
+
+
+def fail_run(ctx: StepContext, code: str, reason: str) -> None:
+    """Fail the run without undoing anything."""
+    close_run(ctx, RunStatus.FAILED, reason, code)
+
+
+def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") -> None:
+    """Start to end the run, and journal its outcome."""
+    if ctx.state.closing is not None:
+        return
+    if status is not RunStatus.DONE:
         _stop_node(ctx)
-        summary = (
-            f"{leftovers}{_describe_members_down(ctx.run)}{describe_command(ctx.run)}"
-            if leftovers is not None
-            else describe_leftovers(ctx.run, with_commands=False)
-        )
-        text = summary if leftovers is not None else describe_current_leftovers(ctx)
-        ctx.record("failed", f"{reason}. {text.strip()}".rstrip(), data={**_leftovers_to_json(ctx), "code": code})
-        ctx.update(closing=RunStatus.FAILED)
-        ctx.update_run(message=f"{reason}. {summary.strip()}".rstrip(), reason=reason, reason_code=code)
+    ctx.update(closing=status)
+    ctx.update_run(reason=reason, reason_code=code)
+    outcome = set_outcome(ctx, reason)
+    kind = "abort" if status is RunStatus.ABORTED else status.value
+    ctx.record(kind, outcome.message, data=outcome.to_json() | ({"code": code} if code else {}))
 
 
-def close_run(ctx: StepContext, status: RunStatus, reason: str) -> None:
-    """Start to end the run as done or aborted."""
-    if ctx.state.closing is None:
-        if status is RunStatus.ABORTED:
-            _stop_node(ctx)
-        kind = "abort" if status is RunStatus.ABORTED else "done"
-        ctx.record(kind, _describe_ending(ctx.run, reason, with_commands=True), data=_leftovers_to_json(ctx))
-        ctx.update(closing=status)
-        ctx.update_run(message=_describe_ending(ctx.run, reason, with_commands=False), reason=reason, reason_code="")
-
-
-def _describe_ending(run: Run, reason: str, *, with_commands: bool) -> str:
-    """Return the last message. "All uncordoned" is not said if a node was deleted or has someone else's cordon."""
-    is_clean = run.node is None and not run.cordoned and not _describe_members_down(run)
-    if is_clean and all(node.uncordoned for node in run.nodes):
-        return f"{reason}, all uncordoned."
-    return f"{reason}. {describe_leftovers(run, with_commands=with_commands)}"
+def set_outcome(ctx: StepContext, reason: str) -> RunOutcome:
+    outcome = build_outcome(ctx.state, reason, ctx.now)
+    ctx.update_run(outcome=outcome, message=outcome.message)
+    return outcome
 
 
 def _stop_node(ctx: StepContext) -> None:
@@ -72,52 +99,6 @@ def _stop_node(ctx: StepContext) -> None:
         if node.step in (NodeStep.HOLD, NodeStep.UNCORDON):
             record_health(ctx)
         ctx.enter_node_step(NodeStep.STOPPED, node.note)
-
-
-def describe_current_leftovers(ctx: StepContext) -> str:
-    return describe_leftovers(ctx.run)
-
-
-def _leftovers_to_json(ctx: StepContext) -> dict[str, JsonValue]:
-    return {"cordoned": [*ctx.run.cordoned]}
-
-
-def describe_leftovers(run: Run, *, with_commands: bool = True) -> str:
-    """Describe the nodes that the run leaves cordoned and the members that have not rejoined. Any command comes last.
-
-    The run's message omits the commands, because other users read it from the Lease and need other connection flags.
-    """
-    names = run.cordoned
-    text = "No nodes left cordoned by this run." if not names else f"Still cordoned: {summarize_names(names)}."
-    text += _describe_members_down(run) + describe_command(run)
-    if names and with_commands:
-        # A leftover run id on the node is harmless, but the autoscalers' annotations have to be removed.
-        lines = format_uncordon_commands(names, keep_node=run.plan.options.keep_node)
-        text += f" To uncordon: {'; '.join(lines if run.plan.options.keep_node else lines[:1])}"
-    return text
-
-
-def describe_command(run: Run) -> str:
-    """Return a sentence, with a leading space, on an --exec command that did not end by itself. Otherwise return ""."""
-    node = run.node
-    if node is None or node.work is None or node.work.outcome is not None:
-        return ""
-    if node.work.is_running and not run.stopping_command:
-        return f" The command for {node.name} is still running."
-    if node.work.is_running or (node.work.result.status is ExecStatus.UNKNOWN and not node.work.problem):
-        return f" The command for {node.name} was interrupted. Remote work may continue."
-    return ""
-
-
-def _describe_members_down(run: Run) -> str:
-    pods = [p for n in run.nodes for p in n.pods if p.member and p.step.is_possibly_down]
-    # A scheduled member may already be up, but still in its stabilization period. Its note shows that.
-    names = [f"{p.pod.name} ({p.note})" if _is_note_useful(p) else p.pod.name for p in pods]
-    return f" Not rejoined: {', '.join(names)}." if names else ""
-
-
-def _is_note_useful(pod: PodRun) -> bool:
-    return bool(pod.note) and (pod.step is PodStep.SCHEDULED or bool(pod.cause))
 
 
 def release_leases(ctx: StepContext) -> None:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.state.effects import CreateLease, UpdateLease
 from zktui.maintenance.state.lease import (
@@ -25,11 +26,14 @@ from zktui.maintenance.state.lease import (
     unfinished_run_reason,
 )
 from zktui.maintenance.state.lease_record import build_lease_annotations, encode_record, find_record_size_error
+from zktui.maintenance.state.run_history import archive_previous_run
 from zktui.maintenance.state.run_state import StepContext
-from zktui.util.text import summarize_names
+from zktui.util.text import format_duration, summarize_names
 
 RETRY_DELAY = 1.0
 """Seconds before the next attempt after a rejection or a lost reply."""
+FORBIDDEN_TIMEOUT = 40.0
+"""Seconds for which a renewal is retried after a 403. A starting API server answers 403 until it has loaded RBAC."""
 MIN_PROGRESS_INTERVAL = 1.0
 """The minimum seconds between a renewal and another one that only records progress."""
 
@@ -43,6 +47,9 @@ def ensure_leases(ctx: StepContext) -> bool:
     for namespace in ctx.state.namespaces:
         observation = ctx.snapshot.leases.get(namespace)
         current = observation.value if observation is not None else None
+        if observation is not None and observation.denied and namespace in ctx.state.lease_forbidden:
+            _on_forbidden(ctx, namespace, observation.reason)
+            return False
         if current is not None and current.holder == ctx.state.holder:
             _adopt(ctx, current)
         elif current is not None and namespace in ctx.state.acquired_namespaces and current.holder:
@@ -66,8 +73,8 @@ def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
     names = ctx.run.cordoned
     for name in names:
         ctx.update_named_node(name, cordoned_by_us=False)
-    leftovers = f"Cordoned by the run: {summarize_names(names)}." if names else ""
-    fail_run(ctx, "taken-over", f"{reason}. The run continues there; nothing needs to be undone", leftovers)
+    cordons = f". Cordoned by the run: {summarize_names(names)}" if names else ""
+    fail_run(ctx, TAKEN_OVER_CODE, f"{reason}. The run continues there; nothing needs to be undone{cordons}")
 
 
 def save_progress(ctx: StepContext) -> None:
@@ -160,6 +167,9 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         else:
             fail_run(ctx, "lease-lost", f"Lease {lease_name} was deleted before the run could be taken over")
         return
+    if takeover_version is None and _has_unexpected_record(ctx, namespace, current):
+        fail_run(ctx, "lease-lost", f"Another run used Lease {lease_name} while this one was being resumed")
+        return
     if current is None:
         _write_lease(ctx, lease, "claim", f"Acquiring Lease {lease_name}")
         return
@@ -175,10 +185,18 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         uid=current.uid,
         resource_version=current.resource_version,
         transitions=current.transitions + 1,
-        annotations=current.annotations,
+        annotations=archive_previous_run(current, ctx.run.id),
     )
     previous_holder = f" (previously held by {current.holder})" if current.holder else ""
     _write_lease(ctx, updated, "claim", f"Acquiring Lease {lease_name}{previous_holder}")
+
+
+def _has_unexpected_record(ctx: StepContext, namespace: str, lease: Lease | None) -> bool:
+    """Return whether another run may have finished nodes since the resume decided which ones remain."""
+    record = lease.annotations.get(STATE_ANNOTATION, "") if lease is not None else ""
+    return (
+        namespace not in ctx.state.acquired_namespaces and ctx.state.expected_records.get(namespace, record) != record
+    )
 
 
 def _has_expired(ctx: StepContext, lease: Lease) -> bool:
@@ -197,6 +215,7 @@ def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[L
             renewed_at={**ctx.state.renewed_at, namespace: reply.at},
             acquired_namespaces=ctx.state.acquired_namespaces | {namespace},
             unconfirmed_leases=ctx.state.unconfirmed_leases - {namespace},
+            lease_forbidden={n: times for n, times in ctx.state.lease_forbidden.items() if n != namespace},
         )
         if namespace == ctx.state.primary_namespace:
             ctx.update(stored_record=ctx.state.pending_record)
@@ -209,6 +228,20 @@ def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[L
     )
     if isinstance(reply, Rejection) and reply.is_forbidden:
         verb = "create" if isinstance(change, CreateLease) else "update"
-        fail_run(
-            ctx, "forbidden", f"No permission to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}"
+        _on_forbidden(
+            ctx, namespace, f"No permission to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}"
         )
+
+
+def _on_forbidden(ctx: StepContext, namespace: str, reason: str) -> None:
+    """Fail the run if it never held this Lease, or if the 403s have gone on for `FORBIDDEN_TIMEOUT`."""
+    first, last = ctx.state.lease_forbidden.get(namespace, (ctx.now, ctx.now))
+    if ctx.now - last > FORBIDDEN_TIMEOUT:
+        first = ctx.now  # the API server was down in between, and is starting again
+    if namespace not in ctx.state.acquired_namespaces or ctx.now - first >= FORBIDDEN_TIMEOUT:
+        fail_run(ctx, "forbidden", reason)
+        return
+    if namespace not in ctx.state.lease_forbidden:
+        retry = f"Retrying for {format_duration(FORBIDDEN_TIMEOUT)}, and making no changes meanwhile"
+        ctx.note("lease-forbidden", f"{reason}. {retry}")
+    ctx.update(lease_forbidden={**ctx.state.lease_forbidden, namespace: (first, ctx.now)})

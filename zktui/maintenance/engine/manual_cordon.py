@@ -18,12 +18,19 @@ T = TypeVar("T")
 
 
 async def set_cordon(
-    cluster: KubeClient, clock: Clock, journal: Journal, node: Node, namespaces: Iterable[str], *, unschedulable: bool
+    cluster: KubeClient,
+    clock: Clock,
+    journal: Journal,
+    node: Node,
+    namespaces: Iterable[str],
+    *,
+    unschedulable: bool,
+    only_run_id: str = "",
 ) -> str:
     """Cordon or uncordon the node, and return a one-sentence summary. Raise `RunStartError` on failure.
 
     A cordon is rejected while anyone moves members of these namespaces, because it might remove capacity that a member
-    needs. An uncordon removes no capacity, so it is always allowed.
+    needs. An uncordon removes no capacity, so it is always allowed. `only_run_id` limits it to that run's cordon.
     """
     if unschedulable:
         await _require_leases_free(cluster, namespaces)
@@ -32,11 +39,14 @@ async def set_cordon(
         raise RunStartError(f"{node.name} was replaced by a new node with the same name. Nothing was changed.")
     if current.unschedulable is unschedulable:
         return f"{node.name} is already {'cordoned' if unschedulable else 'schedulable'}."
+    if only_run_id not in ("", get_cordon_run_id(current)):
+        raise RunStartError(f"{node.name} has been cordoned by someone else. Nothing was changed.")
     kind = "cordon" if unschedulable else "uncordon"
     description = f"{kind.capitalize()}ing {node.name}"
     data = {"node": current.name, "uid": current.uid, "unschedulable": unschedulable}
     journal.append(JournalEvent(0, clock.timestamp(), kind, description, current.name, data=data))
-    reply = await cluster.cordon(current, unschedulable, None if unschedulable else build_uncordon_annotations(current))
+    # A cordon also removes an earlier run's id, with which it would look like that run's.
+    reply = await cluster.cordon(current, unschedulable, build_uncordon_annotations(current))
     result = describe_cordon_reply(node.name, reply, unschedulable=unschedulable)
     journal.append(JournalEvent(0, clock.timestamp(), "reply", result, current.name))
     if isinstance(reply, Rejection):

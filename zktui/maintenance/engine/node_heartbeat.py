@@ -9,9 +9,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Node
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.model.node_work import WorkOutcome
-from zktui.maintenance.model.run import NodeRun, NodeStep
+from zktui.maintenance.model.options import NO_HOLD
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep
 from zktui.maintenance.state.run_state import Heartbeat, MachineState, StepContext
 from zktui.util.text import format_duration
 
@@ -127,8 +129,19 @@ def _waiting_reason(ctx: StepContext, node: Node) -> str:
 
 
 def _get_required_renewals(ctx: StepContext) -> int:
-    """Return 2 if a command may have begun a shutdown that --until did not wait for. A kubelet renews during one."""
-    work = ctx.node.work
-    if work is None or not work.attempts:
-        return 1
-    return 1 if ctx.run.plan.options.until is not None and work.outcome is WorkOutcome.COMPLETED else 2
+    """Return 2 if a command may have begun a shutdown that --until did not wait for. A kubelet renews during one.
+
+    If the uncordon would restore a lost quorum, one heartbeat after the work and any hold is enough.
+    """
+    work, options = ctx.node.work, ctx.run.plan.options
+    is_verified = work is not None and options.until is not None and work.outcome is WorkOutcome.COMPLETED
+    if _is_needed_for_quorum(ctx):
+        return 0 if is_verified and options.hold == NO_HOLD else 1
+    return 1 if work is None or not work.attempts or is_verified else 2
+
+
+def _is_needed_for_quorum(ctx: StepContext) -> bool:
+    """Return whether an ensemble without quorum has a member that waits for the current node."""
+    observations = ctx.state.quorum_observations
+    lost = {key for key, observation in observations.items() if observation.health == QuorumHealth.NO_QUORUM}
+    return any(pod.step is PodStep.UNSCHEDULABLE and pod.ensemble in lost for pod in ctx.node.pods)

@@ -19,8 +19,9 @@ from zktui.maintenance.engine import (
     node_heartbeat,
     unknown_servers,
 )
-from zktui.maintenance.engine.finish import fail_run, pause_run
+from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
+from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run
 from zktui.maintenance.engine.pod_list import PodListing, list_pods
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
@@ -43,10 +44,19 @@ from zktui.maintenance.state.node_annotations import (
     build_uncordon_annotations,
     get_cordon_run_id,
 )
-from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
+from zktui.maintenance.state.run_state import (
+    PauseReason,
+    StepContext,
+    describe_gone_node,
+    find_node,
+    find_pod,
+    is_node_gone,
+)
 from zktui.util.text import format_duration, summarize_names
 
 MAX_CORDON_ATTEMPTS = 5
+NOT_READY_TIMEOUT = 180.0
+"""Seconds to wait for the next node. After a restart of the API server, healthy nodes can be NotReady for a minute."""
 
 
 def advance_node(ctx: StepContext, *, has_leases: bool) -> None:
@@ -81,7 +91,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.update(pods_listed=False, cordon_attempts=0, cordon_retry_at=ctx.now)
         ctx.enter_node_step(NodeStep.ACQUIRE)
         ctx.record("claim", f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
-    if not _prepare_node(ctx):
+    if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx):
         return
     node = ctx.node
     if not evict.can_start_drain(ctx):
@@ -98,6 +108,30 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.send(CordonNode(observed, True, patch), "cordon", f"Cordoning {node.name}")
 
 
+def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
+    """Return True while someone else's cordon would keep the command from starting, so that a drain is pointless."""
+    name, options, observed = ctx.node.name, ctx.run.plan.options, find_node(ctx.snapshot, ctx.node.name)
+    key = f"{name} cordoned"
+    if (
+        options.exec is None
+        or observed is None
+        or not observed.unschedulable
+        or get_cordon_run_id(observed) == ctx.run.id
+    ):
+        ctx.end_wait(key)
+        return False
+    reason = f"Waiting for someone else's cordon of {name} to be lifted. The command runs only under this run's cordon"
+    ctx.set_message(reason)
+    if key not in ctx.state.wait_started:
+        ctx.start_wait(key)
+        ctx.note("already-cordoned", reason)
+    limit, flag = (options.timeout, "--timeout") if options.timeout > 0 else (options.hold_timeout, "--hold-timeout")
+    if 0 < limit <= ctx.get_wait_time(key):
+        ctx.update_run(blocked=True)
+        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} ({flag}). {reason}")
+    return True
+
+
 def _pause_for_elections(ctx: StepContext) -> bool:
     """Pause once for each distinct excess of elections over the plan. Return whether the run was paused."""
     reason = election_budget.find_excess_elections(ctx)
@@ -106,7 +140,7 @@ def _pause_for_elections(ctx: StepContext) -> bool:
     if election_budget.ELECTIONS_CODE in ctx.run.plan.options.acknowledged:
         ctx.note("elections-accepted", f"{reason.text}. Accepted in advance")
         return False
-    pause_run(ctx, "elections", reason.text, "Resume to accept this")
+    pause_run(ctx, reason, "Resume to accept this")
     return True
 
 
@@ -131,10 +165,23 @@ def _prepare_node(ctx: StepContext) -> bool:
     if observation.value is None:
         _wait_for_snapshot(ctx, observation.reason)
         return False
-    if observation.value.ready is not True:
-        fail_run(ctx, "node-not-ready", describe_not_ready_node(node.name))
+    return not _wait_until_ready(ctx, observation.value) and _refresh_pods(ctx)
+
+
+def _wait_until_ready(ctx: StepContext, observed: Node) -> bool:
+    """Return True while the node is NotReady. The run fails after `NOT_READY_TIMEOUT`, or a shorter --timeout."""
+    key, reason = f"{observed.name} not ready", describe_not_ready_node(observed.name)
+    if observed.ready is True:
+        ctx.end_wait(key)
         return False
-    return _refresh_pods(ctx)
+    limit = min(NOT_READY_TIMEOUT, ctx.run.plan.options.timeout or NOT_READY_TIMEOUT)
+    ctx.set_message(f"{reason}. Waiting up to {format_duration(limit)} for it to become Ready")
+    if key not in ctx.state.wait_started:
+        ctx.start_wait(key)
+        ctx.note("awaiting-node", ctx.run.message)
+    if ctx.get_wait_time(key) >= limit:
+        fail_run(ctx, "node-not-ready", reason)
+    return True
 
 
 def announce_first_eviction(ctx: StepContext) -> None:
@@ -153,7 +200,8 @@ def _refresh_pods(ctx: StepContext) -> bool:
         if listing.final:
             fail_run(ctx, "unreviewed-ensemble", listing.error)
         elif listing.needs_user and ctx.run.status is RunStatus.RUNNING:
-            pause_run(ctx, "pod-not-evictable", listing.error, "Move or delete that pod, then resume")
+            cause = PauseReason(NOT_EVICTABLE_CODE, ctx.node.name, listing.error)
+            pause_run(ctx, cause, "Move or delete that pod, then resume")
         else:
             _wait_for_snapshot(ctx, listing.error)
         return False
@@ -240,6 +288,7 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
                 ctx.update(extra_uncordon="")
                 ctx.update_named_node(node, cordoned_by_us=False)
             elif change.unschedulable:
+                ctx.update(accepted_uncordon="")
                 ctx.update_node(cordoned_by_us=True)
                 _enter_drain(ctx)
             else:
@@ -301,13 +350,7 @@ def _step_drain(ctx: StepContext) -> None:
         return
     observed = observation.value
     if observed is not None and not observed.unschedulable and observed.uid == node.uid:
-        ctx.enter_node_step(NodeStep.ACQUIRE)
-        pause_run(
-            ctx,
-            "foreign-uncordon",
-            f"{node.name} was uncordoned by someone else during the drain",
-            "Resume to cordon it again",
-        )
+        on_foreign_uncordon(ctx, f"{node.name} was uncordoned by someone else during the drain")
         return
     if not ctx.state.pods_listed and not is_node_gone(ctx):
         if ctx.state.scope is None or not ctx.state.scope.for_drain_filters or not _refresh_pods(ctx):
@@ -340,8 +383,7 @@ def _wait_for_snapshot(ctx: StepContext, reason: str) -> None:
 
 
 def _end_snapshot_wait(ctx: StepContext) -> None:
-    if (key := _get_snapshot_wait_key(ctx)) in ctx.state.wait_started:
-        ctx.update(wait_started={name: at for name, at in ctx.state.wait_started.items() if name != key})
+    ctx.end_wait(_get_snapshot_wait_key(ctx))
 
 
 def _get_snapshot_wait_key(ctx: StepContext) -> str:
@@ -421,7 +463,10 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
         ctx.record("uncordon", f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
     elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
-        text = f"{observed.name} was uncordoned by someone else. Removing the run's annotations"
+        state = (
+            "now has someone else's cordon, which stays" if observed.unschedulable else "was uncordoned by someone else"
+        )
+        text = f"{observed.name} {state}. Removing the run's annotations"
         ctx.send(AnnotateNode(observed, patch), "note", text)
 
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from zktui.maintenance.engine import exec_steps, lease_renewal, until
-from zktui.maintenance.engine.finish import fail_run, pause_run
+from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.pause import on_foreign_uncordon
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import NodeStep, RunCommand, RunStatus
@@ -59,16 +60,11 @@ def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
         return False
     node = find_node(ctx.snapshot, name)
     if node is not None and not node.unschedulable:
-        ctx.update(intent=None, pods_listed=False)
-        ctx.enter_node_step(NodeStep.ACQUIRE)
-        pause_run(
-            ctx,
-            "foreign-uncordon",
-            f"{name} was uncordoned by someone else, so its command was not started",
-            "Resume to drain it",
-        )
+        on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else, so its command was not started")
         return True
     blocker = exec_steps.start_command(ctx, work, has_leases=has_leases)
+    if ctx.node.step is not NodeStep.HOLD:
+        return True
     if ctx.work.is_running:
         ctx.start_wait(_get_wait_key(ctx))  # a wait for its checks must not cut the command short
         return False

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
-from zktui.core.zookeeper.types import Ensemble
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.engine import unknown_servers
-from zktui.maintenance.engine.cordon_ahead import track_early_cordons
+from zktui.maintenance.engine.cordon_ahead import track_other_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
+from zktui.maintenance.engine.unplanned import add_unplanned, find_election_cause, track_unplanned, track_updates
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.phrases import describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
+from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 from zktui.util.text import format_duration
 
@@ -26,16 +31,19 @@ _EMPTYING_STEPS = (NodeStep.ACQUIRE, NodeStep.CORDON, NodeStep.DRAIN)
 def observe(ctx: StepContext) -> None:
     """Fold the latest snapshot into the run, without sending anything."""
     ctx.update(stable_periods=track_members(ctx.snapshot, ctx.state.ensembles, ctx.state.stable_periods, ctx.now))
-    _record_leaders(ctx)
+    track_updates(ctx)
+    causes = {ensemble.key: find_election_cause(ctx, ensemble) for ensemble in ctx.state.ensembles}
+    _record_leaders(ctx, causes)
     _record_budgets(ctx)
     _track_cordon(ctx)
-    track_early_cordons(ctx)
+    track_other_cordons(ctx)
     track_foreign_cordons(ctx)
     node = ctx.run.node
     for pod in node.pods if node is not None else ():
         _track_pod(ctx, pod)
     unknown_servers.track_servers(ctx)
-    track_quorum(ctx)
+    track_quorum(ctx, causes)
+    track_unplanned(ctx)
 
 
 def get_stabilization_period(ctx: StepContext, ensemble: Ensemble) -> float:
@@ -58,7 +66,7 @@ def list_unproven_successors(ctx: StepContext) -> frozenset[str]:
     return frozenset(uids)
 
 
-def _record_leaders(ctx: StepContext) -> None:
+def _record_leaders(ctx: StepContext, causes: Mapping[EnsembleKey, str]) -> None:
     leaders = dict(ctx.state.leaders)
     for ensemble in ctx.state.ensembles:
         leader = ctx.snapshot.find_leader(ensemble)
@@ -69,6 +77,9 @@ def _record_leaders(ctx: StepContext) -> None:
         if old is not None:
             epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
             text = ctx.label_ensemble(ensemble, f"Leader changed: {old.name} → {leader.pod.name}{epoch}")
+            if update := causes[ensemble.key]:
+                text += f", because of the rolling update of {update}"
+                add_unplanned(ctx, UnplannedEvent(UnplannedKind.UPDATE, update, count=1))
             ctx.note("leader-changed", text, leader.pod)
     ctx.update(leaders=leaders)
 
@@ -116,6 +127,10 @@ def _track_cordon(ctx: StepContext) -> None:
         author = "by this run (the reply was lost)" if by_us else "by someone else"
         ctx.note("uncordon-confirmed" if by_us else "foreign-uncordon", f"{node.name} was uncordoned {author}")
         ctx.update_node(cordoned_by_us=False)
+    elif get_cordon_run_id(observed) != ctx.run.id:
+        ctx.note("foreign-uncordon", f"{node.name} was uncordoned and cordoned again by someone else")
+        ctx.update_node(cordoned_by_us=False)
+        ctx.update(pods_listed=False)  # pods may have landed in between
 
 
 def _track_pod(ctx: StepContext, pod: PodRun) -> None:

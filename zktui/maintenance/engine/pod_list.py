@@ -16,7 +16,7 @@ from zktui.maintenance.model.run import DrainAction, NodeRun, Options, PodDrainV
 from zktui.maintenance.model.unknown_servers import create_tracker, format_unknown_server_code, is_related
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.snapshot.collect import discover_ensembles
-from zktui.maintenance.snapshot.drain_filters import classify_pods
+from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, classify_pods
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker
 from zktui.maintenance.state.run_state import MachineState
 
@@ -61,7 +61,7 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
         finding = refused[0].findings[0] if refused[0].findings else None
         text = f"Cannot evict {refused[0].pod.name} from {node.name}: {finding.text if finding else 'not allowed'}"
         # A failed read may succeed next time, so involve the user only if they can change something.
-        read_failed = finding is not None and finding.code == "daemonset-unknown"
+        read_failed = finding is not None and finding.code == DAEMONSET_UNKNOWN_CODE
         needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
         return PodListing(error=text, needs_user=needs_user)
     previous = {pod.pod.uid: pod for pod in node.pods}
@@ -102,6 +102,8 @@ def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:
 
 def _build_other_run(previous: dict[str, PodRun], pod: Pod, verdict: PodDrainVerdict) -> PodRun:
     run = previous.get(pod.uid) or _apply_verdict(PodRun(verdict.pod, member=False), verdict)
+    if verdict.action is DrainAction.EVICT and pod.spec.tolerates_cordon:
+        run = replace(run, tracker=create_tracker(pod))  # its replacement may land on the same node
     is_server = verdict.action is DrainAction.EVICT and any(
         f.code == format_unknown_server_code(pod) for f in verdict.findings
     )

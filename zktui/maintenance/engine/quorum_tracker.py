@@ -7,25 +7,30 @@ seconds, so that the report of a killed run shows how long that lasted.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from msgspec.structs import replace
 
 from zktui.core.diagnosis.late_replies import describe_late_members, list_late_members
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
-from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import JsonValue
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey
+from zktui.maintenance.model.outcome import EnsembleCondition
+from zktui.maintenance.model.run import JsonValue, NodeStep
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
+from zktui.util.text import summarize_names
 
 JOURNAL_POLL_INTERVAL = 2.0
 """Seconds between two `poll` entries in the journal while quorum is lost or unknown."""
 
 
-def track_quorum(ctx: StepContext) -> None:
-    """Fold the latest snapshot into `Run.spare` and `Run.degraded_since`, and journal any change."""
+def track_quorum(ctx: StepContext, election_causes: Mapping[EnsembleKey, str]) -> None:
+    """Fold the latest snapshot into the run, and journal any change with the update that stopped the leader, if any."""
     configs = {e.key: config for e in ctx.state.ensembles if (config := ctx.snapshot.get_config(e)) is not None}
     ctx.update(configs={**ctx.state.configs, **configs})
     quorums = [(ensemble, _evaluate_quorum(ctx, ensemble)) for ensemble in ctx.state.ensembles]
     for ensemble, quorum in quorums:
-        _record_quorum(ctx, ensemble, quorum)
+        _record_quorum(ctx, ensemble, quorum, election_causes[ensemble.key])
+    ctx.update(conditions=tuple(_assess_ensemble(ctx, ensemble, quorum) for ensemble, quorum in quorums))
     degraded = any(_has_member_down(ctx, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
     since = ctx.run.degraded_since if ctx.run.degraded_since is not None else ctx.now
     ctx.update_run(spare=_compute_spare([quorum for _, quorum in quorums]), degraded_since=since if degraded else None)
@@ -56,7 +61,42 @@ def _has_member_down(ctx: StepContext, ensemble: Ensemble) -> bool:
     return any(pod.step.is_possibly_down for pod in pods)
 
 
-def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -> None:
+def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -> EnsembleCondition:
+    """Compare the ensemble with its state at the start. A member that waits for a cordon left on request is excused."""
+    pods, reports = ctx.snapshot.get_member_pods(ensemble), ctx.snapshot.reports
+    names = {f"{pod.namespace}/{pod.name}": pod for pod in pods}
+    up = {n for n, p in names.items() if not p.is_terminating and p.uid in reports and reports[p.uid].has_serving_role}
+    at_start = _update_start_state(ctx, ensemble, up)
+    left_cordoned = (node for node in ctx.run.nodes if node.step is NodeStep.LEFT_CORDONED)
+    waiting = [p for node in left_cordoned for p in node.pods if p.ensemble == ensemble.key and p.step.is_down]
+    expected = len(at_start - {f"{p.pod.namespace}/{p.pod.name}" for p in waiting})
+    if ensemble.is_statefulset and (statefulset := ctx.snapshot.get_statefulset(ensemble).value) is not None:
+        expected = min(expected, statefulset.replicas - len(waiting))  # it may have been scaled down since
+    has_no_quorum = quorum.health is QuorumHealth.NO_QUORUM
+    is_accepted = quorum.health is not QuorumHealth.QUORUM and any(pod.outage_accepted for pod in waiting)
+    description = describe_quorum(quorum)
+    down = sorted((names.keys() | at_start if ensemble.is_statefulset else names.keys()) - up)
+    if down and quorum.health is not QuorumHealth.UNKNOWN and not quorum.is_fully_serving:
+        description += f"; not up: {summarize_names(name.partition('/')[2] for name in down)}"
+    return EnsembleCondition(
+        ctx.qualify_name(ensemble.namespace, ensemble.name),
+        description,
+        is_degraded=not is_accepted and (has_no_quorum or len(up) < expected),
+        has_accepted_outage=is_accepted,
+    )
+
+
+def _update_start_state(ctx: StepContext, ensemble: Ensemble, up: set[str]) -> frozenset[str]:
+    """Return the members that were up at the start. Until the first change, a slow first poll is corrected."""
+    known = ctx.state.up_at_start.get(ensemble.key)
+    is_untouched = ctx.state.part == 1 and all(node.step.is_untouched for node in ctx.run.nodes)
+    if known is None or (is_untouched and len(up) > len(known)):
+        known = frozenset(up)
+        ctx.update(up_at_start={**ctx.state.up_at_start, ensemble.key: known})
+    return known
+
+
+def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, update: str) -> None:
     old = ctx.state.quorum_observations.get(ensemble.key)
     poll_window = (ctx.snapshot.at, ctx.now)
     late: list[str] = []
@@ -85,6 +125,8 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -
         "reading": [*poll_window],
         "before": [*old.poll_window] if old is not None else None,
     }
+    if update:
+        data["update"] = update
     text = describe_late_members(late) if late else describe_quorum(quorum)
     ctx.record("quorum", ctx.label_ensemble(ensemble, text), data=data)
 

@@ -31,11 +31,12 @@ from zktui.core.interfaces import (
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.engine.exec_driver import ExecDriver
-from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.engine.outcome import build_outcome
 from zktui.maintenance.engine.recorder import RunRecorder
 from zktui.maintenance.engine.remediate import send_remediation
 from zktui.maintenance.engine.state_machine import step
 from zktui.maintenance.model.node_work import ExecOutput
+from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import BudgetSample, JournalEvent, Run, RunCommand, RunStatus
 from zktui.maintenance.report.archive import save_report
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -189,6 +190,15 @@ class Engine:
         """The output of the latest attempt of the --exec command."""
         return self._exec.output
 
+    @property
+    def outcome(self) -> RunOutcome:
+        """How the run has ended, or else what would be true if it were left unattended now."""
+        return self.run.outcome or build_outcome(self._state, "zktui exited. The run is unattended", self._clock.now())
+
+    def continue_without_terminal(self) -> None:
+        """Declare that no user can resume the run, so that a pause ends with its cause or at --timeout."""
+        self._state = replace(self._state, has_terminal=False)
+
     def send_command(self, command: RunCommand) -> None:
         """Apply a command and update `run` before returning. If it is rejected, `run.message` gives the reason."""
         if self._started:
@@ -263,8 +273,12 @@ class Engine:
         for task in (self._task, self._timer, self._watch_task):
             if task is not None:
                 task.cancel()
-        text = f"zktui exited. The run is unattended. {describe_leftovers(self.run)}"
-        await self._finish_once(JournalEvent(0, 0.0, "note", text, data={"cordoned": [*self.run.cordoned]}))
+        if self.run.outcome is not None:  # it has journaled its end, and only the release of its Lease may be missing
+            await self._finish_once()
+            return
+        outcome = self.outcome
+        self._state = replace(self._state, run=replace(self.run, outcome=outcome))
+        await self._finish_once(JournalEvent(0, 0.0, "note", outcome.message, data=outcome.to_json()))
 
     def _feed(self, event: Input) -> None:
         """Step the state machine with one input and start its effects. A bug fails the run and lists its cordons."""
@@ -388,12 +402,9 @@ class Engine:
 
     def _on_internal_error(self, error: Exception) -> None:
         log_crash(error)
-        reason = f"Internal error: the run stopped ({type(error).__name__}: {error})."
-        text = f"{reason} {describe_leftovers(self.run)}"
-        self._append(
-            JournalEvent(0, 0.0, "failed", text, data={"cordoned": [*self.run.cordoned], "code": "internal-error"})
-        )
-        failed = replace(
-            self.run, status=RunStatus.FAILED, message=text, reason_code="internal-error", ended_at=self._clock.now()
-        )
-        self._state = replace(self._state, run=failed)
+        reason, now = f"Internal error: the run stopped ({type(error).__name__}: {error})", self._clock.now()
+        outcome = build_outcome(replace(self._state, closing=RunStatus.FAILED), reason, now)
+        data = outcome.to_json() | {"code": "internal-error"}
+        self._append(JournalEvent(0, 0.0, "failed", outcome.message, data=data))
+        failed = replace(self.run, status=RunStatus.FAILED, reason=reason, reason_code="internal-error", ended_at=now)
+        self._state = replace(self._state, run=replace(failed, message=outcome.message, outcome=outcome))

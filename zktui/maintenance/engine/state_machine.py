@@ -11,9 +11,8 @@ from collections.abc import Sequence
 from typing import cast
 
 from zktui.core.interfaces import EvictionReceipt, Reply, Success
-from zktui.core.kube.objects import Lease, Node, Pod
-from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import Ensemble, ServerMode
+from zktui.core.kube.objects import Lease, Node
+from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import (
     election_budget,
     evict,
@@ -28,21 +27,14 @@ from zktui.maintenance.engine import (
 from zktui.maintenance.engine.commands import advance_skip, apply_command
 from zktui.maintenance.engine.data_check import check_data
 from zktui.maintenance.engine.diagnosis import report_causes
-from zktui.maintenance.engine.finish import (
-    close_run,
-    describe_current_leftovers,
-    end_run,
-    on_released,
-    pause_run,
-    release_leases,
-)
+from zktui.maintenance.engine.finish import close_run, complete_run, end_run, on_released, release_leases, set_outcome
 from zktui.maintenance.engine.node_health import track_health
 from zktui.maintenance.engine.node_heartbeat import find_node_to_watch, track_heartbeat
 from zktui.maintenance.engine.observe import list_unproven_successors, observe
+from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
+from zktui.maintenance.engine.pause import advance_pause, pause_for_disruption
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
 from zktui.maintenance.gates.exec_checks import is_outage_accepted
-from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
-from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
@@ -64,15 +56,10 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
-from zktui.maintenance.state.node_annotations import build_uncordon_annotations
+from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
 from zktui.util.text import summarize_names
 
-FINAL_QUORUM_TIMEOUT = 10.0
-"""Seconds that a completed run keeps polling until every ensemble is observed with a quorum."""
-FINAL_ELECTION_TIMEOUT = 75.0
-"""Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
-_FINAL_WAIT_KEY = "the end"
 HELD_STEPS = (NodeStep.HOLD, NodeStep.UNCORDON)
 """The steps that remove nothing from the cluster and can only lead to restored capacity."""
 
@@ -137,6 +124,8 @@ def _start(ctx: StepContext) -> None:
             ctx.record("note", f"{pod.pod.name}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
     names = summarize_names(node.name for node in run.nodes)
     ctx.record("plan", f"Maintenance of {names}", data=plan_to_json(ctx.state))
+    for node in (node for node in run.nodes if node.finished_by):
+        ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
     if run.note:
         ctx.record("note", f"Note from {ctx.user}: {run.note}", data={"note": run.note})
     exec_steps.attach_to_command(ctx)
@@ -153,7 +142,7 @@ def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
     if ctx.run.stopping_command:
         return  # its result follows within 10 s, and belongs in the released Lease
     if ctx.state.closing is None and ctx.run.aborting:
-        close_run(ctx, RunStatus.ABORTED, "Aborted")
+        close_run(ctx, RunStatus.ABORTED, ctx.run.reason)
     if ctx.state.closing is not None:
         release_leases(ctx)
     elif read_now or _needs_wider_snapshot(ctx):
@@ -171,6 +160,7 @@ def _needs_wider_snapshot(ctx: StepContext) -> bool:
     lacks_data = (
         (needed.for_drain_filters and not scope.for_drain_filters)
         or (needed.for_gates and not scope.for_gates)
+        or (needed.uncached_node_pods and not scope.uncached_node_pods)
         or lacks_configs
     )
     lacks_data = lacks_data or (needed.for_gates and needed.uncached and not scope.uncached)
@@ -223,17 +213,21 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         or remediating
         or stuck
         or starting
+        or state.pause_cause is not None
         or (node is not None and _has_gate_ahead(state, node)),
         uncached=lacks_lease or remediating or starting or evict.is_eviction_imminent(ctx),
         preferred_nodes=_list_preferred_nodes(state, node),
         configs=remediate.needs_quorum(action) if remediating else not in_outage,
-        for_drain_filters=needs_pod_list,
+        for_drain_filters=needs_pod_list or starting,
         namespaces=other_namespaces if node is not None and node.step is NodeStep.DRAIN else frozenset(),
         leaders=frozenset(leader.uid for leader in state.leaders.values()),
         caught_up=frozenset(state.stable_periods),
         sync_uids=list_unproven_successors(ctx) if state.snapshot is not None else frozenset(),
         count_znodes=node is not None and any(pod.watermark is not None for pod in node.pods),
         node_lease=find_node_to_watch(state),
+        uncached_node_pods=starting or (needs_pod_list and node is not None and node.step is NodeStep.DRAIN),
+        statefulsets=True,
+        all_nodes=node is None or node.step in HELD_STEPS or node.step is NodeStep.REJOIN,
     )
     return unknown_servers.widen_scope(state, scope)
 
@@ -279,74 +273,22 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         return
     if ctx.state.resume_message and not ctx.state.acquired_namespaces:
         return  # another process that resumes the run at the same time may acquire the Lease first
-    if ctx.run.status is RunStatus.PAUSED or advance_skip(ctx):
+    if ctx.run.status is RunStatus.PAUSED:
+        advance_pause(ctx)
+        return
+    if advance_skip(ctx):
         return
     if (
         remediate.advance_remediation(ctx, has_leases=has_leases)
         or _uncordon_extra_node(ctx, has_leases=has_leases)
-        or _pause_for_disruption(ctx)
+        or pause_for_disruption(ctx)
     ):
         return
     if ctx.run.node is not None:
         node_steps.advance_node(ctx, has_leases=has_leases)
     idle = ctx.state.pending_effect is None and ctx.state.closing is None
     if idle and ctx.run.node is None:
-        _finish(ctx)
-
-
-def _finish(ctx: StepContext) -> None:
-    """Complete the run, but first wait for quorum, so that its report does not end on a slow read or an election."""
-    if _FINAL_WAIT_KEY not in ctx.state.wait_started:
-        ctx.start_wait(_FINAL_WAIT_KEY)
-    unconfirmed = [
-        e.name
-        for e in ctx.state.ensembles
-        if (observation := ctx.state.quorum_observations.get(e.key)) is None
-        or observation.health != QuorumHealth.QUORUM
-    ]
-    if unconfirmed and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_QUORUM_TIMEOUT:
-        ctx.set_message(f"All nodes complete. Confirming the quorum of {summarize_names(unconfirmed)}")
-        return
-    looking = [
-        pod.name for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e) if _is_looking(ctx, pod)
-    ]
-    if looking and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_ELECTION_TIMEOUT:
-        ctx.set_message(f"All nodes complete. Waiting for {summarize_names(looking)} to find the leader")
-        return
-    close_run(ctx, RunStatus.DONE, _describe_completion(ctx.run))
-
-
-def _describe_completion(run: Run) -> str:
-    skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED]
-    incomplete = [n.name for n in run.nodes if n.work is not None and n.work.outcome is WorkOutcome.LEFT_CORDONED]
-    noun = "node" if len(run.nodes) == 1 else "nodes"
-    counts = f"Done: {len(run.nodes) - len(skipped)}/{len(run.nodes)} {noun}"
-    text = f"{counts} ({summarize_names(skipped)} skipped)" if skipped else counts
-    return f"{text}. The work on {summarize_names(incomplete)} is incomplete" if incomplete else text
-
-
-def _is_looking(ctx: StepContext, pod: Pod) -> bool:
-    """Return whether the server is running but has not joined its ensemble. Members rejoin one by one."""
-    report = ctx.snapshot.reports.get(pod.uid)
-    return report is not None and report.mode is ServerMode.LOOKING and not pod.is_terminating
-
-
-def _pause_for_disruption(ctx: StepContext) -> bool:
-    """Pause once for each foreign disruption, and return whether the run was paused.
-
-    After a resume, the ALONE gate keeps reporting the disruption. The run does not pause before it uncordons a held
-    node, because that is harmless and the node's members may be needed.
-    """
-    if ctx.run.node is not None and ctx.run.node.step in HELD_STEPS:
-        return False
-    disruptions = [
-        reason for e in ctx.state.ensembles for reason in find_foreign_disruptions(ctx.snapshot, e, ctx.state.evicted)
-    ]
-    for reason in (*disruptions, *find_foreign_drains(ctx)):
-        if ctx.mark_reported(reason):
-            pause_run(ctx, "disruption", reason.text, "Resume when that disruption is over")
-            return True
-    return False
+        complete_run(ctx)
 
 
 SNAPSHOT_REUSE_WINDOW = 1.0
@@ -368,7 +310,7 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
             _uncordon_extra_node(ctx, has_leases=True)
         return
     if run.node is None:
-        _finish(ctx)
+        complete_run(ctx)
         return
     is_recent = state.snapshot is not None and ctx.now - state.snapshot.at <= SNAPSHOT_REUSE_WINDOW
     # The uncordon step applies its own rule to the age of the node's data.
@@ -403,7 +345,7 @@ def _uncordon_now(ctx: StepContext) -> None:
     node = ctx.run.node
     if node is None or node.step is not NodeStep.UNCORDON or ctx.state.snapshot is None or not _can_continue(ctx):
         return
-    if _holds_all_leases(ctx) and not _pause_for_disruption(ctx):
+    if _holds_all_leases(ctx):
         node_steps.advance_node(ctx, has_leases=True)
 
 
@@ -413,7 +355,10 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
     node = find_node(ctx.snapshot, name) if name else None
     if node is None or not has_leases:
         return False
-    if not node.unschedulable:
+    is_allowed = ctx.state.extra_uncordon_confirmed or get_cordon_run_id(node) == ctx.run.id
+    if node.unschedulable and not is_allowed:
+        ctx.note("cordon-kept", f"{name} stays cordoned: its cordon is now someone else's")
+    if not node.unschedulable or not is_allowed:
         ctx.update(extra_uncordon="")
         return False
     if lease_renewal.announce_intent(ctx, "uncordon", name):
@@ -453,10 +398,9 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
 
 def _on_journal_failure(ctx: StepContext, reason: str) -> None:
     """End the run. Without a journal it makes no more changes, even to its Lease, which expires."""
-    # A closing run without cordons keeps its message, which may name the cordons of the process that took it over.
-    leftovers = (
-        ctx.run.message if ctx.state.closing is not None and not ctx.run.cordoned else describe_current_leftovers(ctx)
-    )
+    reason = reason.rstrip(".")
     ctx.update(closing=RunStatus.FAILED, pending_effect=None)
-    ctx.update_run(message=f"{reason} {leftovers}", reason=reason.rstrip("."), reason_code="journal-error")
+    # After a takeover, the cordons belong to another process, and only the earlier reason names them.
+    set_outcome(ctx, f"{reason}. {ctx.run.reason}" if ctx.run.reason_code == TAKEN_OVER_CODE else reason)
+    ctx.update_run(reason=reason, reason_code="journal-error")
     end_run(ctx)

@@ -2,18 +2,81 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from zktui.core.kube.labels import parse_selector
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import NodeRun
-from zktui.maintenance.model.unknown_servers import find_server_evidence
+from zktui.maintenance.model.run import DrainAction, NodeRun, PodDrainVerdict
+from zktui.maintenance.model.unknown_servers import find_server_evidence, is_related
+from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, evaluate_pod
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
-from zktui.maintenance.state.run_state import StepContext
+from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 
 
-def find_exec_blocker(ctx: StepContext) -> str:
-    """Return why the command must not start on the current node, or "" if it may. Unknown evidence blocks it."""
-    return _check_quorums(ctx) or _check_node(ctx) or _check_pods(ctx)
+class ExecVerdict(Struct, frozen=True):
+    """The command may start if there is neither a blocker nor an undrained pod."""
+
+    blocker: str = ""
+    undrained: tuple[Pod, ...] = ()
+    """The pods that the drain would evict or refuse."""
+    tolerated: tuple[Pod, ...] = ()
+    """The replacements of evicted pods that may stay, because evicting them would only bring the next."""
+
+
+def check_exec(ctx: StepContext) -> ExecVerdict:
+    """Decide whether the command may start on the current node. Unknown evidence blocks it."""
+    if blocker := _check_node(ctx):
+        return ExecVerdict(blocker)
+    observation = ctx.snapshot.pods_by_node.get(ctx.node.name)
+    if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
+        return ExecVerdict((observation is not None and observation.reason) or "pod data is stale")
+    verdicts = _list_evictable(ctx, observation.value)
+    if unread := next((f for _, v in verdicts for f in v.findings if f.code == DAEMONSET_UNKNOWN_CODE), None):
+        return ExecVerdict(unread.text)
+    undrained, tolerated = _split_replacements(ctx, [pod for pod, _ in verdicts])
+    if undrained:
+        return ExecVerdict(undrained=undrained)
+    return ExecVerdict(_check_quorums(ctx) or _check_servers(ctx, observation.value), tolerated=tolerated)
+
+
+def list_landed_pods(ctx: StepContext) -> tuple[Pod, ...]:
+    """Return the pods that someone's uncordon has let onto the current node during its --exec or --until."""
+    node, work = ctx.node, ctx.node.active_work
+    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node.get(node.name)
+    if work is None or node.cordoned_by_us or observed is None or pods is None or is_node_gone(ctx):
+        return ()
+    # A command starts only under the run's own cordon, and after a new drain if it is due again.
+    has_begun = not work.is_start_due if ctx.run.plan.options.exec is not None else not observed.unschedulable
+    candidates = [p for p in pods.value or () if not p.is_finished and (p.owner is None or p.owner.kind != "DaemonSet")]
+    return _split_replacements(ctx, [pod for pod, _ in _list_evictable(ctx, candidates)])[0] if has_begun else ()
+
+
+def _list_evictable(ctx: StepContext, pods: Iterable[Pod]) -> list[tuple[Pod, PodDrainVerdict]]:
+    """Return the pods that the drain would evict or refuse."""
+    options = ctx.run.plan.options
+    selector = parse_selector(options.pod_selector)
+    verdicts = ((pod, evaluate_pod(pod, ctx.snapshot, selector, options)) for pod in pods)
+    return [(pod, verdict) for pod, verdict in verdicts if verdict.action is not DrainAction.SKIP]
+
+
+def _split_replacements(ctx: StepContext, pods: Iterable[Pod]) -> tuple[tuple[Pod, ...], tuple[Pod, ...]]:
+    """Return the pods that must go, and those that tolerate the cordon and each replace one evicted pod."""
+    evicted = [p for p in ctx.node.pods if not p.member and p.step.is_deleted and p.pod.uid in ctx.state.evicted]
+    others: list[Pod] = []
+    replacements: list[Pod] = []
+    for pod in pods:
+        original = next((p for p in evicted if p.tracker is not None and is_related(p.pod, p.tracker, pod)), None)
+        if original is not None and pod.spec.tolerates_cordon and not _is_server(ctx, pod):
+            evicted.remove(original)
+            replacements.append(pod)
+        else:
+            others.append(pod)
+    return tuple(others), tuple(replacements)
 
 
 def is_outage_accepted(node: NodeRun, ensemble: Ensemble) -> bool:
@@ -37,18 +100,17 @@ def _check_node(ctx: StepContext) -> str:
         return (observation is not None and observation.reason) or "node data is stale"
     node = observation.value
     if node.uid != ctx.node.uid or get_cordon_run_id(node) != ctx.run.id:
-        return "the node was not cordoned by this run"
+        return "its cordon is someone else's. The run drains it again once they have uncordoned it"
     if ctx.run.plan.options.until is Until.REBOOTED and not node.info.boot_id:
         return "the node reports no boot ID, so its reboot could not be verified"
     return ""
 
 
-def _check_pods(ctx: StepContext) -> str:
-    observation = ctx.snapshot.pods_by_node.get(ctx.node.name)
-    if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
-        return (observation is not None and observation.reason) or "pod data is stale"
-    for pod in observation.value:
-        is_server = any(ensemble.owns(pod) for ensemble in ctx.state.ensembles) or find_server_evidence(pod)
-        if is_server and (pod.is_terminating or not pod.is_finished):
-            return f"ZooKeeper server {pod.namespace}/{pod.name} is running on the node"
-    return ""
+def _is_server(ctx: StepContext, pod: Pod) -> bool:
+    return any(ensemble.owns(pod) for ensemble in ctx.state.ensembles) or bool(find_server_evidence(pod))
+
+
+def _check_servers(ctx: StepContext, pods: Iterable[Pod]) -> str:
+    """Refuse a server that the drain leaves alone, as with --pod-selector."""
+    server = next((pod for pod in pods if _is_server(ctx, pod) and not pod.is_finished), None)
+    return f"ZooKeeper server {server.namespace}/{server.name} is running on the node" if server is not None else ""

@@ -42,6 +42,29 @@ def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     return f"Rolling update paused at partition {statefulset.partition} ({names} not updated)"
 
 
+def find_outdated_pods(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble, *, was_updating: bool
+) -> list[Pod] | None:
+    """Return the pods that the group's rolling update has yet to replace, or None if no update is in progress.
+
+    Only an outdated pod proves that an update has begun, because the StatefulSet's counts also change with an eviction.
+    One that has begun lasts until the controller completes it. If a read has failed, `was_updating` still holds.
+    """
+    observation, statefulset = snapshot.pods.get(ensemble.key), snapshot.get_statefulset(group)
+    is_known = group.controller is not None or statefulset.value is not None or statefulset.absent
+    if observation is None or observation.value is None or not is_known:
+        return [] if was_updating else None
+    pods = [pod for pod in snapshot.get_member_pods(ensemble) if group.owns(pod)]
+    if group.controller is not None:
+        return pods if describe_update_in_progress(group, pods) else None
+    if (spec := statefulset.value) is None or spec.update_strategy != "RollingUpdate" or not spec.update_revision:
+        return None
+    first = spec.first_ordinal + spec.partition
+    outdated = [p for p in pods if p.revision not in ("", spec.update_revision) and parse_ordinal(p.name) >= first]
+    is_completing = was_updating and not spec.partition and spec.current_revision != spec.update_revision
+    return outdated if outdated or is_completing else None
+
+
 def _list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
     newest = statefulset.update_revision
     return tuple(p for p in pods if newest and p.revision and p.revision != newest and not p.is_terminating)

@@ -59,7 +59,7 @@ class Options(Struct, frozen=True):
     grace_period: int | None = None
     """Seconds for each pod to terminate; None uses the pod's own."""
     timeout: float = 0.0
-    """Seconds that a pod may take to leave, or a gate to open, before the run fails. 0 means no limit."""
+    """Seconds that a pod may take to leave, a gate to open, or a pause without a terminal to end. 0 means no limit."""
     delete_emptydir_data: bool = False
     ignore_daemonsets: bool = False
     force: bool = False
@@ -113,6 +113,7 @@ class OptionChanges(Struct, frozen=True):
     exec: ExecCommand | None = None
     until: Until | None = None
     hold_timeout: float | None = None
+    timeout: float | None = None
 
     def apply(self, options: Options) -> Options:
         """Return the changed options. Adding the first of `exec` and `until` replaces the default hold with none."""
@@ -210,7 +211,7 @@ OPTION_SPECS = (
         "timeout",
         OptionKind.DURATION,
         "fail if one eviction or pre-eviction check takes longer",
-        "0: no limit",
+        "also limits a pause without a terminal; 0: no limit",
         "DURATION",
         from_kubectl=True,
     ),

@@ -14,8 +14,9 @@ from msgspec import Struct
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice
+from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
 from zktui.maintenance.model.plan import (
     POWERED_OFF_CONFIRMATION,
     Action,
@@ -205,7 +206,7 @@ class PodRun(Struct, frozen=True):
     unknown_server: ReplacementTracker | None = None
     """Set only for a ZooKeeper server that belongs to no known ensemble."""
     tracker: ReplacementTracker | None = None
-    """Identifies the successor. Set only for a member whose successor gets a different name."""
+    """Identifies the successor. Set for a member that gets a new name, and for a pod that tolerates a cordon."""
     watermark: Watermark | None = None
     """Set for a member with the only copy of the data, until its replacement has been compared with it."""
     cause: str = ""
@@ -234,12 +235,21 @@ class NodeRun(Struct, frozen=True):
     """Set once the node is held, if the run has --exec or --until."""
     uncordoned: bool = False
     """Whether this process uncordoned the node or found it schedulable after the hold. The Lease does not store it."""
+    finished_by: str = ""
+    """The id of the run that finished this node while this run was stopped. The node's step is then SKIPPED."""
 
     @property
     def active_work(self) -> NodeWork | None:
         """The work that the run is performing or awaiting on this node now, if any."""
         is_active = self.step is NodeStep.HOLD and self.work is not None and self.work.outcome is None
         return self.work if is_active else None
+
+    @property
+    def is_maintained(self) -> bool:
+        """Whether the node is finished, and was neither skipped nor left with its work incomplete."""
+        if self.step is NodeStep.SKIPPED:
+            return bool(self.finished_by)
+        return self.step.is_finished and (self.work is None or self.work.outcome is not WorkOutcome.LEFT_CORDONED)
 
     @property
     def is_held(self) -> bool:
@@ -281,7 +291,10 @@ class Run(Struct, frozen=True):
     stopping_command: bool = False
     """Whether the --exec command has received SIGTERM and has not ended yet."""
     blocked: bool = False
-    """Whether the run stopped at --hold-timeout, or for lack of a choice that only the user can make."""
+    """Whether the run stopped at --hold-timeout, in a pause, or for lack of a choice that only the user can make."""
+    unplanned: tuple[UnplannedEvent, ...] = ()
+    outcome: RunOutcome | None = None
+    """Set once the run begins to end, or is left unattended."""
 
     @property
     def node(self) -> NodeRun | None:
@@ -347,12 +360,12 @@ class RunCommand(Struct, frozen=True):
     action: Action | None = None
     """For REMEDIATE, the action to carry out. `confirmation` must match the action's."""
     text: str = ""
-    """For NOTE, the new note. Empty clears the note."""
+    """For NOTE, the new note. Empty clears the note. For ABORT, the signal that caused it, unless the user did."""
     choice: WorkChoice | None = None
 
 
 class UnfinishedRun(Struct, frozen=True):
-    """A run that has not ended, or that left a node cordoned, according to its Lease. Times are epoch seconds."""
+    """A run that has not ended or has nodes left, according to its Lease or its journal. Times are epoch seconds."""
 
     run_id: str
     namespace: str
@@ -389,6 +402,8 @@ class UnfinishedRun(Struct, frozen=True):
     """Whether the run has yet to start its --exec command. `options.exec` holds it if this machine knows it."""
     workloads: frozenset[tuple[str, str]] = frozenset()
     """The namespace and name of each of the run's ensembles and owner groups. Empty if the record is unreadable."""
+    not_ready: tuple[str, ...] = ()
+    """The nodes in `cordoned` that are not Ready."""
 
 
 class JournalEvent(Struct, frozen=True):

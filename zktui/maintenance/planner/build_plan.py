@@ -45,6 +45,7 @@ from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simul
 from zktui.maintenance.planner.zones import check_zones
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection, classify_pods
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.text import format_count, join_names, summarize_names
 
@@ -221,7 +222,9 @@ class _NodePlanBuilder:
         if node.unschedulable:
             run = get_cordon_run_id(node)
             by_run = f" by run {run}" if run else ""
-            text = f"Node {name} is already cordoned{by_run}. This run will not uncordon it"
+            text = (
+                f"Node {name} is already cordoned{by_run}. This run will not uncordon it. Do that {UNCORDON_CONDITION}"
+            )
             uncordon = command_hints.format_kubectl("uncordon", name)
             yield Finding(FindingLevel.WARN, text, uncordon, "was-cordoned", command=uncordon)
         node_pods = self.snapshot.pods_by_node.get(name)

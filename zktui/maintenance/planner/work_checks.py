@@ -14,6 +14,7 @@ from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Node
 from zktui.maintenance.model.unknown_servers import find_server_evidence
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import classify_pods
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 
 LOCAL_VOLUME_CODE = "replace-local-volume"
 EXEC_UNAVAILABLE_REASON = "--exec is not available in zktui serve, because it would give the browser a shell"
@@ -76,6 +77,7 @@ def _check_exec_can_start(
     if node.unschedulable:
         command = command_hints.format_kubectl("uncordon", node.name)
         text = f"{node.name} is already cordoned, and --exec runs only on a node that this run has cordoned"
+        text += f". Uncordon it {UNCORDON_CONDITION}"
         yield Finding(FindingLevel.STOP, text, command, "exec-foreign-cordon", command=command)
     selection = classify_pods(snapshot, node.name, ensembles, options)
     servers = [(pod, verdict) for _, pod, verdict in selection.members]

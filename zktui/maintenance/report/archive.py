@@ -16,7 +16,7 @@ from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.as_json import to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
-from zktui.maintenance.state.journal import from_json, has_live_writer, iter_journals, parse_journal_name
+from zktui.maintenance.state.journal import from_json, group_journals, has_live_writer, parse_journal_name
 from zktui.util.errors import UsageError
 from zktui.util.text import sanitize, summarize_names
 
@@ -59,14 +59,14 @@ def get_report_path(runs_dir: Path, run_id: str, suffix: str) -> Path:
 
 def list_runs(state_dir: Path, limit: int = 200) -> tuple[PastRun, ...]:
     """Return the latest runs, newest first. Never raises, and a missing directory has no runs."""
-    return tuple(_load_run(run_id, paths) for run_id, paths in _group_journals(state_dir)[:limit])
+    return tuple(_load_run(run_id, paths) for run_id, paths in group_journals(state_dir)[:limit])
 
 
 def find_runs(state_dir: Path, name: str) -> tuple[PastRun, ...]:
     """Return the runs whose id starts with `name`, newest first. `last` selects the newest run. Never raises."""
     if name == "last":
         return list_runs(state_dir, 1)
-    return tuple(_load_run(run_id, paths) for run_id, paths in _group_journals(state_dir) if run_id.startswith(name))
+    return tuple(_load_run(run_id, paths) for run_id, paths in group_journals(state_dir) if run_id.startswith(name))
 
 
 def select_past_run(state_dir: Path, name: str) -> PastRun:
@@ -87,7 +87,7 @@ def save_report(journal: Path) -> str:
     Return an error message, or "" on success.
     """
     run_id = (parse_journal_name(journal) or (journal.stem, 1))[0]
-    paths = dict(_group_journals(journal.parent.parent)).get(run_id, (journal,))
+    paths = dict(group_journals(journal.parent.parent)).get(run_id, (journal,))
     report, problem = load_report(paths)
     if report is None:
         return problem
@@ -105,17 +105,6 @@ def _write_atomically(path: Path, text: str) -> None:
     with os.fdopen(fd, "w", encoding="utf-8", errors="surrogateescape") as file:
         file.write(text)
     temp_path.replace(path)
-
-
-def _group_journals(state_dir: Path) -> list[tuple[str, tuple[Path, ...]]]:
-    """Return each run's id with its journals in order, newest run first."""
-    paths_by_run: dict[str, list[Path]] = {}
-    try:
-        for path in iter_journals(state_dir):
-            paths_by_run.setdefault((parse_journal_name(path) or ("", 0))[0], []).append(path)
-    except OSError:
-        return []
-    return [(run_id, tuple(paths_by_run[run_id])) for run_id in sorted(paths_by_run, reverse=True)]
 
 
 def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:

@@ -89,7 +89,7 @@ def _encode_summary(report: RunReport) -> JsonObject:
         "probeLimits": PROBE_LIMITS if report.probe else None,
         "readings": report.poll_count or None if report.all_polls_counted else None,
         "widestStep": report.max_poll_interval if fully_polled else None,
-        "cordoned": [*report.cordoned],
+        **report.outcome.to_json(),
     }
 
 
@@ -154,6 +154,7 @@ def _encode_election(election: Election) -> JsonObject:
         "leader": election.leader,
         "before": election.previous_leader,
         "epoch": election.epoch,
+        "update": election.update or None,
     }
 
 

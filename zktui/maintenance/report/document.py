@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
-from zktui.core.kube.unstructured import get_objects, get_string, get_strings
+from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_strings
 from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
 from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
 from zktui.maintenance.report.client_section import build_client_section
@@ -17,9 +17,11 @@ from zktui.maintenance.report.quorum_section import build_quorum_section
 from zktui.maintenance.report.repeats import group_repeats, mask_durations
 from zktui.maintenance.state.journal_metadata import format_option_flags, parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
+from zktui.maintenance.state.next_steps import list_next_steps
 from zktui.util.document import (
     BULLET,
     WARNING,
+    Block,
     Command,
     Document,
     Fields,
@@ -32,7 +34,7 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_count, format_duration, summarize_names
+from zktui.util.text import format_duration, summarize_names
 
 _STATUS_STYLES = {"done": TextStyle.GOOD, "failed": TextStyle.BAD}
 _MAX_UNWATCHED_ROWS = 3
@@ -41,17 +43,19 @@ _MAX_UNWATCHED_ROWS = 3
 def format_report_title(report: RunReport) -> str:
     nodes = get_strings(report.plan, "nodes")
     subject = nodes[0] if len(nodes) == 1 else f"{len(nodes) or 'unknown'} nodes"
-    return f"Maintenance of {subject}: {'running' if report.in_progress else report.status}"
+    status = f"{report.status}, ensemble degraded" if report.outcome.is_degraded else report.status
+    return f"Maintenance of {subject}: {'running' if report.in_progress else status}"
 
 
 def build_report_document(report: RunReport) -> Document:
     """Build the report. Repeated events are counted here, and listed one by one only in the JSON report."""
     style = TextStyle.STRONG if report.in_progress else _STATUS_STYLES.get(report.status, TextStyle.WARNING)
-    message = "Run interrupted before it finished." if report.message == NO_END_MESSAGE else report.message
+    interrupted = f"Run interrupted before it finished. {report.outcome.describe_progress()}".strip()
+    message = interrupted if report.message == NO_END_MESSAGE else report.message
     return (
-        build_section("", Paragraph(Styled(message, style))),
+        build_section("", Paragraph(Styled(message, TextStyle.BAD if report.outcome.is_degraded else style))),
         build_section("Summary", Fields(tuple(_iter_summary_rows(report)))),
-        _build_cordon_section(report),
+        build_section("Next steps", _iter_next_steps(report)),
         build_section("Run", Fields(tuple(_iter_run_rows(report)))),
         build_section("Plan", _iter_plan_paragraphs(report)),
         _build_nodes_section(report),
@@ -120,15 +124,15 @@ def _describe_outage_total(report: RunReport, kind: str) -> Text:
     return Styled(describe_outages(outages, caveat), TextStyle.WARNING if outages or caveat else TextStyle.GOOD)
 
 
-def _build_cordon_section(report: RunReport) -> Section:
-    title = "Cordoned nodes"
-    if not report.cordoned or report.in_progress:
-        return build_section(title)
-    nodes = format_count(len(report.cordoned), "node")
-    subject = "According to its journal, the run" if report.status == STATUS_UNATTENDED else "The run"
-    # The report can be read anywhere, so the command must select the cluster explicitly.
-    command = to_connection_flags(parse_context(report.plan)).format_kubectl("uncordon", *report.cordoned)
-    return build_section(title, Paragraph(f"{subject} left {nodes} cordoned. To uncordon:", WARNING), Command(command))
+def _iter_next_steps(report: RunReport) -> Iterator[Block]:
+    # The report can be read anywhere, so the commands must select the cluster explicitly.
+    flags = to_connection_flags(parse_context(report.plan))
+    keep_node = get_nested(report.plan, "options", "keep_node") is True
+    for step in (
+        () if report.in_progress else list_next_steps(report.run_id, report.outcome, flags, keep_node=keep_node)
+    ):
+        yield Paragraph(f"To {step.action}:")
+        yield Command(step.command)
 
 
 def _iter_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:

@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
-from zktui.maintenance.model.run import JournalEvent, JsonValue, RunStatus
+from zktui.maintenance.model.outcome import RunOutcome
+from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeStep, RunStatus
 from zktui.maintenance.report.blind_spots import (
     BlindSpot,
     count_remote_parts,
@@ -125,10 +126,15 @@ class RunReport(Struct, frozen=True):
     """The longest time between the starts of two consecutive polls by one process."""
     all_polls_counted: bool = True
     """Whether every process reported its poll count. A killed process does not."""
-    cordoned: tuple[str, ...] = ()
-    """The nodes that this run left cordoned, according to its journal."""
+    outcome: RunOutcome = RunOutcome("")
+    """The outcome's lists and flags. Its whole text is in `message`."""
     in_progress: bool = False
     """Whether a process on this machine is still executing the run, whose journal therefore has no end yet."""
+
+    @property
+    def cordoned(self) -> tuple[str, ...]:
+        """The nodes that this run left cordoned, according to its journal."""
+        return self.outcome.cordoned
 
     @property
     def member_moves(self) -> tuple[EvictionRecord, ...]:
@@ -179,14 +185,14 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
     parts = tuple(split_parts(events))
     quorums = tuple(parse_quorum_periods(parts))
     summaries = [event.data for event in events if event.kind == "proof"]
-    status, message, cordoned = _find_outcome(events)
+    status, outcome = _find_outcome(events)
     probe_summary = probe or _merge_probe_results(summaries)
     members = frozenset(member for event in plans for member in _iter_member_names(event.data))
     return RunReport(
         run_id=get_string(plan, "run"),
         user=get_string(plan, "who"),
         status=status,
-        message=message,
+        message=outcome.headline,
         started_at=events[0].timestamp,
         ended_at=events[-1].timestamp,
         parts=len(parts),
@@ -208,7 +214,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
         poll_count=sum(int(get_float(data, "readings")) for data in summaries),
         max_poll_interval=max((get_float(data, "widest") for data in summaries), default=0.0),
         all_polls_counted=len(summaries) >= len(parts),
-        cordoned=cordoned,
+        outcome=outcome,
     )
 
 
@@ -222,17 +228,25 @@ def _to_message(event: JournalEvent) -> JournalMessage:
     return JournalMessage(event.timestamp, event.kind, event.text, event.node, event.pod)
 
 
-def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, str, tuple[str, ...]]:
-    """Return the final status, its message, and the nodes left cordoned. Only the newest part can end the run."""
+def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
+    """Return the final status and the outcome. Only the newest part can end the run."""
+    inferred = _infer_outcome(events)
     for event in reversed(events):
-        if "cordoned" in event.data:
+        data = event.data
+        if "cordoned" in data or event.kind in ("done", "failed"):
             status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
-            return status, event.text, get_strings(event.data, "cordoned")
-        if event.kind in ("done", "failed"):
-            return _STATUS_BY_EVENT_KIND[event.kind], event.text, _infer_cordoned_nodes(events)
+            outcome = replace(
+                inferred,
+                headline=event.text,
+                is_degraded=data.get("degraded") is True,
+                is_resumable=data.get("resumable", inferred.is_resumable and status != RunStatus.DONE) is True,
+            )
+            # Earlier releases recorded only the cordoned nodes, or none of these.
+            lists = {key: get_strings(data, key) for key in ("cordoned", "finished", "remaining") if key in data}
+            return status, replace(outcome, **lists)
         if event.kind == "plan":
             break
-    return STATUS_UNATTENDED, NO_END_MESSAGE, _infer_cordoned_nodes(events)
+    return STATUS_UNATTENDED, inferred
 
 
 _STATUS_BY_EVENT_KIND = {
@@ -242,16 +256,28 @@ _STATUS_BY_EVENT_KIND = {
 }
 
 
-def _infer_cordoned_nodes(events: Sequence[JournalEvent]) -> tuple[str, ...]:
-    """Return the nodes that a killed process had cordoned, or was about to cordon, by its last recorded state."""
-    states = [state for event in events if isinstance(state := event.data.get("state"), dict)]
-    if not states:
-        return ()
-    names = [get_string(node, "node") for node in get_objects(states[-1], "nodes") if node.get("cordoned") is True]
-    pending_action = get_strings(states[-1], "doing")
+def _infer_outcome(events: Sequence[JournalEvent]) -> RunOutcome:
+    """Return the outcome of a killed process by its last recorded state. A cordon that it announced counts as made."""
+    state = next((state for event in reversed(events) if isinstance(state := event.data.get("state"), dict)), None)
+    if state is None:
+        return RunOutcome(NO_END_MESSAGE)
+    nodes = get_objects(state, "nodes")
+    cordoned = [get_string(node, "node") for node in nodes if node.get("cordoned") is True]
+    pending_action = get_strings(state, "doing")
     if len(pending_action) == 2 and pending_action[0] == "cordon":
-        names.append(pending_action[1])
-    return tuple(dict.fromkeys(names))
+        cordoned.append(pending_action[1])
+    steps = {get_string(node, "node"): get_string(node, "step") for node in nodes}
+    finished = tuple(name for name, step in steps.items() if step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED))
+    remaining = tuple(name for name, step in steps.items() if name not in finished and step != NodeStep.SKIPPED)
+    namespaces = (get_string(event.data, "namespace") for event in events if "state" in event.data)
+    return RunOutcome(
+        NO_END_MESSAGE,
+        finished,
+        remaining,
+        tuple(dict.fromkeys(cordoned)),
+        is_resumable=bool(remaining),
+        namespace=next(namespaces),
+    )
 
 
 def _iter_member_names(plan: Mapping[str, JsonValue]) -> Iterator[str]:

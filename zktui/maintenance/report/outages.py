@@ -50,6 +50,8 @@ class QuorumPeriod(Struct, frozen=True):
     """Whether the verdict "no quorum" rests only on polls that timed out."""
     last_poll: float = 0.0
     """When the last poll that showed the same state began, in monotonic seconds."""
+    update: str = ""
+    """The workload whose rolling update had stopped the previous leader."""
 
     @property
     def seconds(self) -> float:
@@ -63,6 +65,8 @@ class Election(Struct, frozen=True):
     leader: str
     previous_leader: str
     epoch: int | None
+    update: str = ""
+    """The workload whose rolling update, started by someone else, caused the election."""
 
 
 class Outage(Struct, frozen=True):
@@ -150,6 +154,7 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
         part,
         enough if isinstance(enough, bool) else serving >= majority_size(voters),
         event.data.get("late") is True,
+        update=get_string(event.data, "update"),
     )
 
 
@@ -200,7 +205,9 @@ def find_elections(quorums: Sequence[QuorumPeriod]) -> Iterator[Election]:
     for current in quorums:
         before = last.get(current.ensemble)
         if before is not None and _has_election_between(before, current):
-            yield Election(current.timestamp, current.ensemble, current.leader, before.leader, current.epoch)
+            yield Election(
+                current.timestamp, current.ensemble, current.leader, before.leader, current.epoch, current.update
+            )
         if current.leader:
             last[current.ensemble] = current
 

@@ -78,9 +78,9 @@ def _list_events(report: RunReport) -> list[tuple[float, Text]]:
         epoch = f" (epoch {election.epoch})" if election.epoch is not None else ""
         change = f"Leader changed{where}: {election.previous_leader} → {election.leader}"
         reelection = f"Leader re-elected{where}: {election.leader}"
-        events.append(
-            (election.timestamp, (reelection if election.leader == election.previous_leader else change) + epoch)
-        )
+        cause = f", because of the rolling update of {election.update}" if election.update else ""
+        text = reelection if election.leader == election.previous_leader else change
+        events.append((election.timestamp, f"{text}{epoch}{cause}"))
     for group in group_repeats(report.outages, lambda outage: (outage.ensemble, outage.kind)):
         label = OUTAGE_LABELS[group[0].kind] + (f" in {group[0].ensemble}" if has_several else "")
         for outages in [group] if len(group) > MAX_LISTED_REPEATS else [[outage] for outage in group]:

@@ -8,9 +8,10 @@ from collections.abc import Collection, Iterator, Sequence
 
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView
+from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.model.run import NodeRun, NodeStep, Options, PodRun, PodStep, RunStatus, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
-from zktui.maintenance.state.lease import parse_holder
+from zktui.maintenance.state.lease import LEASE_SECONDS, RENEW_INTERVAL, parse_holder
 from zktui.util.document import (
     WARNING,
     Block,
@@ -30,6 +31,9 @@ from zktui.util.document import (
 from zktui.util.redact import redact_secrets
 from zktui.util.text import format_age, format_datetime, format_duration, join_names, summarize_names
 
+SILENCE_SECONDS = 1.5 * RENEW_INTERVAL
+"""Seconds without a renewal after which the owner of a Lease has probably stopped."""
+MAX_CLOCK_SKEW = 300.0
 _MAX_NAMES_IN_SUMMARY = 2
 _NODE_STEPS = {
     NodeStep.PENDING: Styled("not started", TextStyle.MUTED),
@@ -77,6 +81,13 @@ def get_unfinished_state(run: UnfinishedRun) -> UnfinishedState:
     return ended.get(run.status, UnfinishedState.INTERRUPTED)
 
 
+def seems_active(run: UnfinishedRun, now: float) -> bool:
+    """Return whether the run's owner is alive, or its Lease has not been watched for long enough to doubt that."""
+    if run.free or run.wait is None:
+        return not run.free
+    return run.wait > LEASE_SECONDS - SILENCE_SECONDS and now - run.renewed < MAX_CLOCK_SKEW
+
+
 def summarize_run(run: UnfinishedRun) -> str:
     """Describe the run's state in one or two sentences, whose length does not depend on the number of nodes."""
     state = get_unfinished_state(run)
@@ -93,7 +104,7 @@ def get_owner(run: UnfinishedRun) -> str:
     return parse_holder(run.holder).identity or "none"
 
 
-def list_members_up(run: UnfinishedRun, view: ClusterView) -> frozenset[str]:
+def _list_members_up(run: UnfinishedRun, view: ClusterView) -> frozenset[str]:
     """Return the run's members that are up now. The run's record knows only their state when it was last written."""
     namespaces = {pod.pod.name: pod.pod.namespace for node in run.nodes for pod in node.pods if pod.member}
     return frozenset(
@@ -107,20 +118,29 @@ def list_members_up(run: UnfinishedRun, view: ClusterView) -> frozenset[str]:
 
 
 def build_unfinished_document(
-    run: UnfinishedRun, now: float, members_up: Collection[str] = (), *, with_actions: bool = True
+    run: UnfinishedRun, now: float, view: ClusterView | None = None, *, with_actions: bool = True
 ) -> Document:
     """Build the run's description. Its first section holds only the summary, which a screen shows in its banner.
 
-    The state and the actions precede everything that grows with the number of nodes. `members_up` comes from
-    `list_members_up`. Without `with_actions`, nothing suggests a key or a command.
+    The state and the actions precede everything that grows with the number of nodes. `view` has the current state of
+    the members. Without `with_actions`, and for a run that seems active, nothing suggests a key or a command.
     """
+    members_up = _list_members_up(run, view) if view is not None else frozenset[str]()
+    ensembles = (
+        [e for e in view.ensembles if (e.key.namespace, e.key.name) in run.workloads] if view is not None else []
+    )
+    state = (
+        *_iter_state_rows(run, members_up),
+        *(("Ensemble", f"{e.ensemble.name}: {describe_quorum(e.quorum)}") for e in ensembles),
+    )
+    with_actions = with_actions and not seems_active(run, now)
     manual = (
         Paragraph(Styled(line, TextStyle.MUTED)) if line.startswith("#") else Command(line)
         for line in run.manual_commands
     )
     return (
         build_section("", Paragraph(Styled(summarize_run(run), TextStyle.STRONG))),
-        build_section("", Fields(tuple(_iter_state_rows(run, members_up))), _iter_hints(run) if with_actions else None),
+        build_section("", Fields(state), _iter_hints(run) if with_actions else None),
         build_section("Run", Fields(tuple(_iter_detail_rows(run, now)))),
         _build_nodes_section(run.nodes, run.cordoned, members_up),
         build_section("To finish manually", manual if with_actions else None),
@@ -193,7 +213,8 @@ def _describe_cordons(nodes: Sequence[str]) -> str:
 
 def _iter_state_rows(run: UnfinishedRun, members_up: Collection[str]) -> Iterator[tuple[str, Text]]:
     if run.cordoned:
-        yield "Cordoned", Styled(summarize_names(run.cordoned), TextStyle.WARNING)
+        names = (f"{name} (NotReady)" if name in run.not_ready else name for name in run.cordoned)
+        yield "Cordoned", Styled(summarize_names(names), TextStyle.WARNING)
     else:
         yield "Cordoned", Styled("none", TextStyle.GOOD)
     if down := [name for name in run.members_down if name not in members_up]:
@@ -208,8 +229,6 @@ def _iter_state_rows(run: UnfinishedRun, members_up: Collection[str]) -> Iterato
 
 def _iter_hints(run: UnfinishedRun) -> Iterator[Hint]:
     """Yield the possible actions. A command can wait for the Lease to expire, but a key works only afterwards."""
-    if get_unfinished_state(run) is UnfinishedState.ACTIVE:
-        return
     args = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
     resume, abort = (command_hints.format_zktui(verb, *args, namespace=run.namespace) for verb in ("resume", "abort"))
     if not run.blocking_reason:
@@ -257,7 +276,7 @@ def _build_nodes_section(nodes: Sequence[NodeRun], cordoned: Collection[str], me
     rows = tuple(
         (
             node.name,
-            _NODE_STEPS[node.step],
+            Styled(node.note, TextStyle.GOOD) if node.finished_by else _NODE_STEPS[node.step],
             Styled("yes", TextStyle.WARNING) if node.name in cordoned else "",
             ", ".join(_describe_member(pod, members_up) for pod in node.pods if pod.member),
         )

@@ -17,11 +17,12 @@ from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
 from zktui.maintenance.resume.restore import is_cordoned_by_run
-from zktui.maintenance.state.journal import from_json, has_live_writer, iter_journals, parse_journal_name
+from zktui.maintenance.state.journal import from_json, group_journals, has_live_writer
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, find_context, to_connection_flags
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 
 ENDED_MARKER_SUFFIX = ".over"
+MAX_RECENT_RUNS = 20
 
 
 class JournaledRun(Struct, frozen=True):
@@ -60,12 +61,28 @@ class JournaledRun(Struct, frozen=True):
 
 def list_journaled_runs(folder: Path) -> tuple[JournaledRun, ...]:
     """Return the unfinished runs, newest first. Never raises, and ignores files that are not journals."""
-    runs: dict[str, list[Path]] = {}
-    with contextlib.suppress(OSError):
-        for path in iter_journals(folder):
-            runs.setdefault((parse_journal_name(path) or ("", 0))[0], []).append(path)
-    results = (_load_run(run, runs[run]) for run in sorted(runs, reverse=True))
+    results = (_load_run(run_id, paths) for run_id, paths in group_journals(folder))
     return tuple(result for result in results if result is not None)
+
+
+def list_last_records(folder: Path, since: str = "") -> tuple[LeaseRecord, ...]:
+    """Return the last record of the newest runs, whether or not they have ended. Never raises.
+
+    With `since`, return that run, all later ones, and as many earlier ones, which may have been resumed after it.
+    """
+    groups = group_journals(folder)
+    limit = MAX_RECENT_RUNS + sum(bool(since) and run_id >= since for run_id, _ in groups)
+    records = (_find_last_record(_read_run_lines(paths)) for _, paths in groups[:limit])
+    return tuple(record for record in records if record is not None)
+
+
+def _read_run_lines(paths: Sequence[Path]) -> list[bytes]:
+    return [line for path in paths for line in _read_lines(path)]
+
+
+def _find_last_record(lines: Sequence[bytes]) -> LeaseRecord | None:
+    states = (event for line in reversed(lines) if b'"state"' in line and (event := _parse_event(line)) is not None)
+    return next((decoded for event in states if (decoded := _extract_record(event)) is not None), None)
 
 
 def mark_ended(run: JournaledRun) -> None:
@@ -78,9 +95,8 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
     marker = paths[0].with_name(f"{run_id}{ENDED_MARKER_SUFFIX}")
     if marker.exists():
         return None
-    lines = [line for path in paths for line in _read_lines(path)]
-    states = (event for line in reversed(lines) if b'"state"' in line and (event := _parse_event(line)) is not None)
-    record = next((decoded for event in states if (decoded := _extract_record(event)) is not None), None)
+    lines = _read_run_lines(paths)
+    record = _find_last_record(lines)
     if record is None:
         return None  # the run never held a Lease, or this version cannot read its record
     cordoned = tuple(node.name for node in record.nodes if is_cordoned_by_run(record, node, None))

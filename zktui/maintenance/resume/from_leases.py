@@ -8,8 +8,9 @@ written on this machine and is no longer locked, because its process has then ex
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from msgspec import Struct
@@ -19,6 +20,8 @@ from zktui.core import command_hints
 from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.engine.exec_steps import describe_result
+from zktui.maintenance.model.node_work import ExecResult, ExecStatus
 from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
 from zktui.maintenance.model.run import (
     LEASE_NAME,
@@ -31,29 +34,31 @@ from zktui.maintenance.model.run import (
     RunStatus,
     UnfinishedRun,
 )
-from zktui.maintenance.resume.from_journals import JournaledRun, list_journaled_runs, mark_ended
+from zktui.maintenance.resume.from_journals import JournaledRun, list_journaled_runs, list_last_records, mark_ended
 from zktui.maintenance.resume.restore import (
     describe_next_step,
     is_cordoned_by_run,
     list_members_down,
     list_remaining_nodes,
 )
-from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running
+from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running, restore_work
+from zktui.maintenance.resume.stopped_runs import skip_finished_nodes
 from zktui.maintenance.state.exec_files import load_command
+from zktui.maintenance.state.exec_process import NOT_FOUND, read_attempt_result
 from zktui.maintenance.state.journal import (
     JournalError,
-    find_last_holder,
     find_last_state,
+    group_journals,
+    has_holder,
     has_live_writer,
-    iter_journals,
     list_run_journals,
-    parse_journal_name,
     read_journal,
 )
 from zktui.maintenance.state.journal_metadata import is_same_context
-from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder
+from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder, parse_operation_kind
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
-from zktui.maintenance.state.node_annotations import format_uncordon_commands, get_cordon_run_id
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION, format_uncordon_commands
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.stored_ensemble import list_workloads
 
 MAX_LOCAL_RUNS = 5
@@ -64,7 +69,7 @@ class LeasedRun(Struct, frozen=True):
     """A run found in a Lease, together with its local journal."""
 
     lease: Lease
-    """The run's primary Lease. It has no resourceVersion if it was deleted and the state comes from the journal."""
+    """The run's primary Lease. It has no resourceVersion if it was deleted, or if another operation has it now."""
     run_id: str
     record: LeaseRecord | None
     error: str
@@ -79,6 +84,12 @@ class LeasedRun(Struct, frozen=True):
     """Whether the run's process is running on this machine, or may be."""
     from_newer_version: bool = False
     """Whether the record is missing because a newer zktui wrote it."""
+    from_journal: bool = False
+    """Whether the record comes from the local journal, because no Lease has it any more."""
+    command: ExecResult | None = None
+    """The state of the --exec command according to its files, if the record shows it as running."""
+    lease_records: Mapping[str, str] = {}
+    """By namespace, the record that each Lease held. Set only by `find_run`."""
 
 
 class LeaseScan(Struct, frozen=True):
@@ -91,6 +102,8 @@ class LeaseScan(Struct, frozen=True):
     """The failed reads. If there are any, an empty `runs` does not prove that no run is unfinished."""
     journaled_runs: tuple[JournaledRun, ...] = ()
     """The runs that only local journals show as unfinished, in other clusters or with unreadable Leases."""
+    leases: Mapping[str, Lease | None] = {}
+    """The Leases that were read, by namespace. None means that there is none."""
 
 
 class LeaseObserver:
@@ -117,6 +130,18 @@ class LeaseObserver:
         scan = await self._scan_leases(namespaces)
         self.read_failures = scan.read_failures
         return scan.runs
+
+    async def find_run(self, run_id: str, namespaces: Iterable[str]) -> LeasedRun | None:
+        """Return the run from its Lease or else from its journal, without the nodes that others have finished since."""
+        scan = await self._scan_leases(namespaces, wanted=run_id)
+        self.read_failures = scan.read_failures
+        run = next((run for run in scan.runs if run.run_id == run_id), None)
+        if run is None or run.record is None:
+            return run
+        leases = [lease for lease in scan.leases.values() if lease is not None]
+        record = skip_finished_nodes(run.record, leases, list_last_records(self._folder, since=run_id), run.nodes)
+        records = {n: lease.annotations.get(STATE_ANNOTATION, "") if lease else "" for n, lease in scan.leases.items()}
+        return replace(run, record=record, lease_records=records)
 
     async def scan(self, namespaces: Iterable[str]) -> LeaseScan:
         """Like `find_runs`, but include the failed reads and the runs known only from journals.
@@ -152,9 +177,12 @@ class LeaseObserver:
         uids = {node.uid for node in nodes.value} if isinstance(nodes, Success) else set[str]()
         return is_same_context(run.context, self._context) or any(node.uid in uids for node in run.nodes)
 
-    async def _scan_leases(self, namespaces: Iterable[str], nodes: Reply[tuple[Node, ...]] | None = None) -> LeaseScan:
-        local = self._load_local_journals()
-        needed = set(namespaces)
+    async def _scan_leases(
+        self, namespaces: Iterable[str], nodes: Reply[tuple[Node, ...]] | None = None, wanted: str = ""
+    ) -> LeaseScan:
+        """The `wanted` run is taken from its journal however old it is, and even if another run has its Lease."""
+        local = self._load_local_journals(wanted)
+        needed = {*namespaces, *_list_lease_namespaces(local.get(wanted, ()))}
         others = {n for events in local.values() for n in _list_lease_namespaces(events)} - needed
         leases, failures = await self._read_leases(needed)
         other_leases, _ = await self._read_leases(others)  # these were not requested, so ignore failed reads
@@ -169,7 +197,7 @@ class LeaseObserver:
         runs = [self._build_run(lease, local, cluster_nodes) for lease in leases.values() if _is_primary_lease(lease)]
         run_ids = {run.run_id for run in runs}
         orphans = (
-            _recover_from_journal(run_id, events, leases, cluster_nodes)
+            self._recover_from_journal(run_id, events, leases, cluster_nodes, is_wanted=run_id == wanted)
             for run_id, events in local.items()
             if run_id not in run_ids
         )
@@ -178,14 +206,20 @@ class LeaseObserver:
             tuple(self._add_local_command(run) for run in (*runs, *orphans) if run is not None),
             cluster_nodes,
             tuple(failure for failure in all_failures if failure is not None),
+            leases=leases,
         )
 
     def _add_local_command(self, run: LeasedRun) -> LeasedRun:
-        """Add the text of the --exec command if this machine has it. It never comes from the cluster."""
+        """Add the text and the state of the --exec command from this machine's files, never from the cluster."""
         if run.record is None or run.record.options.exec is None:
             return run
         options = replace(run.record.options, exec=load_command(self._folder, run.run_id))
-        return replace(run, record=replace(run.record, options=options))
+        command = None
+        for node in run.record.nodes:
+            work = restore_work(run.record, node, run.events)
+            if work is not None and work.is_running:
+                command = read_attempt_result(self._folder, run.run_id, node.name, work.attempts)
+        return replace(run, record=replace(run.record, options=options), command=command)
 
     async def _read_leases(self, namespaces: Iterable[str]) -> tuple[dict[str, Lease | None], list[ReadFailure]]:
         """Return the Leases by namespace, with None for a missing one, and the failed reads."""
@@ -205,18 +239,13 @@ class LeaseObserver:
                 failures.append(failure)
         return leases, failures
 
-    def _load_local_journals(self) -> dict[str, tuple[JournalEvent, ...]]:
-        """Return all events of the newest runs in the local state folder, skipping invalid journals."""
-        parts = [part for path in iter_journals(self._folder) if (part := parse_journal_name(path)) is not None]
-        newest = list(dict.fromkeys(run_id for run_id, _ in reversed(parts)))[:MAX_LOCAL_RUNS]
+    def _load_local_journals(self, wanted: str) -> dict[str, tuple[JournalEvent, ...]]:
+        """Return all events of the newest runs and of the wanted one, skipping invalid journals."""
         events_by_run: dict[str, tuple[JournalEvent, ...]] = {}
-        for run_id in newest:
-            try:
-                events_by_run[run_id] = tuple(
-                    e for path in list_run_journals(self._folder, run_id) for e in self._read_events(path)
-                )
-            except (JournalError, OSError):
-                continue
+        for index, (run_id, paths) in enumerate(group_journals(self._folder)):
+            if index < MAX_LOCAL_RUNS or run_id == wanted:
+                with contextlib.suppress(JournalError, OSError):
+                    events_by_run[run_id] = tuple(event for path in paths for event in self._read_events(path))
         return events_by_run
 
     def _read_events(self, path: Path) -> tuple[JournalEvent, ...]:
@@ -238,12 +267,14 @@ class LeaseObserver:
             if holder == lease.holder:
                 record, error, newer = _try_decode(text)
         writer = record.holder if record is not None else lease.holder
-        if find_last_holder(events) != writer:
+        if not has_holder(events, writer):
             events = ()
         paths = (
             list_run_journals(self._folder, run_id) if events and parse_holder(writer).machine == self._machine else ()
         )
         alive = any(has_live_writer(path) for path in paths)
+        if parse_operation_kind(lease.holder) is not None:  # a rollout, drill or repair leaves the record in place
+            lease = replace(lease, holder="", resource_version="")
         return LeasedRun(
             lease,
             run_id,
@@ -256,10 +287,35 @@ class LeaseObserver:
             from_newer_version=newer,
         )
 
+    def _recover_from_journal(
+        self,
+        run_id: str,
+        events: tuple[JournalEvent, ...],
+        leases: Mapping[str, Lease | None],
+        nodes: tuple[Node, ...] | None,
+        *,
+        is_wanted: bool,
+    ) -> LeasedRun | None:
+        """Use the journal to rebuild a run of this cluster whose Lease was deleted or, if it is wanted, reused."""
+        _, text = find_last_state(events)
+        record, error, _ = _try_decode(text) if text else (None, "", False)
+        namespaces = _list_lease_namespaces(events)
+        is_deleted = any(n in leases and leases[n] is None for n in namespaces)
+        is_reused = is_wanted and bool(namespaces) and namespaces <= leases.keys()
+        if record is None or nodes is None or not (is_reused if is_wanted else is_deleted):
+            return None
+        if not {n.uid for n in record.nodes} & {n.uid for n in nodes}:
+            return None
+        alive = any(has_live_writer(path) for path in list_run_journals(self._folder, run_id))
+        lease = Lease(
+            min(namespaces), LEASE_NAME, holder=record.holder if alive else "", renewed_at=events[-1].timestamp
+        )
+        return LeasedRun(lease, run_id, record, error, nodes, events, not alive, alive, from_journal=True)
+
     def get_takeover_status(self, run: LeasedRun) -> tuple[bool, float | None, str]:
         """Return (can be taken over, seconds until then, required confirmation) for a run from `find_runs`."""
         lease = run.lease
-        if not lease.holder or not lease.resource_version or run.process_dead:
+        if not lease.holder or run.process_dead:
             return True, 0.0, ""
         if run.process_alive:
             return False, None, run.run_id
@@ -285,21 +341,6 @@ def _list_lease_namespaces(events: Sequence[JournalEvent]) -> set[str]:
     return {str(e.data["namespace"]) for e in events if e.kind == "claim" and "namespace" in e.data}
 
 
-def _recover_from_journal(
-    run_id: str, events: tuple[JournalEvent, ...], leases: dict[str, Lease | None], nodes: tuple[Node, ...] | None
-) -> LeasedRun | None:
-    """Use the journal to rebuild a run whose Lease was deleted, provided that the run belongs to this cluster."""
-    _, text = find_last_state(events)
-    record, error, _ = _try_decode(text) if text else (None, "", False)
-    deleted_in = [n for n in _list_lease_namespaces(events) if n in leases and leases[n] is None]
-    if record is None or nodes is None or not deleted_in:
-        return None
-    if not {n.uid for n in record.nodes} & {n.uid for n in nodes}:
-        return None
-    lease = Lease(min(deleted_in), LEASE_NAME, renewed_at=events[-1].timestamp)
-    return LeasedRun(lease, run_id, record, error, nodes, events, process_dead=True)
-
-
 # --- describing -------------------------------------------------------------------------------------------------------
 
 
@@ -312,11 +353,15 @@ def list_cordoned_nodes(run: LeasedRun) -> tuple[str, ...]:
 
 
 def needs_attention(run: LeasedRun) -> bool:
-    """Return whether the run is unfinished, or failed or was aborted and left a node cordoned."""
+    """Return whether the run is unfinished, or failed or was aborted and left a node cordoned.
+
+    A run without cordons whose process, command and Lease are all gone was finished by hand.
+    """
     if run.record is None:
         return bool(run.lease.holder or list_cordoned_nodes(run))
-    status = run.record.status
-    return not status.has_ended or (status is not RunStatus.DONE and bool(list_cordoned_nodes(run)))
+    status, is_active = run.record.status, run.process_alive or run.command == ExecResult(ExecStatus.RUNNING)
+    is_open = not status.has_ended and (is_active or not run.from_journal)
+    return is_open or (status is not RunStatus.DONE and bool(list_cordoned_nodes(run)))
 
 
 def to_unfinished_run(
@@ -335,7 +380,7 @@ def to_unfinished_run(
         started=record.started if record is not None else lease.acquired_at or 0.0,
         renewed=lease.renewed_at or 0.0,
         status=record.status if record is not None else RunStatus.RUNNING,
-        message=record.message if record is not None else run.error,
+        message=_describe_status(record, run.command) if record is not None else run.error,
         nodes=nodes,
         cordoned=cordoned,
         members_down=list_members_down(record) if record is not None else (),
@@ -344,13 +389,24 @@ def to_unfinished_run(
         free=free,
         wait=wait,
         confirmation=confirmation,
-        next_step=describe_next_step(record) if record is not None else "",
+        next_step=describe_next_step(record, run.command) if record is not None else "",
         manual_commands=build_manual_commands(run, nodes, cordoned, selectors),
         blocking_reason=_blocking_reason(run),
         has_local_journal=bool(run.events),
         needs_command=record is not None and is_command_needed(record, run.events),
         workloads=list_workloads(record.ensembles, record.owner_groups) if record is not None else frozenset(),
+        not_ready=tuple(node.name for node in run.nodes or () if node.name in cordoned and node.ready is not True),
     )
+
+
+def _describe_status(record: LeaseRecord, command: ExecResult | None) -> str:
+    """Return the run's last message, unless the command that it shows as running has ended since."""
+    remaining = list_remaining_nodes(record)
+    if command is None or command.status is ExecStatus.RUNNING or record.status.has_ended or not remaining:
+        return record.message
+    if command is NOT_FOUND:
+        return f"The command for {remaining[0]} was started. Its state is unknown on this machine"
+    return describe_result(remaining[0], command)
 
 
 def _blocking_reason(run: LeasedRun) -> str:
@@ -383,12 +439,14 @@ def build_manual_commands(
         target = target if selector or is_statefulset else ("pods", "-o", "wide")
         lines.append(command_hints.format_kubectl("get", *target, namespace=key.namespace))
     keep_node = record is not None and record.options.keep_node
+    has_exited = run.command is not None and run.command.exit_code is not None
     lines += [
-        f"# The --exec command for {shlex.quote(node.name)} may still be running. Check before uncordoning."
+        f"# The --exec command for {shlex.quote(node.name)}, or work that it began, may still be in progress."
         for node in nodes
-        if record is not None and may_be_running(record, node)
+        if record is not None and may_be_running(record, node) and not has_exited
     ]
-    lines += format_uncordon_commands(cordoned, keep_node=keep_node)
+    lines += [f"# Uncordon {UNCORDON_CONDITION}."] if cordoned else []
+    lines += format_uncordon_commands(cordoned, command_hints.get_connection_flags(), keep_node=keep_node)
     if run.lease.resource_version:
         lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace))
     remaining = list_remaining_nodes(record) if record is not None else ()

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.model.node_work import ExecResult
 from zktui.maintenance.model.run import (
     HoldKind,
     JournalEvent,
@@ -54,6 +55,7 @@ class ResumeInput(Struct, frozen=True):
     eviction_status: Callable[[str], EvictionStatus] = lambda _: EvictionStatus.UNKNOWN
     """Looks up a pod UID in the run's local journal. Without that journal, every status is UNKNOWN."""
     takeover_versions: Mapping[str, str] = {}
+    expected_records: Mapping[str, str] = {}
     message: str = ""
     """The first message of the new journal, which states where the run is resumed from."""
     abandoning: bool = False
@@ -77,6 +79,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         record.current,
         started_at=inputs.now - max(0.0, timestamp - record.started),
         note=record.note,
+        unplanned=record.unplanned,
     )
     evicted = {uid for uid in record.evicted if inputs.eviction_status(uid) is not EvictionStatus.NOT_SENT}
     cordon = record.intent[1] if record.intent is not None and record.intent[0] == "cordon" else ""
@@ -100,6 +103,9 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         skipping=record.skipping,
         unconfirmed_cordons=frozenset(unconfirmed),
         cordon_ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
+        expected_records=inputs.expected_records,
+        accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
+        up_at_start=record.up_at_start,
     )
 
 
@@ -117,7 +123,7 @@ def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: Resume
     """
     snapshot = inputs.snapshot
     since = inputs.now
-    if node.since is not None and inputs.same_clock:
+    if node.since is not None and (inputs.same_clock or node.step.is_finished):
         since -= max(0.0, snapshot.timestamp + (inputs.now - snapshot.at) - node.since)
     cordoned = is_cordoned_by_run(record, node, snapshot.nodes.value)
     step = record.get_step(node) if index == record.current else node.step
@@ -129,13 +135,15 @@ def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: Resume
     restored = replace(
         node, step=step, since=since, cordoned_by_us=cordoned, pods=pods, work=restore_work(record, node, inputs.events)
     )
-    return replace(restored, pods=_merge_past_evictions(restored, record, inputs))
+    observed = (n for n in snapshot.nodes.value or () if n.uid == node.uid) if step.is_finished else ()
+    uncordoned = any(not n.unschedulable for n in observed)
+    return replace(restored, pods=_merge_past_evictions(restored, record, inputs), uncordoned=uncordoned)
 
 
 def is_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[Node] | None) -> bool:
     """Return whether the node currently has this run's cordon.
 
-    The cordon and the run's id are written in one request, so a cordon without the id is someone else's. If the nodes
+    The cordon and the run's id are written in one request, so any other cordon is someone else's. If the nodes
     could not be read, a possible cordon counts as the run's, so that none goes unreported.
     """
     possibly = node.cordoned_by_us or record.intent == ("cordon", node.name) or node.step is NodeStep.CORDON
@@ -235,12 +243,12 @@ def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tupl
     return tuple(dict.fromkeys(names))
 
 
-def describe_next_step(record: LeaseRecord) -> str:
+def describe_next_step(record: LeaseRecord, command: ExecResult | None = None) -> str:
     """Describe in one sentence what the run would do next if it were resumed."""
     if record.current >= len(record.nodes):
         return "Finish the run. All nodes are complete."
     node = record.nodes[record.current]
-    if record.get_step(node) is NodeStep.HOLD and (next_work := describe_next_work(record, node)):
+    if record.get_step(node) is NodeStep.HOLD and (next_work := describe_next_work(record, node, command)):
         return next_work
     template = _NEXT_STEP_TEMPLATES.get(record.get_step(node), "Check the state of {node}, then continue.")
     pods = _describe_pods(record, node) or "the evicted members"

@@ -53,15 +53,22 @@ def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bo
     return False
 
 
-def describe_next_work(record: LeaseRecord, node: NodeRun) -> str:
-    """Describe in one sentence how the held node's work would continue, or return "" if it has none left."""
+def describe_next_work(record: LeaseRecord, node: NodeRun, command: ExecResult | None) -> str:
+    """Describe how the held node's work would continue, or return "" if it has none left.
+
+    `command` is the current state of a command that the record shows as running.
+    """
     work, options, name = node.work, record.options, node.name
     if not options.has_work or (work is not None and work.outcome is not None):
         return ""
     work = work or NodeWork()
     then = f", then wait until the node is {options.until}" if options.until is not None else ""
-    if work.is_running or record.intent == (EXEC_INTENT, name):
+    if command is not None and command.status is ExecStatus.RUNNING:
         return f"Wait for the running command for {name} to exit{then}."
+    if command is not None and replace(work, result=command).has_failed(options):
+        return f"Ask whether to retry the command for {name}, which has failed."
+    if command is not None:
+        work = replace(work, result=command)
     if work.result.status is ExecStatus.NOT_STARTED and options.exec is not None:
         return f"Run the command for {name}{then}."
     if work.has_failed(options):

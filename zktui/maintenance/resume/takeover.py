@@ -43,7 +43,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, get_journal_path, list_run_journals
-from zktui.maintenance.state.lease import parse_holder
+from zktui.maintenance.state.lease import parse_holder, parse_operation_kind, unfinished_run_reason
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.past_evictions import collect_evictions
 from zktui.maintenance.state.run_state import MachineState
@@ -88,7 +88,7 @@ def require_command(run_id: str, options: Options) -> None:
     if options.exec is None or not options.exec.template:
         raise CommandMissingError(
             f"Run {run_id} uses --exec, and its command is not stored on this machine. Nothing was changed.",
-            f"Specify the command again: {command_hints.format_zktui('resume', '--exec', 'COMMAND')}",
+            f"Specify the command again: {command_hints.format_zktui('resume', run_id, '--exec', 'COMMAND')}",
         )
 
 
@@ -101,11 +101,15 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
             raise RunStartError(text, "Resume without --until rebooted, or discard the run.")
 
 
-def _require_no_local_volume(plan: Plan) -> None:
+def _require_no_local_volume(run_id: str, plan: Plan) -> None:
     """Raise `RunStartError` if a replacement needs the acknowledgment that only a new run's review can take."""
     if finding := next((f for f in plan.unacknowledged if f.code == LOCAL_VOLUME_CODE), None):
-        advice = f"Discard the run ({command_hints.format_zktui('abort')}), then start a new run with {finding.remedy}."
+        advice = f"Discard the run ({_format_abort(run_id)}), then start a new run with {finding.remedy}."
         raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
+
+
+def _format_abort(run_id: str) -> str:
+    return command_hints.format_zktui("abort", run_id)
 
 
 def _describe_blocker(finding: Finding) -> str:
@@ -132,7 +136,7 @@ class RunLoader:
         """Return the state from which the run continues, or raise `RunStartError`."""
         record = run.record
         if record is None:
-            raise RunStartError(run.error, f"To discard the run: {command_hints.format_zktui('abort')}")
+            raise RunStartError(run.error, f"To discard the run: {_format_abort(run.run_id)}")
         if record.status is RunStatus.DONE:
             raise RunStartError(f"Run {run.run_id} is already complete.")
         adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
@@ -153,10 +157,10 @@ class RunLoader:
             raise RunStartError(_describe_blocker(denied[0]), PERMISSION_HINT)
         _require_boot_ids(record, snapshot)
         if adds_replacement:
-            _require_no_local_volume(add_work_findings(new_plan, snapshot, ensembles, can_exec=True))
+            _require_no_local_volume(run.run_id, add_work_findings(new_plan, snapshot, ensembles, can_exec=True))
         findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
-            advice = f"Fix the problem and resume, or discard the run: {command_hints.format_zktui('abort')}"
+            advice = f"Fix the problem and resume, or discard the run: {_format_abort(run.run_id)}"
             raise RunStartError(_describe_blocker(stop), advice)
         leases = {n: r.value for n, r in snapshot.leases.items() if r.value is not None}
         return self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
@@ -185,7 +189,14 @@ class RunLoader:
         part = record.part + 1
         while get_journal_path(self._folder, record.run_id, part).exists():
             part += 1
-        own_leases = {n: lease for n, lease in leases.items() if lease.annotations.get(RUN_ANNOTATION) == record.run_id}
+        own_leases = {
+            n: lease
+            for n, lease in leases.items()
+            if lease.annotations.get(RUN_ANNOTATION) == record.run_id and parse_operation_kind(lease.holder) is None
+        }
+        conflicts = (unfinished_run_reason(lease, record.run_id) for lease in leases.values())
+        if conflict := next(filter(None, conflicts), ""):
+            raise RunStartError("Another run has the Lease. Nothing was changed.", conflict)
         own_leases[run.lease.namespace] = run.lease
         completed = replace(
             inputs,
@@ -194,6 +205,7 @@ class RunLoader:
             eviction_status=partial(get_eviction_status, run.events) if run.events else _get_unknown_status,
             past_evictions=collect_evictions(run.events),
             takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
+            expected_records=run.lease_records,
             same_clock=bool(run.events),
             events=run.events,
             message=self._describe_takeover(record, abandoning=inputs.abandoning),
@@ -256,7 +268,7 @@ def _build_missing_ensemble_error(
     ]
     if not unrecognized:
         text = f"StatefulSet {key.namespace}/{key.name} was deleted or recreated. The run cannot be resumed."
-        return RunStartError(text, f"To discard the run: {command_hints.format_zktui('abort')}")
+        return RunStartError(text, f"To discard the run: {_format_abort(record.run_id)}")
     command = command_hints.format_zktui("status", "--explain", namespace=key.namespace)
     text = f"StatefulSet {key.namespace}/{unrecognized[0]} is not recognized as ZooKeeper. Nothing was changed."
     return RunStartError(text, f"Use the config.toml that the run was started with. For details: {command}")

@@ -187,39 +187,34 @@ async def _read_base_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
         target_nodes = group.create_task(
             gather_by_key({n: observe(cluster.get_node(n), f"node {n}") for n in scope.nodes})
         )
-        pods_by_node = group.create_task(
-            gather_by_key({n: observe(cluster.list_pods_on_node(n), f"pods on {n}") for n in scope.nodes})
-        )
+        pods_by_node = group.create_task(gather_by_key({n: _read_node_pods(cluster, scope, n) for n in scope.nodes}))
         ensemble_namespaces = {part.namespace for e in scope.ensembles for part in e.parts}
         node_lease = group.create_task(_read_node_lease(cluster, scope.node_lease))
         budgets = group.create_task(
             _read_budgets(cluster, ensemble_namespaces | scope.namespaces, allow_cached=scope.allows_cached)
         )
-        gate_task = (
-            group.create_task(
-                _read_gate_objects(cluster, ensemble_namespaces, snapshot, allow_cached=scope.allows_cached)
-            )
-            if scope.for_gates
-            else None
+        statefulset_namespaces = ensemble_namespaces if scope.for_gates or scope.statefulsets else ()
+        statefulsets = group.create_task(
+            _read_statefulsets(cluster, statefulset_namespaces, allow_cached=scope.allows_cached)
         )
-    snapshot = replace(
-        snapshot,
+        lists_nodes = scope.for_gates or scope.all_nodes
+        nodes = group.create_task(observe(cluster.list_nodes(), "nodes")) if lists_nodes else None
+        gate_objects = (
+            group.create_task(_read_gate_objects(cluster, ensemble_namespaces, snapshot)) if scope.for_gates else None
+        )
+    return replace(
+        gate_objects.result() if gate_objects is not None else snapshot,
         target_nodes=target_nodes.result(),
         pods_by_node=pods_by_node.result(),
         budgets=budgets.result(),
         node_lease=node_lease.result(),
+        statefulsets=statefulsets.result(),
+        nodes=nodes.result() if nodes is not None else snapshot.nodes,
     )
-    if gate_task is not None:
-        gate_objects = gate_task.result()
-        snapshot = replace(
-            snapshot,
-            nodes=gate_objects.nodes,
-            claims=gate_objects.claims,
-            volumes=gate_objects.volumes,
-            statefulsets=gate_objects.statefulsets,
-            leases=gate_objects.leases,
-        )
-    return snapshot
+
+
+async def _read_node_pods(cluster: KubeClient, scope: SnapshotScope, node: str) -> Observation[Pods]:
+    return await observe(cluster.list_pods_on_node(node, allow_cached=not scope.uncached_node_pods), f"pods on {node}")
 
 
 async def _read_node_lease(cluster: KubeClient, node: str) -> Observation[Lease]:
@@ -285,12 +280,8 @@ async def _read_statefulsets(
     return await gather_by_key(reads)
 
 
-async def _read_gate_objects(
-    cluster: KubeClient, namespaces: set[str], snapshot: ClusterSnapshot, *, allow_cached: bool
-) -> ClusterSnapshot:
+async def _read_gate_objects(cluster: KubeClient, namespaces: set[str], snapshot: ClusterSnapshot) -> ClusterSnapshot:
     async with asyncio.TaskGroup() as group:
-        statefulsets = group.create_task(_read_statefulsets(cluster, namespaces, allow_cached=allow_cached))
-        nodes = group.create_task(observe(cluster.list_nodes(), "nodes"))
         volumes = group.create_task(observe(cluster.list_volumes(), "PersistentVolumes"))
         claims = group.create_task(
             gather_by_key({n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in namespaces})
@@ -298,14 +289,7 @@ async def _read_gate_objects(
         leases = group.create_task(
             gather_by_key({n: observe(cluster.get_lease(n, LEASE_NAME), f"Lease {n}/{LEASE_NAME}") for n in namespaces})
         )
-    return replace(
-        snapshot,
-        statefulsets=statefulsets.result(),
-        nodes=nodes.result(),
-        volumes=volumes.result(),
-        claims=claims.result(),
-        leases=leases.result(),
-    )
+    return replace(snapshot, volumes=volumes.result(), claims=claims.result(), leases=leases.result())
 
 
 async def _read_member_capacity(

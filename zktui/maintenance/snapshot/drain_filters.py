@@ -23,6 +23,7 @@ from zktui.util.text import format_duration
 
 _DAEMONSET_API_VERSION = "apps/v1"
 _FINISHED_PHASES = ("Succeeded", "Failed")
+DAEMONSET_UNKNOWN_CODE = "daemonset-unknown"
 BUDGET_WAITS_CODE = "budget-waits"
 BUDGET_NEVER_CODE = "budget-never"
 """Acknowledges that the run waits for a pod whose PDB can never allow its eviction. `--yes` also does."""
@@ -146,7 +147,7 @@ def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> F
     text = f"{_format_pod(pod)} is managed by DaemonSet {name}"
     if exists is None or exists.value is None:
         reason = exists.reason if exists is not None else "The DaemonSet was not read"
-        return Finding(FindingLevel.STOP, f"{text}, which may no longer exist. {reason}", code="daemonset-unknown")
+        return Finding(FindingLevel.STOP, f"{text}, which may no longer exist. {reason}", code=DAEMONSET_UNKNOWN_CODE)
     if options.ignore_daemonsets:
         return Finding(FindingLevel.INFO, f"{text} and stays on the node", code="daemonset")
     return Finding(FindingLevel.STOP, text, "use --ignore-daemonsets", "daemonset", remedy_kind=RemedyKind.OPTION)

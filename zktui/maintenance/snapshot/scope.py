@@ -40,6 +40,12 @@ class SnapshotScope(Struct, frozen=True):
     """Whether to ask every member for `mntr`, which counts the ephemeral znodes."""
     node_lease: str = ""
     """The node whose kubelet Lease is read."""
+    uncached_node_pods: bool = False
+    """Whether the pods on `nodes` must be listed afresh instead of coming from a watch."""
+    statefulsets: bool = False
+    """Whether to read the ensembles' StatefulSets even without `for_gates`."""
+    all_nodes: bool = False
+    """Whether to list the nodes even without `for_gates`."""
 
     @property
     def allows_cached(self) -> bool:

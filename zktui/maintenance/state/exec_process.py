@@ -88,6 +88,38 @@ class ShellLauncher:
         return _ShellProcess(get_output_path(self._folder, run_id, node, attempt), self._clock)
 
 
+def read_attempt_result(state_folder: Path, run_id: str, node: str, attempt: int) -> ExecResult:
+    """Return the current state of an attempt that another zktui process started, without waiting for it."""
+    status_path = get_status_path(get_output_path(state_folder, run_id, node, attempt))
+    return ExecResult(ExecStatus.RUNNING) if _is_locked(status_path) else _read_result(status_path)
+
+
+def _is_locked(status_path: Path) -> bool:
+    return status_path.is_file() and has_live_writer(status_path)
+
+
+def _read_status(status_path: Path) -> tuple[bytes, dict[str, int]]:
+    """Return the status file's header and its entries."""
+    try:
+        with status_path.open("rb") as status:
+            header = status.readline(MAX_KEPT_BYTES)
+            text = status.read(MAX_STATUS_BYTES).decode("ascii", errors="replace")
+    except OSError:
+        return b"", {}
+    entries = [line.partition(" ") for line in text.splitlines()]
+    return header, {key: int(value) for key, _, value in entries if value.isdecimal()}
+
+
+def _read_result(status_path: Path) -> ExecResult:
+    """Return the result of a command whose supervisor has exited."""
+    _, status = _read_status(status_path)
+    if "stopped" in status:
+        return STOPPED
+    if "exit" in status:
+        return ExecResult(ExecStatus.SUCCEEDED if status["exit"] == 0 else ExecStatus.FAILED, status["exit"])
+    return LOST if status_path.exists() else NOT_FOUND
+
+
 class _ShellProcess:
     def __init__(self, output_path: Path, clock: Clock) -> None:
         self._output_path = output_path
@@ -126,7 +158,7 @@ class _ShellProcess:
     async def wait(self, on_output: Callable[[list[str]], None]) -> ExecResult:
         if self._spawn_error:
             return ExecResult(ExecStatus.FAILED, reason=f"it could not be started: {self._spawn_error}")
-        header, _ = await asyncio.to_thread(self._read_status)
+        header, _ = await asyncio.to_thread(_read_status, self._status_path)
         reader = OutputReader(self._output_path, header)
         try:
             while self._is_active():
@@ -140,7 +172,8 @@ class _ShellProcess:
             await asyncio.to_thread(self._child.wait)
         on_output(await asyncio.to_thread(reader.read_lines, final=True))
         await asyncio.to_thread(trim_output, self._output_path, header)
-        return self._read_result()
+        result = STOPPED if self._stopped_group is not None else _read_result(self._status_path)
+        return LOST if result is NOT_FOUND and self._child is not None else result
 
     def stop(self) -> None:
         if self._kill_at is None:
@@ -158,13 +191,13 @@ class _ShellProcess:
     def _is_supervisor_alive(self) -> bool:
         if self._child is not None:
             return self._child.poll() is None
-        return self._status_path.is_file() and has_live_writer(self._status_path)
+        return _is_locked(self._status_path)
 
     def _continue_stop(self) -> None:
         """Send a requested SIGTERM as soon as the group is known. Its ID can be trusted only while its leader lives."""
         if self._kill_at is None or self._stopped_group is not None or not self._is_supervisor_alive():
             return
-        group = self._child.pid if self._child is not None else self._read_status()[1].get("group", 0)
+        group = self._child.pid if self._child is not None else _read_status(self._status_path)[1].get("group", 0)
         if group > 1:
             with contextlib.suppress(OSError), self._status_path.open("a", encoding="ascii") as status:
                 status.write(f"stopped {signal.SIGTERM.value}\n")
@@ -180,22 +213,3 @@ class _ShellProcess:
         except (OSError, OverflowError):
             return False
         return True
-
-    def _read_status(self) -> tuple[bytes, dict[str, int]]:
-        """Return the status file's header and its entries."""
-        try:
-            with self._status_path.open("rb") as status:
-                header = status.readline(MAX_KEPT_BYTES)
-                text = status.read(MAX_STATUS_BYTES).decode("ascii", errors="replace")
-        except OSError:
-            return b"", {}
-        entries = [line.partition(" ") for line in text.splitlines()]
-        return header, {key: int(value) for key, _, value in entries if value.isdecimal()}
-
-    def _read_result(self) -> ExecResult:
-        _, status = self._read_status()
-        if self._stopped_group is not None or "stopped" in status:
-            return STOPPED
-        if "exit" in status:
-            return ExecResult(ExecStatus.SUCCEEDED if status["exit"] == 0 else ExecStatus.FAILED, status["exit"])
-        return LOST if self._child is not None or self._status_path.exists() else NOT_FOUND

@@ -238,6 +238,17 @@ def iter_journals(folder: Path) -> Iterator[Path]:
     yield from (path for _, path in sorted(named))
 
 
+def group_journals(folder: Path) -> list[tuple[str, tuple[Path, ...]]]:
+    """Return each run's id with its journals in order, newest run first. An unreadable folder has none."""
+    paths_by_run: dict[str, list[Path]] = {}
+    try:
+        for path in iter_journals(folder):
+            paths_by_run.setdefault((parse_journal_name(path) or ("", 0))[0], []).append(path)
+    except OSError:
+        return []
+    return [(run_id, tuple(paths_by_run[run_id])) for run_id in sorted(paths_by_run, reverse=True)]
+
+
 def list_run_journals(folder: Path, run_id: str) -> tuple[Path, ...]:
     """Return the journals of one run in order. There are none if it only ran on other machines."""
     return tuple(path for path in iter_journals(folder) if (parse_journal_name(path) or ("", 0))[0] == run_id)
@@ -283,9 +294,9 @@ def find_last_state(events: Sequence[JournalEvent]) -> tuple[str, str]:
     return "", ""
 
 
-def find_last_holder(events: Sequence[JournalEvent]) -> str:
-    """Return the holder in the journal's last Lease write. Every write is journaled before it is sent."""
-    return next((str(e.data["holder"]) for e in reversed(events) if e.data.get("holder")), "")
+def has_holder(events: Sequence[JournalEvent], holder: str) -> bool:
+    """Return whether this holder journaled its Lease writes here. A later process may have failed to take over."""
+    return bool(holder) and any(event.data.get("holder") == holder for event in reversed(events))
 
 
 _STATUS_BY_OUTCOME: dict[object, EvictionStatus] = {

@@ -128,10 +128,7 @@ def unfinished_run_reason(lease: Lease, run_id: str) -> str:
         return f"{describe_lease(lease)} belongs to run {lease_run_id}. {error} For details: {where_command}"
     if record.status.has_ended:
         return ""
-    resume_command, abort_command = (
-        command_hints.format_zktui(verb, namespace=lease.namespace) for verb in ("resume", "abort")
-    )
-    return (
-        f"Run {record.run_id} by {parse_holder(record.holder).identity} is unfinished. First run {resume_command} or "
-        f"{abort_command}"
-    )
+    # One read cannot show whether the owner is alive, so suggest nothing that would take the run from them.
+    where_command = command_hints.format_zktui("where", namespace=lease.namespace)
+    owner = parse_holder(record.holder).identity
+    return f"Run {record.run_id} by {owner} is unfinished, and may still be active. For details: {where_command}"

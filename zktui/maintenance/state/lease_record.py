@@ -10,12 +10,13 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, get_type_hints
 
-from msgspec import Struct, ValidationError
+from msgspec import Struct, ValidationError, convert, to_builtins
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import (
     PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
@@ -41,6 +42,8 @@ RECORD_VERSION = 1
 WORK_RECORD_VERSION = 2
 """The version of an unfinished run with --exec or --until, which zktui 0.1 must not resume without that work."""
 MAX_RECORD_BYTES = 200_000
+MAX_RECORDED_UNPLANNED = 20
+"""The most unplanned events, and names in each, that a record keeps. The journal has all."""
 PLACEHOLDER_UID = "00000000-0000-0000-0000-000000000000"
 
 
@@ -80,6 +83,10 @@ class LeaseRecord(Struct, frozen=True):
     """The number of times that the run was started or resumed."""
     owner_groups: tuple[Any, ...] = ()
     """The result of `owner_groups_to_json` for each ensemble, in order. Empty if each is a single StatefulSet."""
+    discarded: bool = False
+    """Whether `zktui abort` has ended the run."""
+    up_at_start: Mapping[EnsembleKey, frozenset[str]] = {}
+    unplanned: tuple[UnplannedEvent, ...] = ()
 
     def get_step(self, node: NodeRun) -> NodeStep:
         """Return the node's step, or the step at which it was stopped."""
@@ -114,9 +121,21 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         "note": run.note,
         "part": state.part if state.part > 1 else None,
         "message": run.message if not comparable else "",
+        "discarded": state.abandoning,
+        "up": [[*sorted(state.up_at_start.get(e.key, ()))] for e in state.ensembles] if state.up_at_start else None,
+        "unplanned": _encode_unplanned(run.unplanned, comparable=comparable),
     }
     document.update((key, value) for key, value in optional.items() if value)
     return json.dumps(document, ensure_ascii=False, separators=(",", ":"))
+
+
+def _encode_unplanned(events: Sequence[UnplannedEvent], *, comparable: bool) -> JsonValue:
+    return [
+        to_builtins(
+            replace(e, names=e.names[:MAX_RECORDED_UNPLANNED], seconds=0.0 if comparable else round(e.seconds, 1))
+        )
+        for e in events[:MAX_RECORDED_UNPLANNED]
+    ]
 
 
 def _is_unfinished(state: MachineState) -> bool:
@@ -143,6 +162,8 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Jso
         fields["stopped"] = node.durations[-1][0].value
     if node.note and not comparable:
         fields["note"] = node.note
+    if node.finished_by:
+        fields["finishedBy"] = node.finished_by
     if node.health is not None and not node.step.is_finished:
         fields["before"] = work_record.node_info_to_json(node.health.before)
     if node.work is not None and not node.step.is_finished:
@@ -287,6 +308,16 @@ def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
         _expect_str(document.get("message", "")),
         _expect_int(document.get("part", 1)),
         tuple(document.get("crews", ())),
+        discarded=document.get("discarded") is True,
+        up_at_start={
+            key: frozenset(_expect_strings(names))
+            for key, names in zip(ensembles, document.get("up", ()), strict=False)
+        },
+        unplanned=tuple(
+            convert(event, UnplannedEvent)
+            for event in document.get("unplanned", ())
+            if event["kind"] in tuple(UnplannedKind)  # a later release may add kinds
+        ),
     )
 
 
@@ -302,6 +333,7 @@ def _decode_node(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) ->
         note=_expect_str(fields.get("note", "")),
         health=work_record.health_from_json(fields["before"]) if "before" in fields else None,
         work=work_record.work_from_json(fields["work"]) if "work" in fields else None,
+        finished_by=_expect_str(fields.get("finishedBy", "")),
     )
 
 

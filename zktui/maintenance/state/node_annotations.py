@@ -2,16 +2,17 @@
 
 The PATCH that cordons a node also writes the run's id, and the PATCH that uncordons it removes the id. If a reply is
 lost, any zktui process can therefore read the node to tell the run's cordon from someone else's.
+
+`kubectl uncordon` leaves the id on the node. The id therefore counts only while no other field manager owns the cordon.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import cast
 
-from zktui.core import command_hints
-from zktui.core.kube.objects import Node
+from zktui.core.kube.objects import FIELD_MANAGER, Node
 from zktui.maintenance.model.run import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 
 AUTOSCALER_ANNOTATIONS = {
@@ -26,19 +27,18 @@ AnnotationPatch = Mapping[str, str | None]
 
 def get_cordon_run_id(node: Node) -> str:
     """Return the id of the run that cordoned this node, or "" if no run did."""
-    return node.annotations.get(RUN_ANNOTATION, "") if node.unschedulable else ""
+    is_own = node.unschedulable and all(manager == FIELD_MANAGER for manager in node.cordon_managers)
+    return node.annotations.get(RUN_ANNOTATION, "") if is_own else ""
 
 
 def build_cordon_annotations(node: Node, run_id: str, *, keep_node: bool) -> AnnotationPatch:
     """Return the run's id and, with `keep_node`, the autoscalers' annotations and their previous values."""
     if not keep_node:
         return {RUN_ANNOTATION: run_id}
-    previous = {key: node.annotations.get(key) for key in AUTOSCALER_ANNOTATIONS}
-    return {
-        RUN_ANNOTATION: run_id,
-        SAVED_AUTOSCALER_ANNOTATION: json.dumps(previous, sort_keys=True),
-        **AUTOSCALER_ANNOTATIONS,
-    }
+    previous = json.dumps({key: node.annotations.get(key) for key in AUTOSCALER_ANNOTATIONS}, sort_keys=True)
+    # After a kubectl uncordon, the node still has the values of the earlier cordon.
+    saved = node.annotations.get(SAVED_AUTOSCALER_ANNOTATION, previous)
+    return {RUN_ANNOTATION: run_id, SAVED_AUTOSCALER_ANNOTATION: saved, **AUTOSCALER_ANNOTATIONS}
 
 
 def build_uncordon_annotations(node: Node) -> AnnotationPatch:
@@ -68,16 +68,3 @@ def _parse_saved_values(text: str) -> dict[str, str | None]:
     values = cast(dict[object, object], parsed)
     entries = ((key, values.get(key, False)) for key in AUTOSCALER_ANNOTATIONS)
     return {key: value for key, value in entries if value is None or isinstance(value, str)}
-
-
-def format_uncordon_commands(names: Iterable[str], *, keep_node: bool) -> tuple[str, ...]:
-    """Return the kubectl commands with which the user can undo the run's cordons."""
-    nodes = tuple(names)
-    if not nodes:
-        return ()
-    keys = (RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS) if keep_node else (RUN_ANNOTATION,)
-    removals = (f"{key}-" for key in keys)
-    return (
-        command_hints.format_kubectl("uncordon", *nodes),
-        command_hints.format_kubectl("annotate", "nodes", *nodes, *removals),
-    )

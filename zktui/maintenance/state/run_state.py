@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_work import NodeWork
+from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import (
     Action,
     GateName,
@@ -104,6 +105,38 @@ class PauseReason:
     text: str = field(compare=False)
 
 
+class WatchedMember(Struct, frozen=True):
+    """A member that was seen up, and that the run has not evicted."""
+
+    name: str
+    ensemble: EnsembleKey
+    started: float | None
+    """The start time of its container."""
+    down_since: float | None = None
+
+
+class OpenOutage(Struct, frozen=True):
+    """A loss of quorum whose end has not been observed yet."""
+
+    since: float
+    counted_until: float | None = None
+    """The time up to which it is counted as unplanned, or None while the run itself explains it."""
+
+
+class Surroundings(Struct, frozen=True):
+    """What the run has seen of the cluster, so that it notices the changes that it did not make."""
+
+    members: Mapping[str, WatchedMember] = {}
+    """By pod UID."""
+    boot_ids: Mapping[str, frozenset[str]] = {}
+    """By node UID. A watch can lag behind a direct read, so every ID that was seen is kept."""
+    updates: frozenset[str] = frozenset()
+    """The workloads with a rolling update in progress."""
+    outdated: Mapping[str, str] = {}
+    """The workload of each pod that a rolling update replaces, by pod UID."""
+    outages: Mapping[EnsembleKey, OpenOutage] = {}
+
+
 class MachineState(Struct, frozen=True):
     """Everything that a decision depends on, apart from the input. Readers see only `run`."""
 
@@ -134,6 +167,8 @@ class MachineState(Struct, frozen=True):
     """The first journal message of a resumed run, or "" for a new run."""
     takeover_versions: Mapping[str, str] = {}
     """By namespace, the resourceVersion at which a Lease may be taken over because its holder is considered dead."""
+    expected_records: Mapping[str, str] = {}
+    """By namespace, the record that the Lease held when the resume was prepared. Another one means another run."""
     abandoning: bool = False
     """Whether the run was resumed only to end it."""
     skipping: str = ""
@@ -142,6 +177,8 @@ class MachineState(Struct, frozen=True):
     """The namespaces whose Lease this run has held at any time."""
     lease_retry_at: float = float("-inf")
     """The earliest time for the next Lease write, after one was rejected or got no response."""
+    lease_forbidden: Mapping[str, tuple[float, float]] = {}
+    """By namespace, the times of the first and the last 403 since the last successful renewal."""
     lease_observations: Mapping[str, tuple[str, float]] = {}
     """By namespace, the resourceVersion of another holder's Lease and the time since which it has been unchanged."""
     stable_periods: Mapping[str, StablePeriod] = {}
@@ -190,6 +227,19 @@ class MachineState(Struct, frozen=True):
     """The earliest time for the next cordon or uncordon, after one was rejected."""
     reported_reasons: frozenset[PauseReason] = frozenset()
     """The conditions for which the run has already paused, or which it has reported."""
+    pause_cause: PauseReason | None = None
+    """The condition for which the run has paused itself."""
+    has_terminal: bool = True
+    """Whether a user can resume a paused run."""
+    accepted_uncordon: str = ""
+    """The current node, if it lacked the run's cordon at the resume. Resuming permits the run to cordon it again."""
+    repeated_drains: int = 0
+    """How often the current node was drained again without its command starting."""
+    surroundings: Surroundings = Surroundings()
+    up_at_start: Mapping[EnsembleKey, frozenset[str]] = {}
+    """The members that were up before the run's first change, as `namespace/name`."""
+    conditions: tuple[EnsembleCondition, ...] = ()
+    """The state of each ensemble in the latest snapshot."""
     leaders: Mapping[EnsembleKey, PodKey] = {}
     budget_counts: Mapping[str, tuple[int, int, int, int]] = {}
     """The status counts that were last journaled, by PDB UID."""
@@ -198,6 +248,8 @@ class MachineState(Struct, frozen=True):
     quorum_observations: Mapping[EnsembleKey, QuorumObservation] = {}
     extra_uncordon: str = ""
     """A node other than the current one that the user asked to uncordon."""
+    extra_uncordon_confirmed: bool = False
+    """Whether the user confirmed that the cordon of `extra_uncordon` is lifted even if it is someone else's."""
     closing: RunStatus | None = None
     """The final status that the run takes once it has released its Leases."""
 
@@ -279,6 +331,10 @@ class StepContext:
         """The name of the user who drives the run, from a holder such as `ann@laptop/7 (RUN)`."""
         return self.state.holder.partition(" (")[0].rsplit("@", 1)[0]
 
+    def qualify_name(self, namespace: str, name: str) -> str:
+        """Return the name of an ensemble or a member, with its namespace if the run affects more than one."""
+        return f"{namespace}/{name}" if len(self.state.namespaces) > 1 else name
+
     def label_ensemble(self, ensemble: Ensemble, text: str) -> str:
         """Prefix a message about an ensemble with its name, if the run affects more than one."""
         return f"{ensemble.namespace}/{ensemble.name}: {text}" if len(self.state.ensembles) > 1 else text
@@ -302,7 +358,7 @@ class StepContext:
 
     def move_to_next_node(self) -> None:
         self.update_run(current=self.run.current + 1)
-        self.update(pods_listed=False)
+        self.update(pods_listed=False, repeated_drains=0)
 
     def update_named_node(self, name: str, **fields: Any) -> None:
         """Update the run's node with this name."""
@@ -335,6 +391,9 @@ class StepContext:
 
     def start_wait(self, name: str) -> None:
         self.update(wait_started={**self.state.wait_started, name: self.now})
+
+    def end_wait(self, name: str) -> None:
+        self.update(wait_started={key: at for key, at in self.state.wait_started.items() if key != name})
 
     def get_wait_time(self, name: str) -> float:
         return self.now - self.state.wait_started.get(name, self.now)

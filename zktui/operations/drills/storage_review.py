@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext, Success, failure_reason
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import FIELD_MANAGER, Pod
 from zktui.core.kube.unstructured import Document, get_bool, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
@@ -28,9 +28,6 @@ from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills.certificates import review_certificates
 from zktui.operations.drills.model import DrillClients, StorageReview
-
-FIELD_MANAGER = "zktui"
-"""The field manager for zktui's server-side applies."""
 
 MAX_QUORUM_POLLS, QUORUM_POLL_INTERVAL = 10, 1.0
 """How often the members are polled while the quorum is unknown, and the seconds between the polls."""

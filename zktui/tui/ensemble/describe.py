@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import cast
 
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import FIELD_MANAGER, Pod
 from zktui.core.kube.unstructured import (
     Document,
     get_bool,
@@ -164,7 +164,8 @@ def describe_cordon(node: Document, now: float) -> str:
     run_id = get_text(node, "metadata", "annotations", RUN_ANNOTATION)
     for entry in get_objects(node, "metadata", "managedFields"):
         if get_nested(entry, "fieldsV1", "f:spec", "f:unschedulable") is not None:
-            actor = f"by {get_text(entry, 'manager')}" + (f", maintenance {run_id}" if run_id else "")
+            manager = get_text(entry, "manager")
+            actor = f"by {manager}" + (f", maintenance {run_id}" if run_id and manager == FIELD_MANAGER else "")
             return f"{actor}, {_format_ago(get_text(entry, 'time'), now)}"
     return f"by maintenance {run_id}" if run_id else "by an unknown user"
 

@@ -16,7 +16,7 @@ from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import RUN_ANNOTATION
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
 from zktui.tui.ensemble.previous_log import TAIL_LINES, read_previous_log
@@ -209,7 +209,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         lines = [
             build_row(f"The node was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")
         ]
-        if get_text(self._raw_node, "metadata", "annotations", RUN_ANNOTATION):
+        if isinstance(self._subject, Node) and get_cordon_run_id(self._subject):
             lines.append(build_row(Span("That maintenance run will pause if the node is uncordoned.", Tone.WAITING)))
         return lines
 

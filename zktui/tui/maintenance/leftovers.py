@@ -60,12 +60,12 @@ def build_dialog(run: Run, nodes: Sequence[Node], other_warning: str) -> Confirm
     return ConfirmScreen("Uncordon?", lines, "uncordon", "cancel", confirmation=confirmation, danger=bool(warnings))
 
 
-async def uncordon_nodes(service: MaintenanceService, nodes: Sequence[Node]) -> str:
+async def uncordon_nodes(service: MaintenanceService, nodes: Sequence[Node], run_id: str) -> str:
     """Uncordon each node, even if another fails. Return a description of the failures, or "" if there are none."""
     errors: list[str] = []
     for node in nodes:
         try:
-            await service.set_cordon(node, unschedulable=False)
+            await service.set_cordon(node, unschedulable=False, only_run_id=run_id)
         except RunStartError as error:
             errors.append(f"{error.message} {error.hint}".strip())
     more = f" {format_count(len(errors) - 1, 'other node')} also failed." if errors[1:] else ""

@@ -294,7 +294,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         confirmed = {node.uid for node in nodes}
         remaining = [node for node in self._build_view().cordoned if node.uid in confirmed]
         self._show_notice("Uncordoning…")
-        errors = await leftovers.uncordon_nodes(service, remaining)
+        errors = await leftovers.uncordon_nodes(service, remaining, run.id)
         self._show_notice("")
         if errors:
             self.notify(errors, severity="error", timeout=20, markup=False)

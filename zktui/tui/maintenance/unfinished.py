@@ -25,7 +25,6 @@ from zktui.maintenance.resume.document import (
     build_unfinished_document,
     get_owner,
     get_unfinished_state,
-    list_members_up,
     summarize_run,
 )
 from zktui.session import Session
@@ -142,8 +141,8 @@ class UnfinishedScreen(WizardScreen[None]):
         if run is None:
             return []
         self.query_one("#progress", Page).add_names([node.name for node in run.nodes], run.members_down)
-        members_up = list_members_up(run, self.session.store.get_view())
-        _, *sections = build_unfinished_document(run, now, members_up)  # the banner shows the summary
+        view = self.session.store.get_view()
+        _, *sections = build_unfinished_document(run, now, view)  # the banner shows the summary
         if self.session.maintenance.read_only:
             sections = [replace(s, blocks=tuple(b for b in s.blocks if not isinstance(b, Hint))) for s in sections]
         return build_document_rows(tuple(sections))

@@ -9,11 +9,14 @@ from msgspec.structs import replace
 
 from tests.real_names import GKE
 from tests.ui.maintenance import run_states
+from tests.unit.maintenance.engine.helpers import list_advice
 from zktui.cli.handlers import maintain
 from zktui.core import command_hints
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.engine.outcome import build_outcome
+from zktui.maintenance.model.outcome import MAX_LISTED_NODES
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, NodeRun, PodDrainVerdict, Run
+from zktui.maintenance.state.run_state import MachineState
 
 
 @pytest.mark.parametrize(("user_input", "confirmed"), [("yes", True), ("y", False), (None, False)])
@@ -47,9 +50,9 @@ async def test_prompt_names_context_and_bounds_its_list_of_nodes(monkeypatch, ca
     assert " 27 " in prompt and GKE.context in prompt
 
 
-@pytest.mark.parametrize("describe", [maintain._describe_cordoned, describe_leftovers])
-def test_list_of_cordoned_nodes_is_bounded_but_its_command_is_complete(describe):
+def test_list_of_cordoned_nodes_is_bounded_but_its_command_is_complete():
     nodes = tuple(NodeRun(name, "uid", cordoned_by_us=True) for name in GKE.nodes)
-    summary, _, command = describe(Run("run", run_states.make_review_plan(), nodes=nodes)).partition("kubectl ")
-    assert [name for name in GKE.nodes if name in summary] == [*GKE.nodes[:3]]
-    assert command.split()[-30:] == [*GKE.nodes]
+    run = Run("run", run_states.make_review_plan(), nodes=nodes)
+    outcome = build_outcome(MachineState(run, (), "ann"), "Aborted", 0.0)
+    assert [name for name in GKE.nodes if name in outcome.message] == [*GKE.nodes[:MAX_LISTED_NODES]]
+    assert list_advice(replace(run, outcome=outcome))[-1].split()[-30:] == [*GKE.nodes]

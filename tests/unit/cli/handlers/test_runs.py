@@ -42,7 +42,7 @@ def test_runs_are_listed_newest_first(state_dir: Path, capsys: pytest.CaptureFix
     assert [row[0] for row in rows[1:]] == ["20260103-000000-cccc", "20260102-000000-bbbb", "20260101-000000-aaaa"]
     assert "broken" in rows[1]
     assert ("failed" in rows[2], "\x1b" in captured.out) == (True, False)
-    assert rows[3][3:] == ["1m30s", "done", "0", "0", "none", "node-1", "unknown"]
+    assert rows[3][3:] == ["1m30s", "done", "0/1", "0", "0", "none", "node-1", "unknown"]
     (warning,) = captured.err.splitlines()
     assert "20260103-000000-cccc.jsonl" in warning and "line 1" in warning
 

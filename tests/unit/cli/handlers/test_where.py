@@ -51,7 +51,8 @@ RUN = UnfinishedRun(
     next_step="Continue draining node-2: wait until zk-1 has left.",
     manual_commands=("kubectl uncordon node-2",),
 )
-FOREIGN_RUN = replace(RUN, free=False, wait=40.0, confirmation=RUN.run_id)
+FOREIGN_RUN = replace(RUN, free=False, wait=24.0, confirmation=RUN.run_id)
+"""Its owner on another machine has missed a renewal."""
 ACTIVE_RUN = replace(RUN, free=False, wait=None, confirmation=RUN.run_id)
 STAGING_CONTEXT = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
 EMPTY_OVERVIEW = UnfinishedOverview(STAGING_CONTEXT)
@@ -117,7 +118,9 @@ def test_journaled_run_is_described_with_its_cluster(run, snapshot, monkeypatch)
 def test_suggested_commands_depend_on_run_state() -> None:
     text = describe_run(FOREIGN_RUN, NOW)
     assert f"zktui resume --take-over {RUN.run_id}" in text
-    assert "zktui resume" not in describe_run(ACTIVE_RUN, NOW), "an active run cannot be resumed"
+    for alive in (ACTIVE_RUN, replace(FOREIGN_RUN, wait=39.0)):
+        assert not any(word in describe_run(alive, NOW) for word in ("resume", "abort", "kubectl"))
+    assert "--take-over" in describe_run(replace(FOREIGN_RUN, wait=40.0, renewed=NOW - 3600), NOW)
     blocked = replace(RUN, blocking_reason="The state of the run is corrupted.")
     aborted = replace(RUN, status=RunStatus.ABORTED, holder="")
     assert "kubectl uncordon node-2" in describe_run(aborted, NOW)

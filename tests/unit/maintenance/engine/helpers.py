@@ -8,9 +8,11 @@ import pytest
 
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
 from tests.unit.maintenance.sim.fakes import Harness
+from zktui.core.command_hints import ConnectionFlags
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import RemediationRejectedError
 from zktui.maintenance.model.run import NodeStep, Options, Run
+from zktui.maintenance.state.next_steps import list_next_steps
 
 
 async def start_run(
@@ -44,5 +46,10 @@ def delete_first_member(schedule: Schedule) -> None:
 
 def uncordon_externally(schedule: Schedule, name: str) -> None:
     """Simulate `kubectl uncordon`."""
-    node = schedule.world.nodes[name]
-    node.unschedulable, node.cordoned_by_engine, node.version = False, False, node.version + 1
+    schedule.world.kubectl_uncordon(name)
+
+
+def list_advice(run: Run) -> list[str]:
+    """Return the commands that the ending of a run suggests, in order."""
+    steps = list_next_steps(run.id, run.outcome, ConnectionFlags(), keep_node=run.plan.options.keep_node)
+    return [step.command for step in steps]

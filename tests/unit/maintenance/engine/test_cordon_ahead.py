@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import uncordon_externally
+from tests.unit.maintenance.engine.helpers import list_advice, uncordon_externally
 from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
@@ -20,17 +20,17 @@ from tests.unit.maintenance.engine.test_state_machine import (
     trigger_once,
 )
 from tests.unit.maintenance.schedules.runner import HOLDER
+from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.engine.finish import describe_leftovers
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, RunStatus
 from zktui.maintenance.state.effects import Change, CordonNode
+from zktui.maintenance.state.next_steps import format_uncordon_commands
 from zktui.maintenance.state.node_annotations import (
     AUTOSCALER_ANNOTATIONS,
     build_cordon_annotations,
     build_uncordon_annotations,
-    format_uncordon_commands,
     get_cordon_run_id,
 )
 
@@ -97,17 +97,15 @@ def test_abort_reports_node_cordoned_ahead() -> None:
     hook = trigger_once(at_step(NodeStep.HOLD), lambda s: s.send_command(CommandKind.ABORT))
     run = make_cordon_ahead_scenario(hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK))).run().state.run
     assert set(run.cordoned) == {"node-4", "node-2"}
-    assert "kubectl uncordon node-4 node-2" in describe_leftovers(run)
+    assert list_advice(run) == ["zktui resume run-1", "kubectl uncordon node-4 node-2"]
 
 
 def test_abort_reports_remaining_autoscaler_annotations() -> None:
     hook = trigger_once(at_step(NodeStep.HOLD), lambda s: s.send_command(CommandKind.ABORT))
     options = replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK), keep_node=True)
-    message = describe_leftovers(make_scenario(("node-4",), hook, options).run().state.run)
-    assert (
-        f"kubectl uncordon node-4; kubectl annotate nodes node-4 {RUN_KEY}-" in message
-        and f"{DO_NOT_DISRUPT}-" in message
-    )
+    _, command = list_advice(make_scenario(("node-4",), hook, options).run().state.run)
+    assert command.startswith("kubectl uncordon node-4; kubectl annotate nodes node-4 ")
+    assert f"{DO_NOT_DISRUPT}-" in command.split() and RUN_KEY not in command
 
 
 def test_no_cordon_ahead_when_option_is_off() -> None:
@@ -234,34 +232,12 @@ def test_cordon_run_id_is_empty_on_uncordoned_node() -> None:
     assert get_cordon_run_id(replace(node, unschedulable=False)) == ""
 
 
-def test_format_uncordon_commands() -> None:
-    assert format_uncordon_commands((), keep_node=True) == ()
-    assert format_uncordon_commands(("a", "b"), keep_node=False) == (
-        "kubectl uncordon a b",
-        "kubectl annotate nodes a b zktui/run-",
-    )
-    assert format_uncordon_commands(("a",), keep_node=True)[1].endswith(
-        f"{RUN_KEY}- zktui/kept- {SCALE_DOWN}- {DO_NOT_DISRUPT}-"
-    )
-
-
-@pytest.mark.parametrize("recordon", [False, True])
-def test_annotations_are_removed_after_external_uncordon(recordon: bool) -> None:
-    """If the node was also cordoned again externally, that cordon remains."""
-
-    first = trigger_once(at_step(NodeStep.HOLD), lambda s: uncordon_externally(s, "node-4"))
-    second = trigger_once(
-        lambda s: recordon and bool(s.find_events("note", "foreign-uncordon", node="node-4")),
-        lambda s: cordon_externally(s, "node-4"),
-    )
-    options = replace(FAST_OPTIONS, keep_node=True, hold=Hold(HoldKind.SECONDS, 5.0))
-    scenario = make_scenario(("node-4",), combine_hooks(first, second), options).run()
-    assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.world.nodes["node-4"].annotations == {}
-    assert scenario.world.nodes["node-4"].unschedulable is recordon
-
-
-# -- external changes --
+def test_advice_never_asks_to_remove_the_run_annotation() -> None:
+    flags = ConnectionFlags()
+    assert format_uncordon_commands((), flags, keep_node=True) == ()
+    assert format_uncordon_commands(("a", "b"), flags, keep_node=False) == ("kubectl uncordon a b",)
+    removed = format_uncordon_commands(("a",), flags, keep_node=True)[1].split()[4:]
+    assert removed == ["zktui/kept-", "cluster-autoscaler.kubernetes.io/scale-down-disabled-", f"{DO_NOT_DISRUPT}-"]
 
 
 def test_external_cordon_is_noted_and_pauses_once_on_member_node() -> None:

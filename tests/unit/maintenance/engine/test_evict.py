@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import delete_first_member
+from tests.unit.maintenance.engine.helpers import delete_first_member, list_advice
 from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
@@ -20,7 +20,6 @@ from tests.unit.maintenance.engine.test_state_machine import (
 from tests.unit.maintenance.schedules.runner import HOLDER, read_snapshot
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
-from zktui.maintenance.engine.finish import describe_leftovers
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan
@@ -100,7 +99,7 @@ def test_forbidden_eviction_fails_run_with_verb_and_resource() -> None:
     scenario.run()
     assert scenario.state.run.status is RunStatus.FAILED
     assert scenario.state.run.reason_code == "forbidden" and "create pods/eviction" in scenario.state.run.message
-    assert "kubectl uncordon node-1" in describe_leftovers(scenario.state.run)
+    assert "kubectl uncordon node-1" in list_advice(scenario.state.run)
 
 
 def test_blocked_member_does_not_delay_member_of_other_ensemble() -> None:

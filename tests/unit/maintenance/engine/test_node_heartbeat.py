@@ -10,7 +10,7 @@ from tests.unit.maintenance.engine.test_uncordon import break_quorum, start_held
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from tests.unit.maintenance.sim.journals import find_events
-from zktui.cli.handlers.maintain import get_exit_code
+from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus

@@ -22,9 +22,8 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.journals import find_events
-from zktui.cli.handlers.maintain import get_exit_code
+from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import Rejection
-from zktui.maintenance.engine.finish import describe_command
 from zktui.maintenance.model.node_work import WorkChoice, WorkOutcome
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
@@ -343,7 +342,7 @@ async def test_lost_lease_leaves_the_command_running(tmp_path):
     harness.world.put_lease(replace(lease, holder="bob@desk"), create=False)
     run = await wait_for_run_end(harness)
     assert (get_exit_code(run), harness.launcher.processes["node-4", 1].stopped) == (1, False)
-    assert run.has_running_command and describe_command(run) and describe_command(run) in run.message
+    assert run.has_running_command and "did not stop the command" in run.outcome.leftovers
 
 
 # --- deleted and replaced nodes

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import delete_first_member, uncordon_externally
+from tests.unit.maintenance.engine.helpers import delete_first_member, list_advice, uncordon_externally
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule, read_snapshot
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
@@ -18,7 +18,6 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
-from zktui.maintenance.engine.finish import describe_leftovers
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import (
     CommandKind,
@@ -186,7 +185,8 @@ def test_run_fails_when_next_node_is_not_ready() -> None:
     def mark_not_ready(s: Scenario) -> None:
         s.world.nodes["node-2"].ready = False
 
-    scenario = make_scenario(("node-4", "node-2"), trigger_once(at_step(NodeStep.HOLD), mark_not_ready)).run()
+    hook = trigger_once(at_step(NodeStep.HOLD), mark_not_ready)
+    scenario = make_scenario(("node-4", "node-2"), hook, replace(FAST_OPTIONS, timeout=20)).run()
     assert scenario.state.run.status is RunStatus.FAILED
     assert scenario.state.run.reason_code == "node-not-ready" and "node-2" in scenario.state.run.message
 
@@ -252,7 +252,7 @@ def test_timeout_fails_run_and_reports_cordoned_nodes() -> None:
     ).run()
     run = scenario.state.run
     assert (run.status, run.reason_code) == (RunStatus.FAILED, "timeout") and "zk-0" in run.reason
-    assert "kubectl uncordon node-1" in describe_leftovers(run) and "kubectl" not in run.message
+    assert "kubectl uncordon node-1" in list_advice(run) and "kubectl" not in run.message
     assert scenario.world.nodes["node-1"].unschedulable, "the failed run undid its cordon"
 
 

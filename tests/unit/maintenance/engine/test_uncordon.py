@@ -48,12 +48,14 @@ class FakeQuorumBoundMemberClient(FakeMemberClient):
         return NoResponse("no configuration in 5 s", at)
 
 
-async def start_held_run(state_dir: Path, options: Options = OPTIONS) -> tuple[Harness, Engine]:
+async def start_held_run(
+    state_dir: Path, options: Options = OPTIONS, later: tuple[str, ...] = ()
+) -> tuple[Harness, Engine]:
     """Run until node-2 is held. Its member waits for the uncordon, because no other node can take it."""
     harness = make_harness(state_dir, spare_nodes=0, ordered=False)
     harness.members = FakeQuorumBoundMemberClient(harness.world, harness.clock)
     harness.service._members = harness.members  # pyright: ignore[reportPrivateUsage]  # set by the harness
-    plan = await harness.run_until_complete(harness.service.review(("node-2",), options))
+    plan = await harness.run_until_complete(harness.service.review(("node-2", *later), options))
     assert plan.can_start, plan.stops
     engine = harness.service.start(plan)
     await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
@@ -194,11 +196,11 @@ async def test_newer_cordon_by_another_run_is_left_in_place(tmp_path: Path) -> N
 
 
 async def test_external_disruption_does_not_delay_uncordon(tmp_path: Path) -> None:
-    """The run pauses for the disruption, but only after it has uncordoned the held node."""
-    harness, engine = await start_held_run(tmp_path)
+    """The run pauses for the disruption, but only after it has finished the held node."""
+    harness, engine = await start_held_run(tmp_path, later=("node-3",))
     other = next(p for p in harness.world.list_members() if p.node == "node-3")
     await harness.clock.advance_until(lambda: harness.clock.now() > 10)
     harness.world.disruption_targets.add(other.uid)
     await wait_for_uncordon(harness, timeout=HOLD_SECONDS + UNCORDON_TIMEOUT)
-    await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED, timeout=UNCORDON_TIMEOUT)
-    assert engine.run.reason_code == "disruption"
+    await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
+    assert (engine.run.reason_code, engine.run.cordoned, engine.run.current) == ("disruption", (), 1)

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Until
+from zktui.maintenance.model.options import NO_HOLD, ExecCommand, OptionChanges, Until
 from zktui.maintenance.model.run import STATE_ANNOTATION, CommandKind, RunCommand
 
 COMMAND = ExecCommand("patch --key hunter2 {node}")
@@ -57,3 +57,21 @@ def read_record(harness):
 
 def is_cordoned(harness, name):
     return harness.world.nodes[name].unschedulable
+
+
+def list_started(harness):
+    """Return the node of each command that was started, in order."""
+    return [node for node, _ in harness.launcher.processes]
+
+
+def list_web_pods(harness, node):
+    return [p.name for p in harness.world.pods.values() if p.node == node and not p.is_member and not p.is_daemon]
+
+
+async def resume_by_id(harness, run_id, **changes):
+    """Resume the run as `zktui resume RUN` does."""
+    service = harness.service
+    listed = [run for run in await harness.run_until_complete(service.list_unfinished()) if run.run_id == run_id]
+    run = listed[0] if listed else await harness.run_until_complete(service.find_stopped(run_id))
+    assert run is not None, f"run {run_id} was not found"
+    return await harness.run_until_complete(service.resume(run, changes=OptionChanges(**changes)))

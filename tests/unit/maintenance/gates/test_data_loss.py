@@ -12,7 +12,7 @@ from tests.unit.maintenance.sim.cluster import POD_SPEC, SimWorld
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
 from tests.unit.maintenance.sim.journals import find_events
 from tests.unit.maintenance.sim.snapshots import read_snapshot
-from zktui.cli.handlers.maintain import get_exit_code
+from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid

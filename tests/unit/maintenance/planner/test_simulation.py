@@ -154,7 +154,8 @@ def test_plan_includes_every_gate_as_of_review() -> None:
 def test_cordon_left_by_earlier_run_names_that_run() -> None:
     cluster = make_world()
     node = cluster.nodes["node-4"]
-    node.unschedulable, node.annotations = True, {"zktui/run": "20260101-120000-beef"}
+    node.unschedulable = node.cordoned_by_engine = True
+    node.annotations = {"zktui/run": "20260101-120000-beef"}
     plan = make_drain_plan(cluster, ("node-4",))
     assert any("by run 20260101-120000-beef" in f.text for f in plan.nodes[0].findings if f.code == "was-cordoned")
 

@@ -39,6 +39,7 @@ from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.state.effects import ReadSnapshot
 from zktui.maintenance.state.journal import FileJournal, has_live_writer, list_run_journals, read_journal
 from zktui.maintenance.state.lease_record import decode_record
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 
 QUICK_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
 MANUAL_HOLD_OPTIONS = replace(QUICK_OPTIONS, hold=Hold(HoldKind.ASK))
@@ -157,8 +158,8 @@ async def test_run_killed_on_this_machine_is_free_immediately(tmp_path: Path) ->
     assert "zk-1" in unfinished.next_step
     assert unfinished.manual_commands == (
         "kubectl -n default get pods -l app=zk -o wide",
+        f"# Uncordon {UNCORDON_CONDITION}.",
         "kubectl uncordon node-2",
-        "kubectl annotate nodes node-2 zktui/run-",
         "kubectl -n default delete lease zktui-maintenance",
         "# Not started: node-3",
     )
@@ -322,7 +323,7 @@ async def test_corrupted_lease_state_without_journal_can_only_be_abandoned(tmp_p
     await harness.run_until_complete(service.abandon(unfinished, engine.run.id))
     assert service.task is not None
     run = await harness.run_until_complete(service.task)
-    assert run.status is RunStatus.ABORTED and "Still cordoned: node-2." in run.message
+    assert run.status is RunStatus.ABORTED and run.outcome.cordoned == ("node-2",)
     assert harness.world.nodes["node-2"].unschedulable, "abandoning must not uncordon"
     record = decode_record(harness.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
     assert (record.run_id, record.status) == (engine.run.id, RunStatus.ABORTED)

@@ -19,7 +19,7 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.commands import FakeLauncher
-from zktui.cli.handlers.maintain import get_exit_code
+from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Until
@@ -128,7 +128,7 @@ async def test_other_machine_needs_the_command_only_to_start_it(tmp_path, nodes,
     move_to_other_machine(harness, tmp_path)
     run = await find_free_run(harness)
     assert (run.needs_command, run.options.exec) == (needed, ExecCommand())
-    assert any("may still be running" in line for line in run.manual_commands)
+    assert any(line.startswith("# The --exec command") for line in run.manual_commands)
     if needed:
         with pytest.raises(CommandMissingError):
             await resume(harness)

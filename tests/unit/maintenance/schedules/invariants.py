@@ -43,7 +43,6 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 from zktui.maintenance.state.run_state import MachineState
-from zktui.util.text import summarize_names
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.sim_engine import SimEngine
@@ -399,7 +398,7 @@ class InvariantChecker:
         if run.reason_code in ("taken-over", "journal-error"):  # The cordons may belong to the process that took over.
             reported |= {name for name in still_cordoned if run.reason_code == "taken-over" or name in run.message}
         assert still_cordoned <= reported, f"still cordoned: {still_cordoned}, reported: {run.cordoned}"
-        assert not run.cordoned or summarize_names(run.cordoned) in run.message, run.message
+        assert all(f"{name} (" in run.message for name in run.cordoned), run.message
         for name in set(run.cordoned) - still_cordoned:
             key = (engine.run_id, name)
             requested_at, cordoned = self.node_observations.get(key, (-1.0, True))

@@ -12,7 +12,7 @@ from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, Journa
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.snapshot.scope import SnapshotScope
-from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
+from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, has_holder
 from zktui.maintenance.state.lease import LEASE_SECONDS
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 
@@ -99,6 +99,6 @@ def _get_eviction_lookup(
         engine for engine in schedule.engines if engine.host == successor.host and engine.run_id == record.run_id
     ]
     events: list[JournalEvent] = [event for engine in local_engines for event in engine.journal]
-    if find_last_holder(events) == record.holder:
+    if has_holder(events, record.holder):
         return partial(get_eviction_status, events)
     return lambda uid: EvictionStatus.UNKNOWN

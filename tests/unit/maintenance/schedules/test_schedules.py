@@ -26,7 +26,7 @@ from tests.unit.maintenance.schedules.directed import (
 from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
-from zktui.maintenance.engine import commands, cordon_ahead, finish, lease_renewal, node_steps, observe, state_machine
+from zktui.maintenance.engine import commands, cordon_ahead, lease_renewal, node_steps, observe, outcome, state_machine
 from zktui.maintenance.gates import evaluate
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, RunStatus
 from zktui.maintenance.snapshot import cluster_snapshot
@@ -210,9 +210,11 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
         "abort": [(commands, "_abort", make_stub(None))],
         "unknown cordon outcome": [(node_steps, "is_outcome_unknown", make_stub(False))],
         "replaced node": [(module, "is_node_gone", make_stub(False)) for module in (observe, node_steps)],
-        "cordon owner": [(module, "get_cordon_run_id", make_stub("run-1")) for module in (cordon_ahead, node_steps)],
-        "leftovers at end": [(finish, "describe_leftovers", make_stub(""))],
-        "leftovers after journal failure": [(state_machine, "describe_current_leftovers", make_stub(""))],
+        "cordon owner": [
+            (module, "get_cordon_run_id", make_stub("run-1")) for module in (cordon_ahead, node_steps, observe)
+        ],
+        "leftovers at end": [(outcome, "_describe_cordons", make_stub(""))],
+        "leftovers after journal failure": [(state_machine, "set_outcome", make_stub(None))],
     }
 
 

@@ -32,6 +32,7 @@ from zktui.core.kube.objects import (
     PodKey,
     PodSpec,
     StatefulSet,
+    Toleration,
     VolumeClaim,
 )
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Zxid
@@ -48,6 +49,7 @@ LABELS = {"app": "zk"}
 SELECTOR = Selector.from_labels(LABELS)
 ANTI_AFFINITY = AffinityTerm(HOSTNAME_TOPOLOGY, SELECTOR)
 POD_SPEC = PodSpec(containers=(Container("zk", "zookeeper:3.9"),), anti_affinity=(ANTI_AFFINITY,), grace_period=10)
+TOLERANT_SPEC = PodSpec(tolerations=(Toleration(operator="Exists"),))
 OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service"
 PDB_VIOLATION_MESSAGE = "Cannot evict pod as it would violate the pod's disruption budget."
 
@@ -271,6 +273,23 @@ class SimWorld(SimControllers):
         renewals = int(min(self.now, self.nodes[name].powered_off_at) / self.heartbeat_interval)
         return Success(Lease("kube-node-lease", name, resource_version=str(renewals)), self.now)
 
+    def kubectl_cordon(self, name: str, *, unschedulable: bool = True) -> None:
+        """Cordon or uncordon like kubectl, which keeps the annotations and sends nothing if nothing would change."""
+        node = self.nodes[name]
+        if node.unschedulable != unschedulable:
+            node.unschedulable, node.cordoned_by_engine, node.version = unschedulable, False, node.version + 1
+
+    def kubectl_uncordon(self, name: str) -> None:
+        self.kubectl_cordon(name, unschedulable=False)
+
+    def add_web_pod(self, workload: str, node: str, *, tolerates_cordon: bool = False) -> SimPod:
+        uid = self.new_uid("pod")
+        pod = SimPod(
+            f"{workload}.{uid}", uid, node, is_member=False, tolerates_cordon=tolerates_cordon, running_at=self.now
+        )
+        self.add_pod(pod)
+        return pod
+
     def boot_node(self, name: str) -> None:
         """Bring a node up with a new boot ID and a newer kernel."""
         node = self.nodes[name]
@@ -301,6 +320,7 @@ class SimWorld(SimControllers):
             taints=node.taints,
             pod_limit=110,
             info=node.info,
+            cordon_managers=("zktui" if node.cordoned_by_engine else "kubectl",) if node.unschedulable else (),
         )
 
     def get_statefulset(self) -> StatefulSet:
@@ -364,6 +384,7 @@ class SimWorld(SimControllers):
 
     def _build_other_pod(self, pod: SimPod) -> Pod:
         kind = "DaemonSet" if pod.is_daemon else self.web_owner_kind
+        workload = pod.name.split(".")[0]
         return Pod(
             NAMESPACE,
             pod.name,
@@ -375,7 +396,8 @@ class SimWorld(SimControllers):
             created_at=pod.created_at,
             deleting_since=pod.deletion_timestamp,
             labels={"app": "daemon" if pod.is_daemon else "web"},
-            owner=OwnerReference(kind, pod.name, f"owner-{pod.name}", "apps/v1"),
+            owner=OwnerReference(kind, workload, f"owner-{workload}", "apps/v1"),
+            spec=TOLERANT_SPEC if pod.tolerates_cordon else PodSpec(),
             ip=f"10.0.0.{pod.uid.partition('-')[2]}",
             disruption_target="EvictionByEvictionAPI" if pod.uid in self.disruption_targets else "",
         )

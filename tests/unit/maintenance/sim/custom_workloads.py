@@ -106,7 +106,7 @@ class FakeWorkloadKubeClient(FakeKubeClient):
             return await super().list_pods(namespace, selector)
         return await self._reply(self.workload.list_pods)
 
-    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
         reply = await super().list_pods_on_node(node)
         assert isinstance(reply, Success) and self.workload is not None
         return replace(reply, value=(*reply.value, *(p for p in self.workload.list_pods() if p.node == node)))

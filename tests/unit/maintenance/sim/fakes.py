@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import heapq
+import math
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -80,7 +81,7 @@ class VirtualClock:
 
 @dataclass
 class FakeKubeClient:
-    """A client whose requests each take a little virtual time. `on_evict` can reply in place of the API server."""
+    """A client whose requests each take a little virtual time. The `on_` hooks can reply in place of the API server."""
 
     world: SimWorld
     clock: VirtualClock
@@ -89,6 +90,10 @@ class FakeKubeClient:
     evict_delay: float = 0.05
     calls: list[str] = field(default_factory=list[str])
     denied: frozenset[str] = frozenset()
+    watch_lag: float = 0.0
+    """The seconds for which the cached list of a node's pods lacks a new web pod, unless an uncached list had it."""
+    _listed_at: float = -math.inf
+    on_lease_write: Callable[[], Reply[Lease] | None] = lambda: None
 
     async def _reply(self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
@@ -116,10 +121,17 @@ class FakeKubeClient:
         assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods may be listed"
         return await self._reply(lambda: tuple(self.world.to_api_pod(p) for p in self.world.list_members()))
 
-    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
-        return await self._reply(
-            lambda: tuple(self.world.to_api_pod(p) for p in self.world.pods.values() if p.node == node)
-        )
+    async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
+        def list_pods() -> tuple[Pod, ...]:
+            if not allow_cached:
+                self._listed_at = self.world.now
+            seen_until = max(self._listed_at, self.world.now - self.watch_lag) if self.watch_lag else math.inf
+            pods = (
+                p for p in self.world.pods.values() if p.node == node and (p.is_member or p.running_at <= seen_until)
+            )
+            return tuple(map(self.world.to_api_pod, pods))
+
+        return await self._reply(list_pods)
 
     async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
         return await self._reply(self.world.list_budgets)
@@ -187,11 +199,11 @@ class FakeKubeClient:
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
         await self.clock.sleep(self.delay)
-        return self.world.put_lease(lease, create=True)
+        return self.on_lease_write() or self.world.put_lease(lease, create=True)
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
         await self.clock.sleep(self.delay)
-        return self.world.put_lease(lease, create=False)
+        return self.on_lease_write() or self.world.put_lease(lease, create=False)
 
     async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
         return await self._reply(lambda: f"{verb} {resource}" not in self.denied)

@@ -20,7 +20,7 @@ from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, CordonNode, EvictPod, Input, StartInput
-from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
+from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, has_holder
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 
 
@@ -224,7 +224,7 @@ class KillSchedule(Schedule):
     def _get_eviction_lookup(self, record: LeaseRecord) -> Any:
         """Return a lookup of eviction statuses. It uses local journals only if the last Lease holder wrote them."""
         events: list[JournalEvent] = [event for engine in self.engines for event in engine.journal]
-        if self.same_machine and find_last_holder(events) == record.holder:
+        if self.same_machine and has_holder(events, record.holder):
             return partial(get_eviction_status, events)
         return get_unknown_status
 

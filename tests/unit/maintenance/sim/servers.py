@@ -34,6 +34,7 @@ class SimPod:
     node: str = ""
     is_member: bool = True
     is_daemon: bool = False
+    tolerates_cordon: bool = False
     created_at: float = 0.0
     running_at: float = math.inf
     up_at: float = math.inf

@@ -127,18 +127,20 @@ class SnapshotReader:
             yield ReadRequest(
                 "node lease", lambda: self.world.get_node_lease(held_node), self._make_field_setter("node_lease")
             )
+        if self.scope.for_gates or self.scope.all_nodes:
+            yield ReadRequest(
+                "nodes",
+                lambda: self._to_success(tuple(self.world.to_api_node(n) for n in self.world.nodes.values())),
+                self._make_field_setter("nodes"),
+            )
+        if self.scope.for_gates or self.scope.statefulsets:
+            yield from map(self._request_statefulsets, sorted(ensemble_namespaces))
         if not self.scope.for_gates:
             return
-        yield ReadRequest(
-            "nodes",
-            lambda: self._to_success(tuple(self.world.to_api_node(n) for n in self.world.nodes.values())),
-            self._make_field_setter("nodes"),
-        )
         yield ReadRequest(
             "volumes", lambda: self._to_success(self.world.list_volumes()), self._make_field_setter("volumes")
         )
         for namespace in sorted(ensemble_namespaces):
-            yield self._request_statefulsets(namespace)
             yield ReadRequest(
                 "claims",
                 lambda n=namespace: self._to_success(self._list_claims(n)),

@@ -12,12 +12,12 @@ from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import PAGE_SIZE, Query, RetryBudget, Transport, join_path
 from zktui.core.interfaces import ApiResource, Reply, Success
+from zktui.core.kube.objects import FIELD_MANAGER
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.util.concurrency import DaemonThreadPool
 
 T = TypeVar("T")
 
-FIELD_MANAGER = "zktui"
 APPLY_PATCH = "application/apply-patch+yaml"
 """JSON is valid YAML, and every API server accepts this type. Only newer ones accept application/apply-patch+json."""
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"

@@ -34,6 +34,7 @@ from zktui.clients.kube.rest.transport import MERGE_PATCH, RetryBudget, Transpor
 from zktui.core.deltas import SourceKind, WatchedObject
 from zktui.core.interfaces import DeltaSource, EvictionReceipt, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import (
+    FIELD_MANAGER,
     AttachLimits,
     DisruptionBudget,
     Lease,
@@ -59,6 +60,8 @@ PROBE_TIMEOUT = 2.0
 """Seconds to wait for the probe that confirms that a watch can be trusted."""
 READ_TIMEOUT = 30.0
 """Seconds after which a read counts as unanswered, even if its response is still trickling in."""
+_NODE_PODS_KEY = ("", "spec.nodeName")
+"""Stands for the latest uncached list of any node's pods among the lists by namespace and selector."""
 
 
 class HttpKubeClient:
@@ -132,11 +135,15 @@ class HttpKubeClient:
             self._pod_lists[key] = reply
         return reply
 
-    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
+        resource = with_node_name(self._pods, node)
+        if not allow_cached:
+            reply = await self._list(resource, "")
+            if isinstance(reply, Success):  # a later cached list must catch up with it, or a new pod would look deleted
+                self._pod_lists[_NODE_PODS_KEY] = reply
+            return reply
         return await self._list_cached(
-            SourceKind.PODS,
-            with_node_name(self._pods, node),
-            read_since=lambda since: self._get_pods_read_on_node(node, since),
+            SourceKind.PODS, resource, read_since=lambda since: self._get_pods_read_on_node(node, since)
         )
 
     async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:
@@ -349,8 +356,16 @@ class HttpKubeClient:
         self, node: Node, body: object, content_type: str = MERGE_PATCH, *, retry_unauthorized: bool = False
     ) -> Reply[Node]:
         path, decode = NODES.build_path(name=node.name), _make_decoder(structs.Node, codec.decode_node)
+        query = {"fieldManager": FIELD_MANAGER}  # the default comes from the User-Agent, which a proxy may replace
         send = partial(
-            self._transport.write, "PATCH", path, body, decode, content_type, retry_unauthorized=retry_unauthorized
+            self._transport.write,
+            "PATCH",
+            path,
+            body,
+            decode,
+            content_type,
+            query,
+            retry_unauthorized=retry_unauthorized,
         )
         return self._remember_node(await self._writers.run(send))
 

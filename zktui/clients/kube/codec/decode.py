@@ -143,6 +143,11 @@ def decode_node(item: structs.Node) -> Node:
         info=NodeInfo(info.boot_id, info.kernel_version, info.kubelet_version),
         address=next(addresses, ""),
         provider_id=item.spec.provider_id,
+        cordon_managers=tuple(
+            entry.manager
+            for entry in meta.managed_fields or ()
+            if entry.fields_v1 and entry.fields_v1.spec and entry.fields_v1.spec.unschedulable is not None
+        ),
     )
 
 

@@ -299,7 +299,25 @@ class NodeStatus(WireStruct):
     conditions: list[Condition] | None = None
 
 
+class ManagedSpecFields(WireStruct):
+    unschedulable: dict[str, Any] | None = msgspec.field(default=None, name="f:unschedulable")
+
+
+class ManagedNodeFields(WireStruct):
+    spec: ManagedSpecFields | None = msgspec.field(default=None, name="f:spec")
+
+
+class NodeManagedFieldsEntry(WireStruct):
+    manager: str = ""
+    fields_v1: ManagedNodeFields | None = None
+
+
+class NodeMeta(ObjectMeta):
+    managed_fields: list[NodeManagedFieldsEntry] | None = None
+
+
 class Node(KubeObject):
+    metadata: NodeMeta = msgspec.field(default_factory=NodeMeta)  # pyright: ignore[reportIncompatibleVariableOverride]
     spec: NodeSpec = msgspec.field(default_factory=NodeSpec)
     status: NodeStatus = msgspec.field(default_factory=NodeStatus)
 

@@ -63,6 +63,7 @@ def _iter_other_node_rows(view: RunView, state: NodeState) -> Iterator[PageRow]:
 def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Iterator[PageRow]:
     run, node = view.run, state.node
     yield from gates.build_gate_rows(view, compact=compact)
+    yield from summary.build_unplanned_rows(run)
     if node.active_work is not None:
         yield from work.build_rows(view, node, node.active_work, compact=compact)
     elif node.is_held:

@@ -67,7 +67,7 @@ def is_unverified(node: NodeRun) -> bool:
 
 
 def count_done_nodes(run: Run) -> int:
-    return sum(node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED) for node in run.nodes)
+    return sum(node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED) or node.is_maintained for node in run.nodes)
 
 
 def find_gated_pod(run: Run) -> PodRun | None:
@@ -126,10 +126,15 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
         return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordons}")
     if run.status is RunStatus.ABORTED:
         return Headline(Severity.BLOCKED, "✖", "ABORTED", f"{counts} done.{cordons}")
+    if run.outcome is not None and run.outcome.is_degraded:
+        degraded = " ".join(condition.describe() for condition in run.outcome.ensembles if condition.is_degraded)
+        return Headline(Severity.BLOCKED, "✖", "DEGRADED", f"{counts} done. {degraded}{cordoned}")
     unverified = [node.name for node in run.nodes if is_unverified(node)]
-    skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and node.name not in unverified]
+    passed_over = (node for node in run.nodes if node.step is NodeStep.SKIPPED and not node.finished_by)
+    skipped = [node.name for node in passed_over if node.name not in unverified]
     problems = f" Maintenance not verified on {summarize_names(unverified, 2)}." if unverified else ""
     problems += f" Skipped {summarize_names(skipped, 2)}." if skipped else ""
+    problems += f" {format_count(len(run.unplanned), 'unplanned event')}." if run.unplanned else ""
     if problems or cordoned:
         severity = Severity.WAITING if problems else Severity.SAFE
         return Headline(severity, "!" if problems else "✔", "DONE", f"{counts}.{problems}{cordoned}")

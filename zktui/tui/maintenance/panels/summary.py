@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
+from zktui.core import command_hints
 from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import PodRun, Run
-from zktui.maintenance.state.node_annotations import format_uncordon_commands
+from zktui.maintenance.state.next_steps import list_next_steps
 from zktui.tui.maintenance.panels.gates import build_key_row
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.node_health import SEPARATOR, format_versions, has_new_versions
@@ -17,6 +21,7 @@ from zktui.tui.support.format import OK_MARK, STOP_MARK
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
+from zktui.util.document import Hint
 from zktui.util.text import format_count, format_duration
 
 
@@ -24,16 +29,30 @@ def build_final_rows(view: RunView) -> list[PageRow]:
     """Build the rows for an ended run, with what needs the user first."""
     run, names = view.run, [node.name for node in view.cordoned]
     rows: list[PageRow] = []
+    outcome = replace(run.outcome or RunOutcome(""), cordoned=tuple(names))  # the user can uncordon on this screen
+    steps = list_next_steps(run.id, outcome, command_hints.get_connection_flags(), keep_node=run.plan.options.keep_node)
+    resume_count = 1 if outcome.is_resumable else 0
+    rows += _iter_step_rows(steps[:resume_count])
     if "uncordon" in view.offers.actions:
         rows.append(build_key_row("u", f"Uncordon {format_count(len(names), 'node') if names[1:] else names[0]}"))
+    rows += build_unplanned_rows(run)
     rows += _iter_command_rows(run)
     rows += [build_move_row(move) for move in sorted(view.moves, key=lambda move: not move.is_missing)]
     rows += [row for node in view.nodes for row in build_outcome_rows(node, run)]
     rows += build_rows(run)
-    if commands := format_uncordon_commands(names, keep_node=run.plan.options.keep_node):
-        rows.append(build_row(" ", [Span("To uncordon with kubectl:", Tone.DIM)]))
-        rows += [build_row("   ", [Span(command, Tone.DIM)]) for command in commands]
-    return rows
+    facts = (outcome.describe_progress(), *(f"At the end: {condition.describe()}" for condition in outcome.ensembles))
+    rows += [build_row(" ", [Span(text, Tone.DIM)], shorten=True) for text in facts if text]
+    return [*rows, *_iter_step_rows(steps[resume_count:])]
+
+
+def _iter_step_rows(steps: Sequence[Hint]) -> Iterator[PageRow]:
+    for step in steps:
+        yield build_row(" ", [Span(f"To {step.action}:", Tone.DIM)])
+        yield build_row("   ", step.command)
+
+
+def build_unplanned_rows(run: Run) -> list[PageRow]:
+    return [build_row([Span(" ! ", Tone.WAITING)], f"{event.describe()}.", shorten=True) for event in run.unplanned]
 
 
 def _iter_command_rows(run: Run) -> Iterator[PageRow]:

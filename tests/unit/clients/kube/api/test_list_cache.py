@@ -234,3 +234,17 @@ async def test_store_watch_serves_cached_reads_only_while_open(server, make_conn
         assert await list_names(allow_cached=True) == ["watched"]
         assert await list_names(allow_cached=False) == ["listed"]
     assert await list_names(allow_cached=True) == ["listed"]
+
+
+async def test_uncached_list_of_a_node_bypasses_the_watch_and_no_later_list_is_older(
+    server, make_connection, monkeypatch
+):
+    monkeypatch.setattr(list_cache, "CATCH_UP_TIMEOUT", 0.02)
+    serve_pods(server, stream_chunks(), make_pod("a", 9))
+    connection = make_connection()
+    for _ in range(3):
+        await list_pod_names(connection)
+    serve_pods(server, stream_chunks(), make_pod("a", 9), make_pod("new", 12))
+    assert await list_pod_names(connection) == ["a"]
+    assert len((await connection.cluster.list_pods_on_node("node-1", allow_cached=False)).value) == 2
+    assert await list_pod_names(connection) == ["a", "new"]

@@ -206,6 +206,7 @@ async def test_cordon_sends_uid_and_resource_version_preconditions(
     assert isinstance(reply, Success)
     assert reply.value.unschedulable
     assert server.bodies[0] == {"metadata": {"uid": "uid-a", "resourceVersion": "8"}, "spec": {"unschedulable": True}}
+    assert server.received[0].query["fieldManager"] == "zktui"
     assert server.received[0].content_type == "application/merge-patch+json"
 
 

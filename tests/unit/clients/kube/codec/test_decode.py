@@ -12,6 +12,7 @@ from zktui.clients.kube.codec import decode, structs
 from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import AffinityTerm, AttachLimits, HostPort, OwnerReference, Pod, SpreadConstraint, Taint
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.text import parse_timestamp
 
 T = TypeVar("T")
@@ -249,6 +250,21 @@ def test_pod_volumes_mounts_and_containers() -> None:
     assert (decoded.command, decoded.ports, decoded.env) == (("sh", "-c", "run"), (("client", 2181),), (("A", "1"),))
     assert decoded.readiness == "sh -c zk ready 2181 every 5s"
     assert decoded.mounts == spec.get_mounts("c") == (("data", "/data"),)
+
+
+@pytest.mark.parametrize(
+    ("managers", "run"), [((), "run-1"), (("zktui",), "run-1"), (("kubectl",), ""), (("zktui", "argocd"), "")]
+)
+def test_cordon_belongs_to_the_annotated_run_unless_another_manager_owns_it(managers, run):
+    entries = [
+        {"manager": "kubelet", "fieldsV1": {"f:status": {}}},
+        {"manager": "kube-controller-manager", "fieldsV1": {"f:spec": {"f:taints": {}}}},
+        {"manager": "empty", "fieldsV1": None},
+        *({"manager": name, "fieldsV1": {"f:spec": {"f:unschedulable": {}}}} for name in managers),
+    ]
+    metadata = {"annotations": {"zktui/run": "run-1"}, "managedFields": entries}
+    node = decode.decode_node(to_struct({"metadata": metadata, "spec": {"unschedulable": True}}, structs.Node))
+    assert (node.cordon_managers, get_cordon_run_id(node)) == (managers, run)
 
 
 def test_node_pdb_and_statefulset_fields() -> None:

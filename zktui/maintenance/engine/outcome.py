@@ -1,0 +1,107 @@
+"""Derives the outcome of a run from its state."""
+
+from __future__ import annotations
+
+from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.outcome import MAX_LISTED_NODES, EnsembleCondition, RunOutcome
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.state.run_state import MachineState
+from zktui.util.text import format_duration, summarize_names
+
+MAX_CONDITION_AGE = 15.0
+"""Seconds after which the last snapshot no longer says anything about an ensemble's state."""
+TAKEN_OVER_CODE = "taken-over"
+_NEEDS_NEW_PLAN = ("unreviewed-ensemble", "state-too-large")
+"""The failures that a resume would only repeat."""
+_DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.LEFT_CORDONED)
+
+
+def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
+    """Return what is true now. `reason` is a clause on why the run ends, and `state.closing` tells how."""
+    run, is_done = state.run, state.closing is RunStatus.DONE
+    if run.reason_code == TAKEN_OVER_CODE:
+        return RunOutcome(f"{reason}.", leftovers=_describe_command(run))  # only the new owner knows the rest
+    conditions = _list_conditions(state, now)
+    degraded = [condition.name for condition in conditions if condition.is_degraded] if is_done else []
+    is_clean = run.node is None and not run.cordoned and all(node.uncordoned for node in run.nodes)
+    headline = f"{reason}, all uncordoned" if is_clean else reason
+    if degraded:
+        headline += f", but {summarize_names(degraded)} {'are' if degraded[1:] else 'is'} degraded"
+    leftovers = (
+        "" if is_clean else _describe_cordons(run, now),
+        _describe_foreign_cordons(state),
+        _describe_members_down(run),
+        _describe_command(run),
+    )
+    remaining = tuple(node.name for node in run.nodes if not node.step.is_finished)
+    has_record = state.part > 1 or bool(state.acquired_namespaces)
+    can_continue = has_record and not state.abandoning and run.reason_code not in _NEEDS_NEW_PLAN
+    return RunOutcome(
+        f"{headline}.",
+        finished=tuple(node.name for node in run.nodes if node.is_maintained),
+        remaining=remaining,
+        cordoned=run.cordoned,
+        leftovers=" ".join(filter(None, leftovers)),
+        ensembles=conditions,
+        unplanned=run.unplanned,
+        is_degraded=bool(degraded),
+        is_resumable=can_continue and (bool(remaining) or state.closing is None),
+        namespace=state.primary_namespace,
+    )
+
+
+def _list_conditions(state: MachineState, now: float) -> tuple[EnsembleCondition, ...]:
+    if state.snapshot is not None and now - state.snapshot.at <= MAX_CONDITION_AGE:
+        return state.conditions
+    return tuple(EnsembleCondition(condition.name, "state unknown", is_degraded=True) for condition in state.conditions)
+
+
+def _describe_cordons(run: Run, now: float) -> str:
+    nodes = [f"{node.name} ({_describe_node(node, now)})" for node in run.nodes if node.cordoned_by_us]
+    return (
+        f"Still cordoned: {summarize_names(nodes, MAX_LISTED_NODES)}."
+        if nodes
+        else "No nodes left cordoned by this run."
+    )
+
+
+def _describe_node(node: NodeRun, now: float) -> str:
+    step = node.durations[-1][0] if node.step is NodeStep.STOPPED and node.durations else node.step
+    parts, health = ["drained" if step in _DRAINED_STEPS else "not drained"], node.health
+    if health is not None and health.read_error:
+        parts.append("state unknown")
+    elif health is not None and (step in (NodeStep.HOLD, NodeStep.UNCORDON) or health.ready is not True):
+        parts += ["rebooted"] if health.has_rebooted else []
+        parts.append("Ready" if health.ready else "NotReady")
+        if health.heartbeat_at is not None:
+            parts.append(f"last heartbeat {format_duration(round(now - health.heartbeat_at))} earlier")
+    return ", ".join(parts)
+
+
+def _describe_foreign_cordons(state: MachineState) -> str:
+    foreign = state.foreign_cordons | (state.initial_cordons or frozenset())
+    names = [node.name for node in state.run.nodes if node.name in foreign and not node.cordoned_by_us]
+    return f"Cordoned by someone else: {summarize_names(names, MAX_LISTED_NODES)}." if names else ""
+
+
+def _describe_members_down(run: Run) -> str:
+    pods = [p for n in run.nodes for p in n.pods if p.member and p.step.is_possibly_down]
+    # A scheduled member may already be up, but still in its stabilization period. Its note shows that.
+    names = [f"{p.pod.name} ({p.note})" if _is_note_useful(p) else p.pod.name for p in pods]
+    return f"Not rejoined: {', '.join(names)}." if names else ""
+
+
+def _is_note_useful(pod: PodRun) -> bool:
+    return bool(pod.note) and (pod.step is PodStep.SCHEDULED or bool(pod.cause))
+
+
+def _describe_command(run: Run) -> str:
+    """Describe an --exec command that did not end by itself, in words that stay true after it has exited."""
+    node = run.node
+    if node is None or node.work is None or node.work.outcome is not None:
+        return ""
+    if node.work.is_running and not run.stopping_command:
+        return f"zktui did not stop the command for {node.name}, which had not exited yet."
+    if node.work.is_running or (node.work.result.status is ExecStatus.UNKNOWN and not node.work.problem):
+        return f"The command for {node.name} was interrupted. Remote work may continue."
+    return ""

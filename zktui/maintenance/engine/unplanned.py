@@ -1,0 +1,187 @@
+"""Tracks what happens during a run without the run intending it, so that its output and its outcome name it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import Ensemble, ServerMode
+from zktui.maintenance.engine.node_health import TRACKED_STEPS
+from zktui.maintenance.gates.exec_checks import is_outage_accepted, list_landed_pods
+from zktui.maintenance.gates.rollout_in_progress import find_outdated_pods
+from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
+from zktui.maintenance.report.outages import TIMEOUT_OUTAGE_SECONDS
+from zktui.maintenance.state.run_state import OpenOutage, StepContext, WatchedMember
+
+DOWN_AFTER = 5.0
+"""Seconds for which a running member must be out of its ensemble to count as down. One slow poll proves nothing."""
+PLANNED_ELECTION_SECONDS = 20.0
+"""Seconds without quorum that the run's own eviction of the leader explains."""
+
+
+def track_updates(ctx: StepContext) -> None:
+    """Track the rolling updates of the ensembles. One that runs before the Lease is held may be zktui's own."""
+    if not ctx.state.acquired_namespaces:
+        return
+    seen = ctx.state.surroundings
+    updates, outdated = set(seen.updates), dict(seen.outdated)
+    for ensemble in ctx.state.ensembles:
+        for group in ensemble.parts:
+            name = ctx.qualify_name(group.namespace, group.owner_names[0])
+            pods = find_outdated_pods(ctx.snapshot, ensemble, group, was_updating=name in updates)
+            if pods is None:
+                updates.discard(name)
+                continue
+            if name not in updates:
+                _report(ctx, UnplannedEvent(UnplannedKind.UPDATE, name))
+                # Its first pod may already be gone.
+                present = {pod.uid for pod in ctx.snapshot.get_member_pods(ensemble)}
+                outdated |= {
+                    u: name for u, m in seen.members.items() if m.ensemble == ensemble.key and u not in present
+                }
+            updates.add(name)
+            outdated.update((pod.uid, name) for pod in pods)
+    ctx.update(surroundings=replace(seen, updates=frozenset(updates), outdated=outdated))
+
+
+def find_election_cause(ctx: StepContext, ensemble: Ensemble) -> str:
+    """Return the workload whose rolling update has stopped the ensemble's last known leader, or "" if none has."""
+    leader = ctx.state.leaders.get(ensemble.key)
+    if leader is None or leader.uid in ctx.state.evicted:
+        return ""
+    is_running = any(p.uid == leader.uid and not p.is_terminating for p in ctx.snapshot.get_member_pods(ensemble))
+    return "" if is_running else ctx.state.surroundings.outdated.get(leader.uid, "")
+
+
+def track_unplanned(ctx: StepContext) -> None:
+    """Compare the latest snapshot with the earlier ones. The quorum must have been evaluated on it."""
+    for ensemble in ctx.state.ensembles:
+        _track_members(ctx, ensemble)
+        _track_outage(ctx, ensemble)
+    _track_reboots(ctx)
+    _track_landed_pods(ctx)
+
+
+def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
+    observation = ctx.snapshot.pods.get(ensemble.key)
+    if observation is None or observation.value is None:
+        return
+    pods = {pod.uid: pod for pod in ctx.snapshot.get_member_pods(ensemble)}
+    watched = dict(ctx.state.surroundings.members)
+    for uid, member in ctx.state.surroundings.members.items():
+        if member.ensemble != ensemble.key:
+            continue
+        del watched[uid]
+        if uid in ctx.state.evicted:
+            continue
+        pod = pods.get(uid)
+        if pod is None or pod.is_terminating:
+            update = ctx.state.surroundings.outdated.get(uid, "")
+            kind = UnplannedKind.UPDATE if update else UnplannedKind.MEMBER_DOWN
+            text = f"The rolling update of {update} restarts {member.name}" if update else ""
+            _report(ctx, UnplannedEvent(kind, update, (member.name,)), text)
+        elif (followed := _follow_member(ctx, ensemble, member, pod)) is not None:
+            watched[uid] = followed
+        else:
+            _report(ctx, UnplannedEvent(UnplannedKind.MEMBER_DOWN, names=(member.name,)))
+    for uid, pod in pods.items():
+        if not pod.is_terminating and uid in ctx.snapshot.reports and ctx.snapshot.reports[uid].has_serving_role:
+            name = ctx.qualify_name(pod.namespace, pod.name)
+            watched[uid] = WatchedMember(name, ensemble.key, _get_start_time(ensemble, pod))
+    ctx.update(surroundings=replace(ctx.state.surroundings, members=watched))
+
+
+def _get_start_time(ensemble: Ensemble, pod: Pod) -> float | None:
+    return pod.get_start_time(ensemble.get_owner_group(pod).container)
+
+
+def _follow_member(ctx: StepContext, ensemble: Ensemble, member: WatchedMember, pod: Pod) -> WatchedMember | None:
+    """Return the member's updated record, or None if it has restarted or is down. Without quorum, all are LOOKING."""
+    if member.started is not None and _get_start_time(ensemble, pod) != member.started:
+        return None
+    report = ctx.snapshot.reports.get(pod.uid)
+    mode = report.mode if report is not None else ServerMode.UNKNOWN
+    has_quorum = ctx.state.quorum_observations[ensemble.key].health == QuorumHealth.QUORUM
+    is_left_out = has_quorum and mode in (ServerMode.LOOKING, ServerMode.READ_ONLY)
+    if mode is not ServerMode.UNREACHABLE and not is_left_out:
+        return replace(member, down_since=None)
+    since = member.down_since if member.down_since is not None else ctx.now
+    return replace(member, down_since=since) if ctx.now - since < DOWN_AFTER else None
+
+
+def _track_outage(ctx: StepContext, ensemble: Ensemble) -> None:
+    observation, outages = ctx.state.quorum_observations[ensemble.key], dict(ctx.state.surroundings.outages)
+    if observation.health == QuorumHealth.QUORUM:
+        outages.pop(ensemble.key, None)
+    elif observation.health == QuorumHealth.NO_QUORUM:
+        outage = outages.get(ensemble.key) or OpenOutage(ctx.now)
+        event = UnplannedEvent(UnplannedKind.OUTAGE, ctx.qualify_name(ensemble.namespace, ensemble.name))
+        if outage.counted_until is not None:
+            add_unplanned(ctx, replace(event, seconds=ctx.now - outage.counted_until))
+            outage = replace(outage, counted_until=ctx.now)
+        elif not _is_outage_explained(ctx, ensemble, ctx.now - outage.since):
+            _report(ctx, replace(event, count=1, seconds=ctx.now - outage.since))
+            outage = replace(outage, counted_until=ctx.now)
+        outages[ensemble.key] = outage
+    elif (outage := outages.get(ensemble.key)) is not None:  # time in an unknown state is not counted
+        outages[ensemble.key] = OpenOutage(ctx.now, ctx.now if outage.counted_until is not None else None)
+    ctx.update(surroundings=replace(ctx.state.surroundings, outages=outages))
+
+
+def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -> bool:
+    """Return whether the user accepted the outage, slow polls may feign it, or it is the run's own election."""
+    if any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes):
+        return True
+    if ctx.state.quorum_observations[ensemble.key].late and seconds < TIMEOUT_OUTAGE_SECONDS:
+        return True
+    leader = ctx.state.leaders.get(ensemble.key)  # unknown if the run was resumed during the election
+    evicted_leader = leader.uid in ctx.state.evicted if leader is not None else ctx.run.degraded_since is not None
+    return evicted_leader and seconds < PLANNED_ELECTION_SECONDS
+
+
+def _track_reboots(ctx: StepContext) -> None:
+    targets = (observation.value for observation in ctx.snapshot.target_nodes.values() if observation.value is not None)
+    current, boot_ids = ctx.run.node, dict(ctx.state.surroundings.boot_ids)
+    expected = current.uid if current is not None and current.step in TRACKED_STEPS else ""
+    rebooted: list[str] = []
+    for node in (*(ctx.snapshot.nodes.value or ()), *targets):
+        known = boot_ids.get(node.uid, frozenset[str]())
+        if node.info.boot_id and node.info.boot_id not in known:
+            boot_ids[node.uid] = known | {node.info.boot_id}
+            rebooted += [node.name] if known and node.uid != expected else []
+    ctx.update(surroundings=replace(ctx.state.surroundings, boot_ids=boot_ids))
+    if rebooted:
+        _report(ctx, UnplannedEvent(UnplannedKind.REBOOT, names=tuple(rebooted)))
+
+
+def _track_landed_pods(ctx: StepContext) -> None:
+    node = ctx.run.node
+    if node is None or not (pods := list_landed_pods(ctx)):
+        return
+    event = UnplannedEvent(UnplannedKind.POD_LANDED, node.name)
+    known = _find_same(ctx.run.unplanned, event).names
+    if names := tuple(name for pod in pods if (name := f"{pod.namespace}/{pod.name}") not in known):
+        _report(ctx, replace(event, names=names))
+
+
+def _report(ctx: StepContext, event: UnplannedEvent, text: str = "") -> None:
+    ctx.note(event.kind.value, f"Warning: {text or event.describe()}")
+    add_unplanned(ctx, event)
+
+
+def _find_same(events: Iterable[UnplannedEvent], event: UnplannedEvent) -> UnplannedEvent:
+    """Return the event of the same kind and subject, or an empty one."""
+    matches = (e for e in events if (e.kind, e.subject) == (event.kind, event.subject))
+    return next(matches, UnplannedEvent(event.kind, event.subject))
+
+
+def add_unplanned(ctx: StepContext, event: UnplannedEvent) -> None:
+    """Add the event to the run, merged with the earlier ones of its kind and subject."""
+    events = ctx.run.unplanned
+    old = _find_same(events, event)
+    names = tuple(dict.fromkeys((*old.names, *event.names)))
+    merged = replace(old, names=names, count=old.count + event.count, seconds=old.seconds + event.seconds)
+    ctx.update_run(unplanned=tuple(merged if e is old else e for e in events) if old in events else (*events, merged))

@@ -1,0 +1,113 @@
+"""How a run ended. The last lines, the wizard, the report, `zktui runs` and `zktui where` all show this one outcome."""
+
+from __future__ import annotations
+
+import enum
+from typing import Any
+
+from msgspec import Struct
+
+from zktui.util.text import format_count, format_duration, summarize_names
+
+MAX_LISTED_NODES = 10
+
+
+class UnplannedKind(enum.StrEnum):
+    """The values are stored in Leases, and are the codes of the journal's notes."""
+
+    OUTAGE = "unplanned-outage"
+    UPDATE = "foreign-update"
+    MEMBER_DOWN = "unplanned-member-down"
+    REBOOT = "unplanned-reboot"
+    POD_LANDED = "pod-landed"
+
+
+class UnplannedEvent(Struct, frozen=True, omit_defaults=True):
+    """All occurrences of one kind of event that the run did not intend, for one subject."""
+
+    kind: UnplannedKind
+    subject: str = ""
+    """The ensemble of an outage, the workload of an update, or the node on which pods landed."""
+    names: tuple[str, ...] = ()
+    """The affected members, nodes or pods."""
+    count: int = 0
+    """The number of outages, or of the elections that an update caused."""
+    seconds: float = 0.0
+    """The total time for which the outages were observed."""
+
+    def describe(self) -> str:
+        """Return a sentence without its period."""
+        names = summarize_names(self.names)
+        match self.kind:
+            case UnplannedKind.OUTAGE:
+                times = f" {self.count} times" if self.count > 1 else ""
+                duration = f" for at least {format_duration(int(self.seconds))}" if self.seconds >= 1 else ""
+                return f"Unplanned outage: {self.subject} lost quorum{times}{duration}"
+            case UnplannedKind.UPDATE:
+                effects = [f"restarted {names}"] if self.names else []
+                effects += [f"caused {format_count(self.count, 'election')}"] if self.count else []
+                clause = f", which {', and '.join(effects)}" if effects else ""
+                return f"Someone else started a rolling update of {self.subject}{clause}"
+            case UnplannedKind.MEMBER_DOWN:
+                return f"{names} went down without an eviction"
+            case UnplannedKind.REBOOT:
+                return f"{names} rebooted unexpectedly"
+            case UnplannedKind.POD_LANDED:
+                return f"{names} landed on {self.subject} during its maintenance, because someone uncordoned it"
+
+
+class EnsembleCondition(Struct, frozen=True):
+    """An ensemble's state in one snapshot."""
+
+    name: str
+    description: str
+    is_degraded: bool = False
+    """Whether it has no quorum, or fewer members up than at the run's start, without the user having accepted that."""
+    has_accepted_outage: bool = False
+    """Whether the user accepted its outage for a member that waits for a node which was left cordoned on request."""
+
+    def describe(self) -> str:
+        return f"Ensemble {self.name}: {self.description}."
+
+
+class RunOutcome(Struct, frozen=True):
+    """What is true when a run ends or is left unattended. The texts are whole sentences, and contain no command."""
+
+    headline: str
+    finished: tuple[str, ...] = ()
+    remaining: tuple[str, ...] = ()
+    cordoned: tuple[str, ...] = ()
+    leftovers: str = ""
+    """The state of each cordoned node, of the members that have not rejoined, and of an unfinished command."""
+    ensembles: tuple[EnsembleCondition, ...] = ()
+    unplanned: tuple[UnplannedEvent, ...] = ()
+    is_degraded: bool = False
+    """Whether the run is done, but an ensemble is degraded."""
+    is_resumable: bool = False
+    namespace: str = ""
+    """The namespace of the run's Lease."""
+
+    def describe_progress(self) -> str:
+        groups = (("Finished", self.finished), ("Remaining", self.remaining))
+        return " ".join(f"{label}: {summarize_names(names, MAX_LISTED_NODES)}." for label, names in groups if names)
+
+    @property
+    def lines(self) -> tuple[str, ...]:
+        unplanned = (f"{event.describe()}." for event in self.unplanned)
+        ensembles = (ensemble.describe() for ensemble in self.ensembles)
+        return tuple(filter(None, (self.headline, *unplanned, self.describe_progress(), self.leftovers, *ensembles)))
+
+    @property
+    def message(self) -> str:
+        """The outcome in one line, as the journal and the Lease store it."""
+        return " ".join(self.lines)
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the keys that the journal's last event and the `result` line share."""
+        return {
+            "cordoned": [*self.cordoned],
+            "finished": [*self.finished],
+            "remaining": [*self.remaining],
+            "degraded": self.is_degraded,
+            "resumable": self.is_resumable,
+        }

@@ -1,0 +1,38 @@
+"""The commands that zktui suggests for a run that has ended or is unattended."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zktui.core.command_hints import ConnectionFlags
+from zktui.maintenance.model.outcome import RunOutcome
+from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION
+from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS
+from zktui.util.document import Hint
+
+UNCORDON_CONDITION = "only when the node is back up and nobody works on it"
+"""Goes with every suggested `kubectl uncordon`. A node that is powered off shows Ready for up to 50 s."""
+
+
+def list_next_steps(run_id: str, outcome: RunOutcome, flags: ConnectionFlags, *, keep_node: bool) -> tuple[Hint, ...]:
+    """Return the steps that the outcome calls for, with the resume first."""
+    steps: list[Hint] = []
+    if outcome.is_resumable:
+        steps.append(
+            Hint("continue the run", command=flags.format_zktui("resume", run_id, namespace=outcome.namespace))
+        )
+    if outcome.is_degraded:
+        steps.append(Hint("see what is wrong", command=flags.format_zktui("status", namespace=outcome.namespace)))
+    if commands := format_uncordon_commands(outcome.cordoned, flags, keep_node=keep_node):
+        action = "uncordon instead" if outcome.is_resumable else "uncordon"
+        steps.append(Hint(f"{action}, {UNCORDON_CONDITION}", command="; ".join(commands)))
+    return tuple(steps)
+
+
+def format_uncordon_commands(nodes: Sequence[str], flags: ConnectionFlags, *, keep_node: bool) -> tuple[str, ...]:
+    """Return the kubectl commands that undo the run's cordons. The run's id can stay on the nodes."""
+    if not nodes:
+        return ()
+    uncordon = flags.format_kubectl("uncordon", *nodes)
+    removals = (f"{key}-" for key in (SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS))
+    return (uncordon, flags.format_kubectl("annotate", "nodes", *nodes, *removals)) if keep_node else (uncordon,)
