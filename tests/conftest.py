@@ -29,7 +29,7 @@ SUMMARY_PROPERTY = "summary"
 """The user property whose value is printed in the terminal summary, whether its test passed or failed."""
 
 SLOW_GROUPS = (
-    *("test_shapes", "test_reboot"),
+    *("test_shapes", "test_reboot", "test_interrupted_runs"),
     *("test_resume", "test_tutorial_process", "parity-2", "parity-1", "test_tutorial_drills", "test_tutorial_deploy"),
     *("test_drain", "test_takeover", "test_tutorial_tui", "test_run_records", "test_harness", "test_check"),
     *("test_tutorial_commands", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_degraded"),

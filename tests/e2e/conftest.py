@@ -1,4 +1,4 @@
-"""Cluster fixtures for the tests of the harness itself, and for tests that need an API server but no kubelet."""
+"""Cluster fixtures for the end-to-end tests, with real nodes or with simulated ones."""
 
 from __future__ import annotations
 
@@ -7,11 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e import requirements
+from tests.e2e import power, requirements
 from tests.e2e.__main__ import build, start_cluster
-from tests.e2e.cluster import KWOK, Cluster
+from tests.e2e.cluster import KWOK, Cluster, has_condition
 from tests.e2e.controlplane import ControlPlane
+from tests.e2e.drain_methods import NODES, DrainHarness
+from tests.e2e.reboot_runs import read_nodes
 from tests.e2e.scenario_cluster import RealCluster, skip_if_unmet
+from tests.scenarios.cluster import wait_for
+from tests.scenarios.waits import restore_cluster
 
 
 @pytest.hookimpl(tryfirst=True)  # before xdist reads the group markers
@@ -39,6 +43,18 @@ def kwok_plane(tmp_path_factory: pytest.TempPathFactory) -> Generator[ControlPla
 def live_cluster(real_cluster: RealCluster) -> RealCluster:
     """A cluster of four real nodes, with three ZooKeeper members in quorum."""
     return real_cluster
+
+
+@pytest.fixture
+def harness(live_cluster: RealCluster) -> Generator[DrainHarness]:
+    """A healthy cluster whose spare node is empty. Afterwards, every node is running and Ready again."""
+    harness = DrainHarness(live_cluster)
+    harness.reset(0.0)
+    yield harness
+    for node in NODES:
+        power.power_on(live_cluster.backend.folder, node)
+    wait_for("every node to be Ready", lambda: all(has_condition(n, "Ready") for n in read_nodes(harness).values()))
+    restore_cluster(live_cluster)
 
 
 @pytest.fixture

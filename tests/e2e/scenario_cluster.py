@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Generator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,21 @@ class BuiltCluster(ScenarioCluster):
     def kubectl(self, *arguments: str, timeout: float = 2 * CLUSTER_DEADLINE) -> CommandResult:
         program = gobuild.get_bin_dir("kubernetes") / "kubectl"
         return run_command([str(program), *arguments], self.build_env(), timeout=timeout)
+
+    @contextmanager
+    def stop_api_server(self) -> Generator[None]:
+        """Keep the API server stopped during the block. Then start it with the same flags, and wait for /readyz."""
+        registry = self.backend.registry
+        with registry.lock():
+            (server,) = (process for process in registry.processes if process.name == "kube-apiserver")
+            command = Path(f"/proc/{server.pid}/cmdline").read_text().split("\0")[:-1]
+            registry.stop(server)
+        try:
+            yield
+        finally:
+            with registry.lock():
+                registry.start(server.name, command)
+            wait_for("the API server to be ready", lambda: self.kubectl("get", "--raw", "/readyz").out == "ok")
 
     def stop(self) -> None:
         """Stop the cluster."""

@@ -4,90 +4,21 @@ from __future__ import annotations
 
 import shlex
 import signal
-import subprocess
-import sys
-from collections.abc import Generator
-from contextlib import contextmanager
 from pathlib import Path
 
-import pytest
-
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.e2e import power
-from tests.e2e.cluster import has_condition
 from tests.e2e.drain_methods import NODES, DrainHarness
 from tests.e2e.measure import measure_once, monitor_ensemble
 from tests.e2e.process_registry import ProcessRegistry
-from tests.e2e.quorum_stats import QuorumStats
-from tests.e2e.scenario_cluster import RealCluster
+from tests.e2e.reboot_runs import SPARE_NODE, assert_no_write_lost, list_cordoned_nodes, start_zktui, watch_reboots
 from tests.e2e.shapes import PROJECT_SHAPE
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.test_resume import start_maintenance
-from tests.scenarios.waits import SHORT_DWELL, restore_cluster
-
-SPARE_NODE = NODES[-1]
-
-
-@pytest.fixture
-def harness(live_cluster: RealCluster) -> Generator[DrainHarness]:
-    """A healthy cluster whose spare node is empty. Afterwards, every node is running and Ready again."""
-    harness = DrainHarness(live_cluster)
-    harness.reset(0.0)
-    yield harness
-    for node in NODES:
-        power.power_on(live_cluster.backend.folder, node)
-    wait_for("every node to be Ready", lambda: all(has_condition(n, "Ready") for n in read_nodes(harness).values()))
-    restore_cluster(live_cluster)
-
-
-def read_nodes(harness: DrainHarness) -> dict:
-    items = harness.cluster.kubectl("get", "nodes", "-o", "json").json()["items"]
-    return {node["metadata"]["name"]: node for node in items}
-
-
-def list_cordoned_nodes(harness: DrainHarness) -> list[str]:
-    return [name for name, node in read_nodes(harness).items() if node["spec"].get("unschedulable")]
+from tests.scenarios.waits import SHORT_DWELL
 
 
 def read_lease_holder(harness: DrainHarness) -> str:
     return harness.kubectl("get", "lease", "zktui-maintenance", "-o", "jsonpath={.spec.holderIdentity}")
-
-
-@contextmanager
-def watch_reboots(harness: DrainHarness, log: Path) -> Generator[list[str]]:
-    """Watch the nodes during the block. The list then has a node's name for each new boot id that it reported.
-
-    Fail if a node was not cordoned when it reported a new boot id.
-    """
-    template = r'jsonpath={.metadata.name},{.status.nodeInfo.bootID},{.spec.unschedulable}{"\n"}'
-    command = [harness.kubectl_path, "get", "nodes", "--watch", "-o", template]
-
-    def read_events() -> list[list[str]]:
-        return [line.split(",") for line in log.read_text().split("\n")[:-1]]
-
-    def is_current() -> bool:
-        current = {name: node["status"]["nodeInfo"]["bootID"] for name, node in read_nodes(harness).items()}
-        return {name: boot_id for name, boot_id, _ in read_events()} == current
-
-    rebooted: list[str] = []
-    with log.open("wb") as output, subprocess.Popen(command, env=harness.cluster.build_env(), stdout=output) as watch:
-        try:
-            wait_for("the watch to list the nodes", is_current, DEADLINE)
-            yield rebooted
-            wait_for("the watch to catch up", is_current, DEADLINE)
-        finally:
-            watch.kill()
-    boot_ids: dict[str, str] = {}
-    for name, boot_id, unschedulable in read_events():
-        if boot_ids.setdefault(name, boot_id) != boot_id:
-            assert unschedulable == "true", f"{name} was not cordoned when it reported a new boot id"
-            boot_ids[name] = boot_id
-            rebooted.append(name)
-
-
-def assert_no_write_lost(stats: QuorumStats) -> None:
-    assert stats.writes.acknowledged > 100
-    assert stats.writes.is_durable, stats.writes
 
 
 def test_one_command_reboots_every_node_with_three_evictions_and_one_election(
@@ -131,7 +62,7 @@ def test_run_killed_during_command_resumes_and_reboots_each_node_once(
             killed_holder = read_lease_holder(harness)
             assert paused_node in list_cordoned_nodes(harness)
 
-            with start_resume(harness, command, short_tmp_path / "resume.log") as resume:
+            with start_zktui(cluster, short_tmp_path / "resume.log", "resume", "--yes", "--exec", command) as resume:
                 wait_for(
                     "resume to take the Lease",
                     lambda: read_lease_holder(harness) != killed_holder or resume.poll() is not None,
@@ -146,20 +77,6 @@ def test_run_killed_during_command_resumes_and_reboots_each_node_once(
     assert [(outage.serving_before, outage.epochs) for outage in result.stats.episodes] == [(3, 1)]
     assert_no_write_lost(result.stats)
     assert list_cordoned_nodes(harness) == []
-
-
-@contextmanager
-def start_resume(harness: DrainHarness, exec_command: str, log: Path) -> Generator[subprocess.Popen[bytes]]:
-    command = [sys.executable, "-m", "zktui", "resume", "--yes", "--exec", exec_command]
-    environment = harness.cluster.build_env()
-    with (
-        log.open("wb") as output,
-        subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output) as process,
-    ):
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def test_node_that_never_returns_stops_run_with_quorum_intact(harness: DrainHarness, short_tmp_path: Path) -> None:

@@ -132,15 +132,15 @@ class RbacFaultInjector(FaultInjector):
         config = json.loads(self._run_kubectl("config", "view", "--raw", "-o", "json"))
         token = self._run_kubectl("create", "token", USER).strip()
         config["users"] = [{"name": user["name"], "user": {"token": token}} for user in config["users"]]
-        self._kubeconfig = cluster.folder / f"{USER}.kubeconfig"
-        self._kubeconfig.write_text(json.dumps(config))
-        self._kubeconfig.chmod(0o600)
+        self.kubeconfig = cluster.folder / f"{USER}.kubeconfig"
+        self.kubeconfig.write_text(json.dumps(config))
+        self.kubeconfig.chmod(0o600)
 
     def close(self) -> None:
         self._run_kubectl("delete", f"clusterrole/{USER}", f"clusterrolebinding/{USER}", f"serviceaccount/{USER}")
 
     async def zktui(self, *arguments: str) -> CommandResult:
-        return await asyncio.to_thread(self._cluster.zktui, *arguments, KUBECONFIG=str(self._kubeconfig))
+        return await asyncio.to_thread(self._cluster.zktui, *arguments, KUBECONFIG=str(self.kubeconfig))
 
     def deny(self, verb: str, resource: str) -> None:
         """Remove the permission from the role. A rule that names several resources keeps the verb for the others."""
@@ -154,7 +154,7 @@ class RbacFaultInjector(FaultInjector):
         self._role["rules"] = [rule for rule in rules if rule["resources"] and rule["verbs"]]
         self._apply(self._role)
         kind, _, subresource = resource.partition("/")
-        can_i = ["auth", "can-i", verb, kind, "--kubeconfig", str(self._kubeconfig)]
+        can_i = ["auth", "can-i", verb, kind, "--kubeconfig", str(self.kubeconfig)]
         can_i += [f"--subresource={subresource}"] if subresource else []
         wait_for("the permission to be revoked", lambda: self._cluster.kubectl(*can_i).out.strip() == "no", DEADLINE)
 
