@@ -73,7 +73,8 @@ def test_run_and_status_quote_rejected_pod_creation(empty_cluster: ScenarioClust
         document = empty_cluster.zktui("-n", shape.name, "status", "-o", "json").json()
         run_kubectl(empty_cluster, "uncordon", node)
     assert run.code == 1, run
-    for quoted in (run.out.splitlines()[-1], status.out):
+    ending = run.out.rpartition("\n\n")[2]
+    for quoted in (ending, status.out):
         assert "FailedCreate: " in quoted and 'violates PodSecurity "restricted:latest"' in quoted
     assert [failure["name"] for failure in document["ensembles"][0]["creationFailures"]] == ["zk-0"]
 

@@ -205,7 +205,7 @@ def test_abort_keeps_cordon_and_prints_working_manual_commands(cluster: Scenario
     result = cluster.zktui("abort", "--yes")
 
     assert result.code == 0, result
-    assert f"kubectl uncordon {victim['node']}" in result.out
+    assert f"Still cordoned: {victim['node']}" in result.out and f"kubectl uncordon {victim['node']}" in result.err
     assert read_nodes(cluster)[victim["node"]]["unschedulable"] is True
     (unfinished,) = run_where(cluster)["runs"]
     assert (unfinished["run"], unfinished["status"]) == (run_id, "aborted")

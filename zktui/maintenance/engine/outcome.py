@@ -20,7 +20,8 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
     """Return what is true now. `reason` is a clause on why the run ends, and `state.closing` tells how."""
     run, is_done = state.run, state.closing is RunStatus.DONE
     if run.reason_code == TAKEN_OVER_CODE:
-        return RunOutcome(f"{reason}.", leftovers=_describe_command(run))  # only the new owner knows the rest
+        # The cordons and the remaining nodes belong to the new owner.
+        return RunOutcome(f"{reason}.", leftovers=f"{_describe_members_down(run)} {_describe_command(run)}".strip())
     conditions = _list_conditions(state, now)
     degraded = [condition.name for condition in conditions if condition.is_degraded] if is_done else []
     is_clean = run.node is None and not run.cordoned and all(node.uncordoned for node in run.nodes)
