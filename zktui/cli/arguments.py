@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from zktui.util.errors import EXIT_USAGE
 
 if TYPE_CHECKING:
-    from zktui.maintenance.model.options import ExecCommand, Hold, Until
+    from zktui.maintenance.model.options import ExecCommand, Hold, NodeCheck, Until
 
 Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # argparse has no public name for it
 
@@ -177,6 +177,15 @@ def parse_until(text: str) -> Until:
         return Until(text)
     except ValueError:
         raise argparse.ArgumentTypeError(f"{text!r} is not one of {', '.join(Until)}") from None
+
+
+def parse_node_check(text: str) -> NodeCheck:
+    from zktui.maintenance.model.options import NodeCheck  # noqa: PLC0415  # only maintain needs it
+
+    try:
+        return NodeCheck(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"{text!r} is not one of {', '.join(NodeCheck)}") from None
 
 
 def parse_hold(text: str) -> Hold:

@@ -281,6 +281,7 @@ async def open_session(
         return SessionProbe(member_client.probe_dialer, clock, writes=writes, limits=member_client.limits)
 
     def build_maintenance() -> MaintenanceService:
+        from zktui.clients.kube.kubeconfig.loader import find_default_server
         from zktui.maintenance.service import MaintenanceService
         from zktui.maintenance.state.exec_process import ShellLauncher
 
@@ -299,7 +300,8 @@ async def open_session(
             executor=connection.executor,
             logs=connection.logs,
             objects=connection.objects,
-            launcher=None if settings.served else ShellLauncher(settings.state_dir, connection.context.context, clock),
+            launcher=None if settings.served else ShellLauncher(settings.state_dir, connection.context, clock),
+            find_default_server=find_default_server,
         )
 
     def build_inspector() -> CheckService:

@@ -42,7 +42,12 @@ from zktui.maintenance.model.run import Action, Finding, FindingLevel, Options, 
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.preflight import should_read_again
-from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON, add_work_findings
+from zktui.maintenance.planner.work_checks import (
+    EXEC_UNAVAILABLE_REASON,
+    add_work_findings,
+    build_review_scope,
+    check_default_cluster,
+)
 from zktui.maintenance.resume.from_journals import list_last_records
 from zktui.maintenance.resume.from_leases import LeasedRun, LeaseObserver, needs_attention, to_unfinished_run
 from zktui.maintenance.resume.stopped_runs import can_be_continued, check_repeated_nodes
@@ -83,6 +88,7 @@ class MaintenanceService:
         logs: LogSource | None = None,
         objects: DynamicClient | None = None,
         launcher: ExecLauncher | None = None,
+        find_default_server: Callable[[], str] | None = None,
     ) -> None:
         """Create the service for one cluster.
 
@@ -90,7 +96,8 @@ class MaintenanceService:
         creates a run's probe, which also writes if it is passed True. `event_recorder` writes Events. `store_changes`
         provides an event that is set after each change of the view, and wakes a waiting run. The review reads quorum
         certificates through `executor`. A run searches `logs` and the Events of `objects` for the reason why a member
-        does not rejoin. Without a `launcher`, --exec is unavailable.
+        does not rejoin. Without a `launcher`, --exec is unavailable. `find_default_server` reads which API server a
+        plain kubectl would reach.
         """
         self._cluster = cluster
         self._members = members
@@ -104,6 +111,7 @@ class MaintenanceService:
         self._logs = logs
         self._objects = objects
         self._launcher = launcher
+        self._find_default_server = find_default_server
         self._store_watch = StoreWatch(store_changes, store_view) if store_changes is not None else None
         self._reviewed: dict[EnsembleKey, Ensemble] = {}
         self._lease_observer = LeaseObserver(cluster, clock, state_folder, holder)
@@ -128,7 +136,7 @@ class MaintenanceService:
         names = tuple(dict.fromkeys(nodes))
         view = self._view()
         leaders = frozenset(m.pod.uid for e in view.ensembles for m in e.members if m.role is ServerMode.LEADER)
-        initial_scope = SnapshotScope((), names, for_drain_filters=True)
+        initial_scope = SnapshotScope((), names, for_drain_filters=True, all_nodes=options.has_work)
         initial = await read_snapshot(self._cluster, self._members, self._clock, initial_scope)
         # Every ensemble with a member on one of these nodes is part of the plan, even if the view is narrower.
         shown = (e.ensemble for e in view.polled_ensembles)
@@ -142,6 +150,7 @@ class MaintenanceService:
             permissions=True,
             sessions=True,
             leaders=leaders,
+            checks=build_review_scope(initial, options),
         )
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
         if any(should_read_again(snapshot, ensemble) for ensemble in discovered):
@@ -156,9 +165,17 @@ class MaintenanceService:
             *check_out_of_service(snapshot.nodes.value or ()),
         )
         certificates = await self._check_certificates(snapshot, reviewed, ensembles)
-        reviewed = replace(reviewed, findings=(*leftovers, *certificates, *reviewed.findings))
+        reviewed = replace(
+            reviewed,
+            findings=(*leftovers, *certificates, *reviewed.findings, *await self._check_default_cluster(options)),
+        )
         log_plan(reviewed)
         return reviewed
+
+    async def _check_default_cluster(self, options: Options) -> list[Finding]:
+        if options.exec is None or self._find_default_server is None:
+            return []
+        return list(check_default_cluster(options, await asyncio.to_thread(self._find_default_server)))
 
     async def _check_certificates(
         self, snapshot: ClusterSnapshot, plan: Plan, ensembles: Sequence[Ensemble]

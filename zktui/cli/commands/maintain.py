@@ -13,6 +13,7 @@ from zktui.cli.arguments import (
     parse_duration,
     parse_exec,
     parse_hold,
+    parse_node_check,
     parse_non_negative_int,
     parse_until,
 )
@@ -32,7 +33,7 @@ EXAMPLES = (
     "--ensemble-nodes --yes --hold 10m  # Drain every ZooKeeper node for 10 minutes, without prompts",
     "--ensemble-nodes --exec 'ssh {node} sudo reboot' --until rebooted  # Reboot every ZooKeeper node",
 )
-HOLD_FIELDS = ("hold", "exec", "until", "hold_timeout")
+HOLD_FIELDS = ("hold", "exec", "until", "hold_timeout", "no_wait_for")
 
 
 def add_flags(parser: Parser) -> None:
@@ -94,13 +95,14 @@ def _add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None: 
         OptionKind.HOLD: parse_hold,
         OptionKind.COMMAND: parse_exec,
         OptionKind.UNTIL: parse_until,
+        OptionKind.CHECKS: parse_node_check,
     }
-    default_overrides: dict[str, Any] = {"grace_period": -1, "hold": None, "acknowledged": []}
+    default_overrides: dict[str, Any] = {"grace_period": -1, "hold": None, "acknowledged": [], "no_wait_for": []}
     default = default_overrides.get(option.field, getattr(Options(), option.field))
     group.add_argument(
         option.flag,
         dest=option.field,
-        action="append" if option.kind is OptionKind.CODES else "store",
+        action="append" if option.kind in (OptionKind.CODES, OptionKind.CHECKS) else "store",
         type=converters.get(option.kind, str),
         default=default,
         metavar=option.metavar,
@@ -156,5 +158,5 @@ def _build_options(args: argparse.Namespace) -> Options:
     # With --yes there are no prompts, so an unplanned election is accepted in advance.
     codes: frozenset[str] = frozenset((*args.acknowledged, *(["elections"] if args.yes else [])))
     grace_period = None if args.grace_period < 0 else args.grace_period
-    fields.update(grace_period=grace_period, acknowledged=codes)
+    fields.update(grace_period=grace_period, acknowledged=codes, no_wait_for=frozenset(args.no_wait_for))
     return Options(**fields)

@@ -12,6 +12,7 @@ from zktui.cli.arguments import (
     parse_duration,
     parse_exec,
     parse_hold,
+    parse_node_check,
     parse_until,
 )
 from zktui.util.errors import UsageError
@@ -37,6 +38,14 @@ def add_flags(parser: Parser) -> None:
         "--hold-timeout", type=parse_duration, metavar="DURATION", help="override the run's --hold-timeout"
     )
     parser.add_argument("--timeout", type=parse_duration, metavar="DURATION", help="override the run's --timeout")
+    parser.add_argument(
+        "--no-wait-for",
+        action="append",
+        type=parse_node_check,
+        default=[],
+        metavar="CHECK",
+        help="turn off a node check for the rest of the run (repeatable)",
+    )
 
 
 def add_takeover_flags(parser: Parser, hold_help: str) -> None:
@@ -74,7 +83,9 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
         yes=args.yes,
         changes=OptionChanges()
         if abort
-        else OptionChanges(args.hold, args.exec, args.until, args.hold_timeout, args.timeout),
+        else OptionChanges(
+            args.hold, args.exec, args.until, args.hold_timeout, args.timeout, frozenset(args.no_wait_for)
+        ),
         output=args.output,
     )
     return run_with_session(settings, lambda session: run_resume(session, request))

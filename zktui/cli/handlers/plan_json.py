@@ -30,6 +30,7 @@ def plan_to_json(plan: Plan) -> JsonObject:
         "findings": [_finding_to_json(f) for f in plan.findings],
         "until": plan.options.until and plan.options.until.value,
         "holdTimeoutSeconds": plan.options.hold_timeout if plan.options.has_work else None,
+        "nodeChecks": [check.value for check in plan.node_checks],
         "nodes": [_node_to_json(node, plan.options) for node in plan.nodes],
     }
 

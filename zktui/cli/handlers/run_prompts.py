@@ -9,8 +9,9 @@ from msgspec import Struct
 from zktui.cli.handlers.console import discard_pending_input, is_interactive, read_line
 from zktui.cli.handlers.output import echo, warn
 from zktui.maintenance.engine.runner import Engine
+from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
-from zktui.maintenance.model.run import CommandKind, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Run, RunCommand, RunStatus
 from zktui.util.text import format_duration, sanitize
 
 _CHOICE_TEXTS = {
@@ -39,6 +40,8 @@ def find_prompt(run: Run) -> RunPrompt | None:
     if run.node is None or run.status.has_ended:
         return None
     name = run.node.name
+    if run.check_wait is not None:
+        return _build_check_prompt(run.check_wait, run.node)
     if run.node.active_work is not None:
         return _find_work_prompt(name, run.node.active_work)
     if run.node.is_held and not run.release_locked:
@@ -48,6 +51,15 @@ def find_prompt(run: Run) -> RunPrompt | None:
         text = f"To uncordon {name} without waiting, type its name: "
         return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
     return None
+
+
+def _build_check_prompt(wait: CheckWait, node: NodeRun) -> RunPrompt:
+    """Accept an answer from the start, but ask only once the wait is overdue, because most end within seconds."""
+    command = RunCommand(CommandKind.CHOOSE, node=wait.node, choice=WorkChoice.CONTINUE, check=wait.check)
+    # The prompt of the heartbeat check, which may still be on the screen, asks for the node's name.
+    words = (WorkChoice.CONTINUE.value, *([node.name] if node.step is NodeStep.UNCORDON else []))
+    text = f"To go on without waiting for {wait.check}, type continue: " if wait.is_overdue else ""
+    return RunPrompt(text, dict.fromkeys(words, command))
 
 
 def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
@@ -98,7 +110,8 @@ async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
     """Ask until the prompt no longer applies or the input ends."""
     discard_pending_input()
     while find_prompt(engine.run) == prompt:
-        echo("\n".join(("", sanitize(prompt.text), *prompt.menu)))
+        if prompt.text:
+            echo("\n".join(("", sanitize(prompt.text), *prompt.menu)))
         if (line := await read_line()) is None:
             engine.continue_without_terminal()
             return

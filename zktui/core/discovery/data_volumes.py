@@ -5,6 +5,7 @@ from __future__ import annotations
 import enum
 import posixpath
 import re
+from collections.abc import Collection
 from typing import NamedTuple
 
 from zktui.core.kube.objects import Container, Pod
@@ -114,23 +115,33 @@ def resolve_data_dirs(pod: Pod, container: str, reported: DataDirs | None = None
 
 
 def find_volatile_dirs(
-    pod: Pod, container: str, reported: DataDirs | None = None, *, leaves_node: bool = True
+    pod: Pod,
+    container: str,
+    reported: DataDirs | None = None,
+    *,
+    leaves_node: bool = True,
+    lost_claims: Collection[str] = (),
 ) -> tuple[VolatileDir, ...]:
     """Return the data directories that are lost when the pod is replaced.
 
-    A hostPath is lost only if the replacement runs on another node (`leaves_node`).
+    A hostPath is lost only if the replacement runs on another node (`leaves_node`), and a PVC only if it is among
+    `lost_claims`.
     """
     dirs = resolve_data_dirs(pod, container, reported)
     paths = dict.fromkeys(path for path in (dirs.data, dirs.log) if path)
     located = [VolatileDir(path, find_storage(pod, path, container)) for path in paths]
     if not dirs.data and (storage := _guess_storage(pod, container)) is not None:
         located.insert(0, VolatileDir("", storage))
+    elif not dirs.data and lost_claims:  # it may be on any of the pod's volumes, and unknown is not safe
+        located.insert(0, VolatileDir("", DataVolume(VolumeKind.CLAIM, next(iter(lost_claims)))))
     if pod.spec.durable_volumes is None:  # The pod's volumes are unknown, so a missing mount proves nothing.
         located = [directory for directory in located if directory.storage.kind is not VolumeKind.NONE]
     return tuple(
         directory
         for directory in located
-        if directory.storage.is_deleted_with_pod or (leaves_node and directory.storage.kind is VolumeKind.HOST_PATH)
+        if directory.storage.is_deleted_with_pod
+        or (leaves_node and directory.storage.kind is VolumeKind.HOST_PATH)
+        or (directory.storage.kind is VolumeKind.CLAIM and directory.storage.name in lost_claims)
     )
 
 

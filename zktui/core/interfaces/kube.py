@@ -17,6 +17,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    ReplicaCounts,
     StatefulSet,
     Taint,
     VolumeClaim,
@@ -65,7 +66,7 @@ class KubeClient(Protocol):
         ...
 
     async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
-        """List the pods of all namespaces that are bound to a node (field selector spec.nodeName)."""
+        """List the pods of all namespaces that are bound to a node, or to none if `node` is empty."""
         ...
 
     async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:
@@ -79,6 +80,10 @@ class KubeClient(Protocol):
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]: ...
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
         """List the StatefulSets of a namespace, or of all if it is empty. `allow_cached` works as in `list_pods`."""
+        ...
+
+    async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
+        """Read an apps/v1 object of the kind ReplicaSet or StatefulSet."""
         ...
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]: ...

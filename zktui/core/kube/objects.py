@@ -192,6 +192,8 @@ class Pod(Struct, frozen=True):
     restarts: int = 0
     start_times: tuple[tuple[str, float], ...] = ()
     """The name and the start time of each running container."""
+    container_id: str = ""
+    """The containerID of the first container, which changes whenever that container starts."""
     created_at: float | None = None
     deleting_since: float | None = None
     """The deletionTimestamp minus the grace period. If it is set, the pod is terminating, whatever its phase."""
@@ -284,6 +286,8 @@ class Node(Struct, frozen=True):
     provider_id: str = ""
     cordon_managers: tuple[str, ...] = ()
     """The field managers that own `spec.unschedulable`."""
+    volumes_in_use: tuple[str, ...] = ()
+    """The attachable volumes that the kubelet has not unmounted, such as `kubernetes.io/csi/DRIVER^HANDLE`."""
 
 
 class DisruptionBudget(Struct, frozen=True):
@@ -366,6 +370,15 @@ class StatefulSet(Struct, frozen=True):
         )
 
 
+class ReplicaCounts(Struct, frozen=True):
+    """The pods that a ReplicaSet or a StatefulSet wants, and those that its controller counts."""
+
+    desired: int
+    created: int
+    ready: int
+    selector: Selector | None = None
+
+
 class VolumeClaim(Struct, frozen=True):
     """A PersistentVolumeClaim."""
 
@@ -390,6 +403,8 @@ class PersistentVolume(Struct, frozen=True):
     """The CSI driver that attaches the volume to a node, or "" if there is none."""
     claim: tuple[str, str] = ("", "")
     """The namespace and name of the bound PVC."""
+    handle: str = ""
+    """The CSI volumeHandle, or "" for any other volume, including a legacy one that `driver` serves."""
 
 
 class AttachLimits(Struct, frozen=True):

@@ -5,9 +5,10 @@ Each is acknowledged immediately.
 
 from __future__ import annotations
 
-from zktui.maintenance.engine import evict, exec_steps, hold, node_heartbeat, node_work, remediate
+from zktui.maintenance.engine import check_waits, evict, exec_steps, hold, node_heartbeat, node_work, remediate
 from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import ReadSnapshot
 from zktui.maintenance.state.out_of_service import find_in_service_action
@@ -38,6 +39,8 @@ def apply_command(ctx: StepContext, command: RunCommand) -> None:
             _set_note(ctx, command)
         case CommandKind.REMEDIATE:
             remediate.request_remediation(ctx, command)
+        case CommandKind.CHOOSE if command.check is not None:
+            check_waits.override_wait(ctx, command)
         case CommandKind.CHOOSE:
             _choose(ctx, command)
 
@@ -97,8 +100,8 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
             action = find_in_service_action(observed, ctx.run.id)
             if action is not None:
                 ctx.update(requested_action=(action, action.confirmation))
-        elif ctx.run.awaiting_node and command.confirmation == node.name:
-            node_heartbeat.override_heartbeat(ctx)
+        elif node.step is NodeStep.UNCORDON and command.confirmation == node.name:
+            _stop_waiting_for_node(ctx)
         elif not node.step.is_releasing:
             ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
     elif command.node in ctx.run.cordoned:
@@ -110,6 +113,13 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
     elif command.node:
         text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
         ctx.update_run(message=text)
+
+
+def _stop_waiting_for_node(ctx: StepContext) -> None:
+    if ctx.run.awaiting_node or ctx.run.check_wait is not None:
+        check_waits.override_check(ctx, ctx.node.name, NodeCheck.AGENTS)
+    if ctx.run.awaiting_node:
+        node_heartbeat.override_heartbeat(ctx)
 
 
 def _choose(ctx: StepContext, command: RunCommand) -> None:
@@ -184,6 +194,8 @@ def advance_skip(ctx: StepContext) -> bool:
         if ctx.state.skipping:
             ctx.update(skipping="")
         return False
+    if node.health is None and not any(pod.pod.uid in ctx.state.evicted for pod in node.pods):
+        ctx.update_node(baseline=None)  # nothing was disturbed
     if node.step.is_untouched and not node.cordoned_by_us:
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
         ctx.move_to_next_node()

@@ -64,7 +64,7 @@ def _send_cordon(ctx: StepContext, observed: Node) -> None:
     if ctx.now < ctx.state.cordon_retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
         return
     ctx.set_message(f"Cordoning {observed.name} early")
-    patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
+    patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
     change = CordonNode(observed, True, patch)
     ctx.send(change, "cordon", f"Cordoning {observed.name} early, so that no member moves twice")
 

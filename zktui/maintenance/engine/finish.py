@@ -10,6 +10,7 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
+from zktui.maintenance.engine import protection
 from zktui.maintenance.engine.node_health import record_health
 from zktui.maintenance.engine.outcome import build_outcome
 from zktui.maintenance.model.node_work import WorkOutcome
@@ -18,7 +19,7 @@ from zktui.maintenance.model.run import STATE_ANNOTATION, NodeStep, Run, RunStat
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
 from zktui.maintenance.state.lease_record import build_lease_annotations
-from zktui.maintenance.state.run_state import StepContext
+from zktui.maintenance.state.run_state import PauseReason, StepContext
 from zktui.util.text import summarize_names
 
 MAX_RELEASE_CHECKS = 3
@@ -29,6 +30,8 @@ FINAL_RECOVERY_TIMEOUT = 30.0
 """Seconds that a completed run waits for a degraded ensemble to recover."""
 FINAL_ELECTION_TIMEOUT = 75.0
 """Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
+PROTECTION_TIMEOUT = 20.0
+"""Seconds that a closing run spends on its nodes' annotations, well within the duration of its Lease."""
 _FINAL_WAIT_KEY = "the end"
 
 
@@ -103,6 +106,8 @@ def _stop_node(ctx: StepContext) -> None:
 
 def release_leases(ctx: StepContext) -> None:
     """Release the next Lease, or end the run if none is left. A Lease whose state stays unknown is left to expire."""
+    if _end_protection(ctx):
+        return
     for namespace, lease in ctx.state.leases.items():
         lease_annotations = build_lease_annotations(ctx.state, lease)
         released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
@@ -115,6 +120,26 @@ def release_leases(ctx: StepContext) -> None:
         ctx.request_snapshot(SnapshotScope(ctx.state.ensembles, for_gates=True))
         return
     end_run(ctx)
+
+
+def _end_protection(ctx: StepContext) -> bool:
+    """Take the next step to end the protection of the nodes that stay cordoned. Return False if there is none.
+
+    One more snapshot shows the nodes' annotations, and that the run still holds its Lease.
+    """
+    state = ctx.state
+    if not (protection.is_temporary(ctx.run.plan.options) and ctx.run.cordoned and state.leases):
+        return False
+    if ctx.mark_reported(PauseReason("protection", "the last read", "")):
+        ctx.request_snapshot(SnapshotScope(state.ensembles, for_gates=True, uncached=False, configs=False))
+        return True
+    lease = ctx.snapshot.leases.get(state.primary_namespace)
+    is_held = lease is not None and lease.value is not None and lease.value.holder == state.holder
+    is_current = ctx.now - ctx.snapshot.at < PROTECTION_TIMEOUT and len(state.leases) == len(state.namespaces)
+    if is_held and is_current and (change := protection.find_change(ctx)) is not None:
+        protection.send_change(ctx, *change)
+        return True
+    return False
 
 
 def on_released(ctx: StepContext, change: UpdateLease, reply: Reply[Lease]) -> None:

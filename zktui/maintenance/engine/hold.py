@@ -71,7 +71,9 @@ def _describe_hold(ctx: StepContext) -> str:
     pending = f"{summarize_names(waiting)} {'is' if len(waiting) == 1 else 'are'} Pending"
     if is_node_gone(ctx):
         return f"{describe_gone_node(ctx)}. {pending} until a node has room" if waiting else describe_gone_node(ctx)
+    options, work = ctx.run.plan.options, ctx.node.work
+    is_protected = options.keep_node or (options.protects_nodes and (work is None or work.outcome is None))
     text = "The cluster autoscaler may delete this node (--keep-node prevents that)"
-    if ctx.run.plan.options.keep_node and ctx.node.cordoned_by_us:
+    if is_protected and ctx.node.cordoned_by_us:
         text = "The node is annotated against deletion by autoscalers"
     return f"{pending} until the uncordon. {text}" if waiting else text

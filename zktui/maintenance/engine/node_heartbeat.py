@@ -131,16 +131,19 @@ def _waiting_reason(ctx: StepContext, node: Node) -> str:
 def _get_required_renewals(ctx: StepContext) -> int:
     """Return 2 if a command may have begun a shutdown that --until did not wait for. A kubelet renews during one.
 
-    If the uncordon would restore a lost quorum, one heartbeat after the work and any hold is enough.
+    The heartbeat that verified a reboot counts, unless a hold, a pause or a resume has followed it. If the uncordon
+    would restore a lost quorum, one heartbeat after the work and any hold is enough.
     """
     work, options = ctx.node.work, ctx.run.plan.options
     is_verified = work is not None and options.until is not None and work.outcome is WorkOutcome.COMPLETED
-    if _is_needed_for_quorum(ctx):
+    if is_needed_for_quorum(ctx):
         return 0 if is_verified and options.hold == NO_HOLD else 1
+    if is_verified and options.hold == NO_HOLD and ctx.state.reboot_seen is not None:
+        return 0
     return 1 if work is None or not work.attempts or is_verified else 2
 
 
-def _is_needed_for_quorum(ctx: StepContext) -> bool:
+def is_needed_for_quorum(ctx: StepContext) -> bool:
     """Return whether an ensemble without quorum has a member that waits for the current node."""
     observations = ctx.state.quorum_observations
     lost = {key for key, observation in observations.items() if observation.health == QuorumHealth.NO_QUORUM}

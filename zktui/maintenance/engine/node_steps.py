@@ -10,6 +10,7 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import (
+    check_waits,
     cordon_ahead,
     election_budget,
     evict,
@@ -19,6 +20,7 @@ from zktui.maintenance.engine import (
     node_heartbeat,
     unknown_servers,
 )
+from zktui.maintenance.engine.baseline import record_baseline
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
 from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run
@@ -85,13 +87,15 @@ def _on_node_gone(ctx: StepContext) -> None:
 
 def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     """Classify the pods and pass the first gates, then cordon the node once the Leases are held."""
+    if check_waits.wait_for_recovery(ctx):
+        return
     if _reorder_nodes(ctx):
         return  # another node is now current, and the snapshot does not cover it
     if ctx.node.step is NodeStep.PENDING:
         ctx.update(pods_listed=False, cordon_attempts=0, cordon_retry_at=ctx.now)
         ctx.enter_node_step(NodeStep.ACQUIRE)
         ctx.record("claim", f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
-    if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx):
+    if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx) or check_waits.wait_for_control_plane(ctx):
         return
     node = ctx.node
     if not evict.can_start_drain(ctx):
@@ -104,7 +108,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "cordon", node.name):
         ctx.enter_node_step(NodeStep.CORDON)
         ctx.set_message(f"Cordoning {node.name}")
-        patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
+        patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
         ctx.send(CordonNode(observed, True, patch), "cordon", f"Cordoning {node.name}")
 
 
@@ -208,6 +212,7 @@ def _refresh_pods(ctx: StepContext) -> bool:
     _end_snapshot_wait(ctx)
     _record_new_pods(ctx, listing)
     ctx.update_node(pods=listing.pods)
+    record_baseline(ctx)
     return True
 
 
@@ -238,10 +243,13 @@ def _reorder_nodes(ctx: StepContext) -> bool:
         return False
     changed = remaining[0].name != node.name
     if changed:
-        remaining = [replace(n, step=NodeStep.PENDING, pods=()) if n.name == node.name else n for n in remaining]
+        remaining = [
+            replace(n, step=NodeStep.PENDING, pods=(), baseline=None) if n.name == node.name else n for n in remaining
+        ]
     ctx.update_run(nodes=(*run.nodes[: run.current], *remaining))
     if not changed:
         return False
+    ctx.update_run(check_wait=None)
     reason = (
         "its leader blocks the eviction of the other members"
         if remaining[0].name in blocking_nodes
@@ -361,7 +369,7 @@ def _step_drain(ctx: StepContext) -> None:
         _wait_for_snapshot(ctx, "node data is stale; refreshing")
         return
     _end_snapshot_wait(ctx)
-    if evict.advance_drain(ctx):
+    if not check_waits.wait_for_ready_counts(ctx) and evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
         ctx.record("drained", f"{node.name} drained")
         node_health.start_tracking(ctx)
@@ -432,7 +440,7 @@ def _step_uncordon(ctx: StepContext) -> None:
     elif observation is None or observation.value is None:
         reason = observation.reason if observation is not None else "not read yet"
         ctx.set_message(f"Waiting to uncordon {node.name}: {reason}")
-    elif not _has_foreign_cordon(ctx, observation.value) and node_heartbeat.wait_for_node(ctx, observation.value):
+    elif not _has_foreign_cordon(ctx, observation.value) and _wait_until_back(ctx, observation.value):
         return
     elif not observation.value.unschedulable or _has_foreign_cordon(ctx, observation.value):
         _remove_annotations(ctx, observation.value)
@@ -446,6 +454,15 @@ def _step_uncordon(ctx: StepContext) -> None:
         ctx.send(change, "uncordon", f"Uncordoning {node.name}")
 
 
+def _wait_until_back(ctx: StepContext, observed: Node) -> bool:
+    if node_heartbeat.wait_for_node(ctx, observed):
+        ctx.update_run(check_wait=None)
+        return True
+    restores_quorum = node_heartbeat.is_needed_for_quorum(ctx)
+    was_held = node_heartbeat.was_held(ctx.node)
+    return was_held and check_waits.wait_for_agents(ctx, observed, restores_quorum=restores_quorum)
+
+
 def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
     """Return whether the node's cordon is someone else's, so that this run leaves it in place."""
     return node.unschedulable and not (ctx.node.cordoned_by_us and get_cordon_run_id(node) == ctx.run.id)
@@ -454,6 +471,8 @@ def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
 def _remove_annotations(ctx: StepContext, observed: Node) -> None:
     """Remove the run's annotations, which kubectl uncordon leaves behind, without changing the node's cordon."""
     ctx.update_node(uncordoned=not observed.unschedulable)
+    if observed.unschedulable and ctx.node.work is not None:
+        check_waits.defer_agents(ctx)  # there is no uncordon to hold back, but there may be a next node
     is_own = observed.annotations.get(RUN_ANNOTATION) == ctx.run.id
     patch: AnnotationPatch = build_uncordon_annotations(observed) if is_own else {}
     if not patch:
@@ -491,6 +510,8 @@ def _step_rejoin(ctx: StepContext) -> None:
     pending = _list_awaited_pods(ctx)
     if pending:
         _wait_for_rejoin(ctx, pending)
+        return
+    if check_waits.wait_for_deferred_agents(ctx):
         return
     if ctx.state.skipping == ctx.node.name:
         ctx.note("node-skipped", f"{ctx.node.name} skipped{_describe_rejoined(ctx.node)}")

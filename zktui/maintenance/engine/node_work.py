@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.maintenance.engine import exec_steps, lease_renewal, until
+from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice, WorkOutcome
@@ -61,6 +61,12 @@ def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
     node = find_node(ctx.snapshot, name)
     if node is not None and not node.unschedulable:
         on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else, so its command was not started")
+        return True
+    if check_waits.wait_before_command(ctx):
+        ctx.update(intent=None)
+        if ctx.run.check_wait is not None:
+            ctx.update_work(problem="", waiting_for=ctx.run.check_wait.message, choices=())
+            ctx.start_wait(_get_wait_key(ctx))  # the check has a time limit of its own
         return True
     blocker = exec_steps.start_command(ctx, work, has_leases=has_leases)
     if ctx.node.step is not NodeStep.HOLD:
@@ -130,8 +136,13 @@ def get_time_left(ctx: StepContext) -> float | None:
 
 def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
     name, condition = ctx.node.name, ctx.run.plan.options.until
+    completions = {
+        None: f"The command for {name} is complete",
+        Until.REBOOTED: f"{name} has been rebooted",
+        Until.REPLACED: f"{name} has been deleted, and no member is waiting for a node",
+    }
     texts = {
-        WorkOutcome.COMPLETED: f"{name} has been {condition}" if condition else f"The command for {name} is complete",
+        WorkOutcome.COMPLETED: completions[condition],
         WorkOutcome.OVERRIDDEN: f"Continuing without confirmation that the work on {name} is complete",
         WorkOutcome.LEFT_CORDONED: f"{name} stays cordoned; its work is incomplete",
         WorkOutcome.NODE_GONE: f"{name} no longer exists; the command was not run",

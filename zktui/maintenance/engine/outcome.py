@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from zktui.maintenance.engine.protection import is_temporary
+from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, EnsembleCondition, RunOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.state.run_state import MachineState
@@ -33,6 +36,7 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
         _describe_foreign_cordons(state),
         _describe_members_down(run),
         _describe_command(run),
+        _describe_protection(state),
     )
     remaining = tuple(node.name for node in run.nodes if not node.step.is_finished)
     has_record = state.part > 1 or bool(state.acquired_namespaces)
@@ -48,7 +52,18 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
         is_degraded=bool(degraded),
         is_resumable=can_continue and (bool(remaining) or state.closing is None),
         namespace=state.primary_namespace,
+        not_back=_list_not_back(run) if is_done else (),
     )
+
+
+def _list_not_back(run: Run) -> tuple[str, ...]:
+    results = (r for node in run.nodes for r in node.checks if r.check in (NodeCheck.CAPACITY, NodeCheck.WORKLOADS))
+    return tuple(f"Not back yet: {result.detail}." for result in results if result.status is CheckStatus.UNMET)
+
+
+def _describe_protection(state: MachineState) -> str:
+    is_left = state.closing is None and bool(state.run.cordoned) and is_temporary(state.run.plan.options)
+    return "Autoscalers leave those nodes alone until the run is resumed or discarded." if is_left else ""
 
 
 def _list_conditions(state: MachineState, now: float) -> tuple[EnsembleCondition, ...]:

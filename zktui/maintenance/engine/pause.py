@@ -31,7 +31,7 @@ def resume_run(ctx: StepContext, text: str) -> None:
     ctx.record("resume", text)
     message = "Resumed. Refreshing the cluster state"
     ctx.update_run(status=RunStatus.RUNNING, pausing=False, message=message, reason="", reason_code="")
-    ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now), pause_cause=None)
+    ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now), pause_cause=None, reboot_seen=None)
     ctx.end_wait(_PAUSE_WAIT_KEY)
 
 
@@ -100,8 +100,10 @@ def _list_updates(ctx: StepContext) -> list[PauseReason]:
 
 
 def _list_disruptions(ctx: StepContext) -> list[PauseReason]:
-    evicted = ctx.state.evicted
-    disruptions = [reason for e in ctx.state.ensembles for reason in find_foreign_disruptions(ctx.snapshot, e, evicted)]
+    node, evicted = ctx.run.node, ctx.state.evicted
+    is_drained = node is not None and node.step is not NodeStep.CORDON and not _is_change_ahead(ctx)
+    drained = ctx.node.name if is_drained else ""
+    disruptions = [r for e in ctx.state.ensembles for r in find_foreign_disruptions(ctx.snapshot, e, evicted, drained)]
     return [*disruptions, *find_foreign_drains(ctx)]
 
 

@@ -31,7 +31,10 @@ def compute_poll_delay(ctx: StepContext) -> float:
 
 
 def _iter_delays(ctx: StepContext) -> Iterator[float]:
-    node = ctx.run.node
+    node, wait = ctx.run.node, ctx.run.check_wait
+    if wait is not None:
+        yield IDLE_POLL_INTERVAL if wait.is_overdue else ACTIVE_POLL_INTERVAL
+        return
     if node is not None and node.active_work is not None:
         yield ACTIVE_POLL_INTERVAL if exec_steps.is_start_due(ctx.state) else WORK_POLL_INTERVAL
         if (time_left := node_work.get_time_left(ctx)) is not None and time_left > 0:

@@ -14,16 +14,19 @@ from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import (
+    check_waits,
     election_budget,
     evict,
     exec_steps,
     hold,
     lease_renewal,
     node_steps,
+    protection,
     remediate,
     unknown_servers,
     until,
 )
+from zktui.maintenance.engine.baseline import track_baseline
 from zktui.maintenance.engine.commands import advance_skip, apply_command
 from zktui.maintenance.engine.data_check import check_data
 from zktui.maintenance.engine.diagnosis import report_causes
@@ -35,7 +38,7 @@ from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
 from zktui.maintenance.engine.pause import advance_pause, pause_for_disruption
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
 from zktui.maintenance.gates.exec_checks import is_outage_accepted
-from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,
@@ -86,10 +89,12 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
         case StartInput():
             _start(ctx)
         case SnapshotInput(snapshot):
+            previous = ctx.state.snapshot
             ctx.update(pending_effect=None, snapshot=snapshot, scope=_get_requested_scope(ctx.state.pending_effect))
             if not ctx.state.start_timestamp and ctx.run.started_at is not None:
                 ctx.update(start_timestamp=ctx.state.to_timestamp(ctx.run.started_at))
             check_data(ctx)
+            track_baseline(ctx, previous)
             track_health(ctx)
             track_heartbeat(ctx)
             observe(ctx)
@@ -162,6 +167,7 @@ def _needs_wider_snapshot(ctx: StepContext) -> bool:
         or (needed.for_gates and not scope.for_gates)
         or (needed.uncached_node_pods and not scope.uncached_node_pods)
         or lacks_configs
+        or not scope.checks.covers(needed.checks)
     )
     lacks_data = lacks_data or (needed.for_gates and needed.uncached and not scope.uncached)
     return needed.nodes != scope.nodes or lacks_data
@@ -202,7 +208,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         and node.step not in HELD_STEPS
         and any(p.member and p.step is PodStep.UNSCHEDULABLE for p in node.pods)
     )
-    starting = exec_steps.is_start_due(state)
+    starting = exec_steps.is_start_due(state) and ctx.run.check_wait is None
     # The command must be able to start during an accepted outage, in which that query would outdate all other evidence.
     in_outage = starting and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles)
     names = (node.name if node is not None else "", state.extra_uncordon, *until.list_successor_nodes(state))
@@ -228,6 +234,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         uncached_node_pods=starting or (needs_pod_list and node is not None and node.step is NodeStep.DRAIN),
         statefulsets=True,
         all_nodes=node is None or node.step in HELD_STEPS or node.step is NodeStep.REJOIN,
+        checks=check_waits.build_check_scope(ctx),
     )
     return unknown_servers.widen_scope(state, scope)
 
@@ -284,10 +291,14 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         or pause_for_disruption(ctx)
     ):
         return
+    if has_leases and (change := protection.find_change(ctx)) is not None:
+        if lease_renewal.announce_intent(ctx, protection.ANNOTATE_INTENT, change[0].node.name):
+            protection.send_change(ctx, *change)
+        return
     if ctx.run.node is not None:
         node_steps.advance_node(ctx, has_leases=has_leases)
     idle = ctx.state.pending_effect is None and ctx.state.closing is None
-    if idle and ctx.run.node is None:
+    if idle and ctx.run.node is None and not check_waits.wait_for_recovery(ctx):
         complete_run(ctx)
 
 
@@ -309,8 +320,11 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
             _uncordon_extra_node(ctx, has_leases=True)
         return
+    if state.intent is not None and state.intent[0] == protection.ANNOTATE_INTENT:
+        return  # its patch depends on the node's annotations, which the next snapshot shows
     if run.node is None:
-        complete_run(ctx)
+        if not check_waits.wait_for_recovery(ctx):
+            complete_run(ctx)
         return
     is_recent = state.snapshot is not None and ctx.now - state.snapshot.at <= SNAPSHOT_REUSE_WINDOW
     # The uncordon step applies its own rule to the age of the node's data.
@@ -383,6 +397,8 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
             node_steps.on_cordon_reply(ctx, change, cast(Reply[Node], event.reply))
         case CreateLease() | UpdateLease():
             lease_renewal.on_reply(ctx, change, cast(Reply[Lease], event.reply))
+        case AnnotateNode() if RUN_ANNOTATION not in change.annotations:
+            protection.on_reply(ctx, change, cast(Reply[Node], event.reply))
         case AnnotateNode():
             node_steps.on_annotate_reply(ctx, change, cast(Reply[Node], event.reply))
         case _:

@@ -9,12 +9,14 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs
-from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.kube.labels import Requirement
+from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
 from zktui.maintenance.model.run import Finding, FindingLevel, Options, PlannedMember, RemedyKind
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 
 
 def format_data_loss_code(pod: Pod | PodKey) -> str:
@@ -22,11 +24,29 @@ def format_data_loss_code(pod: Pod | PodKey) -> str:
 
 
 def find_volatile_data(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, leaves_node: bool
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, leaves_node: bool, loses_node: bool = False
 ) -> tuple[VolatileDir, ...]:
-    """Return the member's data directories that do not follow its pod."""
-    container = ensemble.get_owner_group(pod).container
-    return find_volatile_dirs(pod, container, snapshot.data_dirs.get(pod.uid), leaves_node=leaves_node)
+    """Return the member's data directories that do not follow its pod. `loses_node` means that its node is deleted."""
+    container, dirs = ensemble.get_owner_group(pod).container, snapshot.data_dirs.get(pod.uid)
+    local_claims = _list_local_claims(snapshot, pod) if loses_node else ()
+    return find_volatile_dirs(pod, container, dirs, leaves_node=leaves_node or loses_node, lost_claims=local_claims)
+
+
+def _list_local_claims(snapshot: ClusterSnapshot, pod: Pod) -> tuple[str, ...]:
+    """Return the pod's PVCs whose volume is bound to its node by name. A zonal disk outlives the zone's only node."""
+    volumes = build_scheduling_state(snapshot).volumes
+
+    def names_node(requirement: Requirement) -> bool:
+        is_host = requirement.key == HOSTNAME_TOPOLOGY and len(requirement.values) == 1
+        return requirement.operator == "In" and (is_host or requirement.values == (pod.node,))
+
+    return tuple(
+        claim
+        for claim in pod.spec.claims
+        if (volume := volumes.get((pod.namespace, claim))) is not None
+        and volume.node_affinity
+        and all(any(map(names_node, term)) for term in volume.node_affinity)
+    )
 
 
 def is_only_copy(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:
@@ -56,23 +76,33 @@ def _holds_data(snapshot: ClusterSnapshot, ensemble: Ensemble, voter: Member) ->
 
 
 def data_loss_reason(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, replaces_pod: bool = True, leaves_node: bool = True
+    snapshot: ClusterSnapshot,
+    ensemble: Ensemble,
+    pod: Pod,
+    *,
+    replaces_pod: bool = True,
+    leaves_node: bool = True,
+    loses_node: bool = False,
 ) -> str:
     """Return why stopping this member loses data permanently, or "" if it does not.
 
     Without `replaces_pod`, only the container restarts, and it keeps its volumes. `leaves_node` means that the
-    replacement pod may be scheduled on another node.
+    replacement pod may be scheduled on another node, and `loses_node` that the node is then deleted.
     """
     if _is_stray_standalone(snapshot, ensemble, pod):
         return (
             f"{pod.name} runs in standalone mode with its own data. After a restart it joins the ensemble and loses "
             "that data"
         )
-    volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod)
+    volatile = find_volatile_data(
+        snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod, loses_node=loses_node
+    )
     lost = [directory for directory in volatile if replaces_pod or directory.storage.kind is VolumeKind.NONE]
     if not lost or not is_only_copy(snapshot, ensemble, pod):
         return ""
-    return f"{pod.name} would lose its data: {describe_dirs(lost)}. No other voter has a copy"
+    is_on_node = loses_node and not all(directory.storage.is_deleted_with_pod for directory in lost)
+    occasion = f" when {pod.node} is deleted" if is_on_node else ""
+    return f"{pod.name} would lose its data{occasion}: {describe_dirs(lost)}. No other voter has a copy"
 
 
 def describe_dirs(dirs: Collection[VolatileDir]) -> str:
@@ -87,9 +117,12 @@ def check_data_loss(
     *,
     replaces_pod: bool = True,
     leaves_node: bool = True,
+    loses_node: bool = False,
 ) -> Finding | None:
     """Return the data-loss stop for this member, which becomes a warning once its code is acknowledged."""
-    reason = data_loss_reason(snapshot, ensemble, pod, replaces_pod=replaces_pod, leaves_node=leaves_node)
+    reason = data_loss_reason(
+        snapshot, ensemble, pod, replaces_pod=replaces_pod, leaves_node=leaves_node, loses_node=loses_node
+    )
     if not reason:
         return None
     code = format_data_loss_code(pod)

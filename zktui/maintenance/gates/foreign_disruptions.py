@@ -11,19 +11,15 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import PauseReason, StepContext
 
 KURED_TAINT = "weave.works/kured-node-reboot"
-DISRUPTION_TAINTS = frozenset(
-    {
-        "ToBeDeletedByClusterAutoscaler",
-        "karpenter.sh/disrupted",
-        "karpenter.sh/disruption",
-        "node.kubernetes.io/out-of-service",
-        "node.cloudprovider.kubernetes.io/shutdown",
-        "cloud.google.com/impending-node-termination",
-        "aws-node-termination-handler/spot-itn",
-        "aws-node-termination-handler/scheduled-maintenance",
-        KURED_TAINT,
-    }
-)
+"""Marks a node that waits for kured's lock. kured announces the reboot itself only by its cordon."""
+AUTOSCALER_TAINTS = frozenset({"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"})
+DISRUPTION_TAINTS = AUTOSCALER_TAINTS | {
+    "node.kubernetes.io/out-of-service",
+    "node.cloudprovider.kubernetes.io/shutdown",
+    "cloud.google.com/impending-node-termination",
+    "aws-node-termination-handler/spot-itn",
+    "aws-node-termination-handler/scheduled-maintenance",
+}
 """The taint keys with which other programs announce that they are removing a node."""
 
 
@@ -31,7 +27,7 @@ def _describe_notice(taint: Taint) -> str:
     """Describe a taint that only announces a possible disruption and never pauses a run. Return "" for any other."""
     if taint.key == "DeletionCandidateOfClusterAutoscaler":
         return "the cluster autoscaler may delete it"
-    if taint.key == KURED_TAINT and taint.effect == "PreferNoSchedule":
+    if taint.key == KURED_TAINT:
         return "kured is waiting to reboot it"
     return ""
 
@@ -49,9 +45,12 @@ def find_disruption_notices(snapshot: ClusterSnapshot, nodes: Iterable[str]) -> 
 
 
 def find_foreign_disruptions(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, evicted: frozenset[str]
+    snapshot: ClusterSnapshot, ensemble: Ensemble, evicted: frozenset[str], drained: str = ""
 ) -> tuple[PauseReason, ...]:
-    """Return the disruptions of this ensemble by others. `evicted` has the UIDs of the pods that this run evicted."""
+    """Return the disruptions of this ensemble by others. `evicted` has the UIDs of the pods that this run evicted.
+
+    An autoscaler may remove the node that this run has `drained`, because that is what it does with an empty node.
+    """
     reasons: list[PauseReason] = []
     pods = snapshot.get_member_pods(ensemble)
     for pod in pods:
@@ -62,8 +61,8 @@ def find_foreign_disruptions(
     for name in sorted(member_nodes):
         node = _find_node(snapshot, name)
         taints = node.taints if node is not None else ()
-        keys = sorted({taint.key for taint in taints if not _describe_notice(taint)} & DISRUPTION_TAINTS)
-        if keys:
+        foreign = DISRUPTION_TAINTS - AUTOSCALER_TAINTS if name == drained else DISRUPTION_TAINTS
+        if keys := sorted({taint.key for taint in taints} & foreign):
             reasons.append(build_taint_reason(name, keys[0]))
     return tuple(reasons)
 

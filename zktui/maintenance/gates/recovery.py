@@ -256,9 +256,12 @@ def check_volatile_data(
     must be confirmed. If there is no other copy, the loss must have been acknowledged.
     """
     name, at = GateName.PLACEMENT, snapshot.nodes.at
-    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node)
+    loses_node = options.until is Until.REPLACED
+    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     accepted = data_loss.is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
-    if loss_reason := data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node):
+    if loss_reason := data_loss.data_loss_reason(
+        snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node
+    ):
         if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):
             return Gate(name, GateStatus.OK, f"{loss_reason} (accepted)", at)
         remedy = f"Abort, then start again with --acknowledge {data_loss.format_data_loss_code(pod)}"

@@ -39,6 +39,16 @@ class Until(enum.StrEnum):
     """The node's UID is gone, and every displaced member serves on a Ready node."""
 
 
+class NodeCheck(enum.StrEnum):
+    """A check that the rest of the cluster is ready for a node's next step. The values appear in flags and JSON."""
+
+    CONTROL_PLANE = "control-plane"
+    VOLUMES = "volumes"
+    AGENTS = "agents"
+    CAPACITY = "capacity"
+    WORKLOADS = "workloads"
+
+
 class ExecCommand(Struct, frozen=True):
     """The shell command of --exec. It may contain secrets, so it never goes into the journal or the cluster."""
 
@@ -98,12 +108,30 @@ class Options(Struct, frozen=True):
     until: Until | None = None
     """The condition that each node must meet after the command and before its hold."""
     hold_timeout: float = 1800.0
-    """Seconds that `exec` and `until` together may take on one node. 0 means no limit."""
+    """Seconds that `exec` and `until` together, and each node check, may take on one node. 0 means no limit."""
+    no_wait_for: frozenset[NodeCheck] = frozenset()
 
     @property
     def has_work(self) -> bool:
         """Whether the run itself performs or awaits the work on each drained node."""
         return self.exec is not None or self.until is not None
+
+    @property
+    def node_checks(self) -> tuple[NodeCheck, ...]:
+        """The node checks that apply and are not turned off, in the order in which a node meets them."""
+        applies = {
+            NodeCheck.CONTROL_PLANE: self.has_work,
+            NodeCheck.VOLUMES: self.exec is not None,
+            NodeCheck.AGENTS: self.has_work or (self.hold != NO_HOLD and self.hold.kind is not HoldKind.LEAVE),
+            NodeCheck.CAPACITY: self.until is Until.REPLACED,
+            NodeCheck.WORKLOADS: self.has_work,
+        }
+        return tuple(check for check in NodeCheck if applies[check] and check not in self.no_wait_for)
+
+    @property
+    def protects_nodes(self) -> bool:
+        """Whether a cordon also sets the annotations that keep autoscalers from removing the node."""
+        return self.keep_node or self.until is Until.REBOOTED
 
 
 class OptionChanges(Struct, frozen=True):
@@ -114,11 +142,13 @@ class OptionChanges(Struct, frozen=True):
     until: Until | None = None
     hold_timeout: float | None = None
     timeout: float | None = None
+    no_wait_for: frozenset[NodeCheck] = frozenset()
+    """Turned off in addition to the run's own."""
 
     def apply(self, options: Options) -> Options:
         """Return the changed options. Adding the first of `exec` and `until` replaces the default hold with none."""
         changes = {name: value for name in self.__struct_fields__ if (value := getattr(self, name)) is not None}
-        changed = replace(options, **changes)
+        changed = replace(options, **changes | {"no_wait_for": options.no_wait_for | self.no_wait_for})
         adds_work = changed.has_work and not options.has_work
         has_default_hold = self.hold is None and options.hold.kind is HoldKind.ASK
         return replace(changed, hold=NO_HOLD) if adds_work and has_default_hold else changed
@@ -139,6 +169,8 @@ class OptionKind(enum.Enum):
     HOLD = enum.auto()
     COMMAND = enum.auto()
     UNTIL = enum.auto()
+    CHECKS = enum.auto()
+    """A repeatable flag that takes one `NodeCheck` each time."""
 
 
 class OptionSpec(Struct, frozen=True):
@@ -195,9 +227,12 @@ OPTION_SPECS = (
     OptionSpec(
         "hold_timeout",
         OptionKind.DURATION,
-        "time limit for --exec and --until together, on each node",
-        "default: 30m; 0: no limit",
+        "time limit for --exec with --until, and for each node check",
+        "per node; default: 30m; 0: no limit",
         "DURATION",
+    ),
+    OptionSpec(
+        "no_wait_for", OptionKind.CHECKS, "turn off a node check", f"{', '.join(NodeCheck)}; repeatable", "CHECK"
     ),
     OptionSpec(
         "grace_period",

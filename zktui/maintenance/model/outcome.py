@@ -86,6 +86,8 @@ class RunOutcome(Struct, frozen=True):
     is_resumable: bool = False
     namespace: str = ""
     """The namespace of the run's Lease."""
+    not_back: tuple[str, ...] = ()
+    """What the last node's `capacity` and `workloads` checks found missing. The run does not wait for that."""
 
     def describe_progress(self) -> str:
         groups = (("Finished", self.finished), ("Remaining", self.remaining))
@@ -95,7 +97,8 @@ class RunOutcome(Struct, frozen=True):
     def lines(self) -> tuple[str, ...]:
         unplanned = (f"{event.describe()}." for event in self.unplanned)
         ensembles = (ensemble.describe() for ensemble in self.ensembles)
-        return tuple(filter(None, (self.headline, *unplanned, self.describe_progress(), self.leftovers, *ensembles)))
+        progress = (self.describe_progress(), self.leftovers, *self.not_back)
+        return tuple(filter(None, (self.headline, *unplanned, *progress, *ensembles)))
 
     @property
     def message(self) -> str:
@@ -110,4 +113,5 @@ class RunOutcome(Struct, frozen=True):
             "remaining": [*self.remaining],
             "degraded": self.is_degraded,
             "resumable": self.is_resumable,
+            "notBack": [*self.not_back],
         }

@@ -12,11 +12,12 @@ from msgspec import Struct
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.maintenance.model.client_impact import ClientImpact
-from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.util.text import format_count
 
 GATE_CLOSED_CODE = "gate-closed"
 """The code of the finding that a run would have to wait before evicting its first member."""
+CONTROL_PLANE_WAIT_CODE = "control-plane-not-ready"
 
 
 class FindingLevel(enum.StrEnum):
@@ -248,6 +249,14 @@ class Plan(Struct, frozen=True):
     """Whether the pods of the evicted members linger, or None if no member moves."""
     session_timeout: float | None = None
     """The shortest session timeout known to be possible, in seconds, or None if no member moves."""
+    has_control_plane: bool = False
+    """Whether --exec or --until applies to a control-plane node."""
+
+    @property
+    def node_checks(self) -> tuple[NodeCheck, ...]:
+        """The node checks that apply to any of these nodes."""
+        checks = self.options.node_checks
+        return tuple(check for check in checks if check is not NodeCheck.CONTROL_PLANE or self.has_control_plane)
 
     @property
     def expected_gap(self) -> float:
@@ -285,8 +294,8 @@ class Plan(Struct, frozen=True):
 
     @property
     def closed_gate(self) -> Finding | None:
-        """The finding that the run could start but would evict no member until something changes, if any."""
-        return next((finding for finding in self.findings if finding.code == GATE_CLOSED_CODE), None)
+        """The finding that the run could start but would have to wait until something changes, if any."""
+        return next((f for f in self.findings if f.code in (GATE_CLOSED_CODE, CONTROL_PLANE_WAIT_CODE)), None)
 
     def list_findings(self) -> tuple[Finding, ...]:
         findings = list(self.findings)

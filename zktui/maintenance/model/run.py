@@ -14,8 +14,9 @@ from msgspec import Struct
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckWait
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
-from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
 from zktui.maintenance.model.plan import (
     POWERED_OFF_CONFIRMATION,
@@ -237,6 +238,13 @@ class NodeRun(Struct, frozen=True):
     """Whether this process uncordoned the node or found it schedulable after the hold. The Lease does not store it."""
     finished_by: str = ""
     """The id of the run that finished this node while this run was stopped. The node's step is then SKIPPED."""
+    baseline: Baseline | None = None
+    """Set from before the cordon until the node's last check is over, if any node check applies."""
+    checks: tuple[CheckResult, ...] = ()
+    """The latest result of each node check. The Lease does not store them."""
+
+    def get_check(self, check: NodeCheck) -> CheckResult | None:
+        return next((result for result in self.checks if result.check is check), None)
 
     @property
     def active_work(self) -> NodeWork | None:
@@ -286,6 +294,7 @@ class Run(Struct, frozen=True):
     """The number of further voters that can be lost without losing quorum. Negative without quorum, None if unknown."""
     awaiting_node: str = ""
     """Why the current node cannot be uncordoned yet after its hold, as a sentence. Empty if nothing is awaited."""
+    check_wait: CheckWait | None = None
     release_locked: bool = False
     """Whether an uncordon of the held node is ignored for now, because the previous node was only just released."""
     stopping_command: bool = False
@@ -346,7 +355,7 @@ class CommandKind(enum.StrEnum):
     REMEDIATE = "act"
     """Carry out an offered `Action`, such as OUT_OF_SERVICE or DISCARD_MEMBER."""
     CHOOSE = "choose"
-    """Apply `choice` to the work on `node`, which must be the current node."""
+    """Apply `choice` to the work on `node`, which must be the current node, or stop waiting for `check` of `node`."""
 
 
 class RunCommand(Struct, frozen=True):
@@ -362,6 +371,7 @@ class RunCommand(Struct, frozen=True):
     text: str = ""
     """For NOTE, the new note. Empty clears the note. For ABORT, the signal that caused it, unless the user did."""
     choice: WorkChoice | None = None
+    check: NodeCheck | None = None
 
 
 class UnfinishedRun(Struct, frozen=True):
@@ -415,8 +425,8 @@ class JournalEvent(Struct, frozen=True):
     """The type of event.
 
     The types include plan, claim, renew, release, gate, cordon, evict, reply, gone, placed, rejoined, drained, hold,
-    exec, exec-end, work, node, uncordon, verified, budget, quorum, pause, resume, abort, override, failed, done,
-    proof and note. `renew` only extends the Lease, so readers may omit it.
+    exec, exec-end, work, node, check, uncordon, verified, budget, quorum, pause, resume, abort, override, failed,
+    done, proof and note. `renew` only extends the Lease, so readers may omit it.
     """
     text: str
     """A line for people. Its wording changes between releases, so programs use `kind`, `code` and `data`."""

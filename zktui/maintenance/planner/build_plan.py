@@ -36,6 +36,7 @@ from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.node_order import NodeOrder, count_elections, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks
 from zktui.maintenance.planner.preflight import (
+    check_autoscalers,
     check_ensemble,
     check_member,
     check_member_data,
@@ -75,6 +76,7 @@ def build_plan(
         findings.append(Finding(FindingLevel.STOP, snapshot.nodes.reason, code="nodes-unknown"))
     for ensemble in plan_ensembles:
         findings += check_ensemble(snapshot, ensemble, options, has_moves=ensemble.key in affected_keys)
+    findings += check_autoscalers(snapshot, plan_ensembles, options)
     order = order_nodes(snapshot, requested, plan_ensembles)
     simulation = _find_best_simulation(snapshot, plan_ensembles, options, selections, order)
     builder = _NodePlanBuilder(snapshot, options, selections, order.names, simulation, plan_ensembles)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
@@ -15,11 +15,12 @@ from zktui.maintenance.gates.foreign_disruptions import find_disruption_notices,
 from zktui.maintenance.gates.recovery import get_next_revision, unready_ordinals_reason
 from zktui.maintenance.gates.remediations import describe_proposed_limit, find_discard_action
 from zktui.maintenance.gates.rollout_in_progress import check_update
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import Action, ActionKind, Finding, FindingLevel, Options, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.recreation import list_recreation_findings
-from zktui.util.text import format_count, format_duration
+from zktui.util.text import format_count, format_duration, summarize_names
 
 SNAPSHOT_BYTES_PER_SECOND = 20_000_000
 """The assumed rate at which a member receives a snapshot from the leader, for a slow network and disk."""
@@ -49,12 +50,7 @@ def check_ensemble(
     for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()):
         yield Finding(FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", "stranger")
     for reason in find_disruption_notices(snapshot, (pod.node for pod in pods)):
-        if reason.code == "candidate":
-            remedy = "use --keep-node to protect drained nodes from the autoscaler"
-            yield Finding(
-                FindingLevel.INFO, f"{name}: {reason.text}", remedy, reason.code, remedy_kind=RemedyKind.OPTION
-            )
-        else:
+        if reason.code == "kured":
             yield Finding(FindingLevel.INFO, f"{name}: {reason.text}", code=reason.code)
     lease = snapshot.leases.get(ensemble.namespace)
     if lease is not None and lease.value is not None and lease.value.holder:
@@ -68,6 +64,20 @@ def check_ensemble(
             "permission",
             remedy_kind=RemedyKind.PERMISSION,
         )
+
+
+def check_autoscalers(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], options: Options) -> Iterator[Finding]:
+    """Yield at most one note for the whole plan, on the nodes that an autoscaler may delete and on their protection."""
+    hosts = (pod.node for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble))
+    candidates = [reason.subject for reason in find_disruption_notices(snapshot, hosts) if reason.code == "candidate"]
+    notes = [f"The cluster autoscaler may delete {summarize_names(candidates)}"] if candidates else []
+    if options.protects_nodes and not options.keep_node:
+        notes.append("Each cordoned node is protected from autoscalers until its reboot is verified")
+    is_exposed = not options.protects_nodes and options.until is not Until.REPLACED
+    remedy = "use --keep-node to protect drained nodes" if is_exposed else ""
+    if notes:
+        code = "candidate" if candidates else "autoscaler-protection"
+        yield Finding(FindingLevel.INFO, ". ".join(notes), remedy, code, remedy_kind=RemedyKind.OPTION)
 
 
 def _get_evaluation_time(snapshot: ClusterSnapshot) -> float:
@@ -191,8 +201,11 @@ def check_member_data(
     snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, options: Options, *, leaves_node: bool
 ) -> Iterator[Finding]:
     """Report what the eviction does to the member's data."""
-    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node)
-    loss = data_loss.check_data_loss(snapshot, ensemble, pod, options.acknowledged, leaves_node=leaves_node)
+    loses_node = options.until is Until.REPLACED
+    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
+    loss = data_loss.check_data_loss(
+        snapshot, ensemble, pod, options.acknowledged, leaves_node=leaves_node, loses_node=loses_node
+    )
     if (
         loss is not None
         and loss.level is FindingLevel.STOP
@@ -202,7 +215,8 @@ def check_member_data(
     elif loss is not None:
         yield loss
     elif volatile:
-        text = f"{pod.name} loses its local data when it is evicted: {data_loss.describe_dirs(volatile)}"
+        occasion = f"{pod.node} is deleted" if loses_node else "it is evicted"
+        text = f"{pod.name} loses its local data when {occasion}: {data_loss.describe_dirs(volatile)}"
         in_statefulset = ensemble.get_owner_group(pod).controller is None
         needs_confirmation = in_statefulset and data_loss.is_on_scratch_volume(volatile)
         remedy = _CONFIRM_REMEDY if needs_confirmation else "the run evicts it only while all other members are up"

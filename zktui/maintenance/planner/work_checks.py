@@ -1,34 +1,110 @@
-"""The review's findings about --exec and --until."""
+"""The review's findings about --exec, --until and the node checks."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.gates.node_checks import check_control_plane, is_control_plane, list_control_plane
+from zktui.maintenance.gates.workload_check import list_workloads
+from zktui.maintenance.model.node_checks import CheckStatus
+from zktui.maintenance.model.options import NodeCheck, Options, Until
+from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, NodePlan, Plan, RemedyKind
 from zktui.maintenance.model.unknown_servers import find_server_evidence
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import classify_pods
+from zktui.maintenance.snapshot.scope import CheckScope
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.util.text import summarize_names
 
+CONTROL_PLANE_CODE = "control-plane"
 LOCAL_VOLUME_CODE = "replace-local-volume"
 EXEC_UNAVAILABLE_REASON = "--exec is not available in zktui serve, because it would give the browser a shell"
+
+
+def build_review_scope(snapshot: ClusterSnapshot, options: Options) -> CheckScope:
+    """Return what the review must read for the node checks, judging by a snapshot of the nodes and their pods.
+
+    One workload of each kind and namespace shows whether the run will be able to read them.
+    """
+    needs_control_plane = NodeCheck.CONTROL_PLANE in options.node_checks and _list_targeted_control_plane(snapshot)
+    pods = (pod for name in snapshot.target_nodes for pod in snapshot.pods_by_node[name].value or ())
+    workloads = list_workloads(pods) if NodeCheck.WORKLOADS in options.node_checks else ()
+    return CheckScope(
+        frozenset(node.name for node in list_control_plane(snapshot) if needs_control_plane),
+        frozenset({(w.namespace, w.kind): w for w in workloads if w.is_replicated}.values()),
+    )
+
+
+def _list_targeted_control_plane(snapshot: ClusterSnapshot) -> list[str]:
+    nodes = (read.value for read in snapshot.target_nodes.values() if read.value is not None)
+    return [node.name for node in nodes if is_control_plane(node)]
 
 
 def add_work_findings(
     plan: Plan, snapshot: ClusterSnapshot, ensembles: tuple[Ensemble, ...], *, can_exec: bool
 ) -> Plan:
-    """Return the plan with the findings about --exec, --until and --hold-timeout."""
+    """Return the plan with the findings about --exec, --until and the node checks."""
     nodes = tuple(
         replace(node, findings=(*node.findings, *_check_node(node, snapshot, ensembles, plan.options)))
         for node in plan.nodes
     )
-    return replace(plan, nodes=nodes, findings=(*plan.findings, *_check_options(plan.options, can_exec=can_exec)))
+    control_plane = _list_targeted_control_plane(snapshot) if plan.options.has_work else []
+    findings = (
+        *plan.findings,
+        *_check_options(plan.options, can_exec=can_exec),
+        *_check_control_plane(snapshot, control_plane, plan.options),
+        *_check_workload_access(snapshot),
+    )
+    return replace(plan, nodes=nodes, findings=findings, has_control_plane=bool(control_plane))
+
+
+def _check_control_plane(snapshot: ClusterSnapshot, names: Sequence[str], options: Options) -> Iterator[Finding]:
+    if not names:
+        return
+    is_only = len(list_control_plane(snapshot)) == 1
+    role = "are control-plane nodes" if names[1:] else f"is {'the only' if is_only else 'a'} control-plane node"
+    text = f"{summarize_names(names)} {role}"
+    if options.until is Until.REPLACED:
+        effect = "Deleting it can destroy the cluster" if is_only else "A deleted machine stays an etcd voter"
+        remedy = f"remove each old member from etcd before the next node; or --acknowledge {CONTROL_PLANE_CODE}"
+        remedy = remedy if not is_only else f"--acknowledge {CONTROL_PLANE_CODE}"
+        yield Finding(
+            FindingLevel.WARN, f"{text}. {effect}", remedy, CONTROL_PLANE_CODE, True, remedy_kind=RemedyKind.OPTION
+        )
+    else:
+        effect = "The Kubernetes API is unavailable" if is_only else "The control plane has one node less"
+        yield Finding(FindingLevel.WARN, f"{text}. {effect} during the maintenance", code=CONTROL_PLANE_CODE)
+    results = ((name, check_control_plane(snapshot, name)) for name in names)
+    unmet = ((name, result) for name, result in results if result is not None and result.status is CheckStatus.UNMET)
+    if NodeCheck.CONTROL_PLANE in options.node_checks and (first := next(unmet, None)) is not None:
+        text = f"The run would wait before {first[0]}: {first[1].detail}"
+        yield Finding(FindingLevel.WARN, text, "repair the control plane first", CONTROL_PLANE_WAIT_CODE)
+
+
+def _check_workload_access(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    if denied := [
+        f"{kind}s in {namespace}" for (namespace, kind, _), read in snapshot.replica_counts.items() if read.denied
+    ]:
+        text = f"Not checked by the workloads check, for lack of permission: {summarize_names(denied)}"
+        yield Finding(FindingLevel.WARN, text, "ask for permission to get them", "workloads-not-checked")
+
+
+def check_default_cluster(options: Options, default_server: str) -> Iterator[Finding]:
+    """Warn if a kubectl in the command would not reach this cluster. `default_server` is the one that it reaches."""
+    context = command_hints.get_cluster_context()
+    if options.exec is None or context is None or default_server == context.server:
+        return
+    if default_server or "kubectl" in options.exec.template:
+        effect = f"reaches {default_server}, not" if default_server else "has no current context, and does not reach"
+        text = f"A plain kubectl in the command {effect} the cluster of this run ({context.server})"
+        remedy = 'in the command, use KUBECONFIG="$ZKTUI_KUBECONFIG" kubectl --context "$ZKTUI_CONTEXT"'
+        yield Finding(FindingLevel.WARN, text, remedy, "exec-other-cluster")
 
 
 def _check_options(options: Options, *, can_exec: bool) -> Iterator[Finding]:
@@ -40,9 +116,14 @@ def _check_options(options: Options, *, can_exec: bool) -> Iterator[Finding]:
             FindingLevel.WARN, text, "use --until rebooted", "exec-without-until", remedy_kind=RemedyKind.OPTION
         )
     if not options.has_work and options.hold_timeout != Options().hold_timeout:
-        text = "--hold-timeout has no effect without --exec or --until"
+        effect = "limits only the wait for agents, not the hold," if options.node_checks else "has no effect"
+        text = f"--hold-timeout {effect} without --exec or --until"
         yield Finding(
-            FindingLevel.WARN, text, "use --hold DURATION instead", "hold-timeout-unused", remedy_kind=RemedyKind.OPTION
+            FindingLevel.WARN,
+            text,
+            "use --hold DURATION to limit the hold",
+            "hold-timeout-unused",
+            remedy_kind=RemedyKind.OPTION,
         )
 
 

@@ -129,6 +129,7 @@ def _encode_evidence(evidence: NodeEvidence) -> JsonObject:
         "bootIdChanged": evidence.boot_id_changed,
         "before": node_info_to_json(evidence.before) if evidence.before is not None else None,
         "after": node_info_to_json(evidence.after) if evidence.after is not None else None,
+        "checks": [{"check": r.check.value, "status": r.status.value, "detail": r.detail} for r in evidence.checks],
     }
 
 

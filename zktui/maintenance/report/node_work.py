@@ -1,4 +1,4 @@
-"""What a run's journal proves about each drained node: its command, and its state before and after the maintenance."""
+"""What a run's journal proves about each drained node: its command, its state before and after, and its node checks."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import NodeInfo
 from zktui.core.kube.unstructured import get_string
+from zktui.maintenance.model.node_checks import CheckResult, CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
+from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.util.text import format_duration
 
@@ -28,12 +30,15 @@ class NodeEvidence(Struct, frozen=True):
     ready: bool | None = None
     gone: bool = False
     heartbeat_age: float | None = None
+    checks: tuple[CheckResult, ...] = ()
+    """The last result of each node check."""
 
     @property
     def needs_attention(self) -> bool:
-        """Whether the node was last seen NotReady, or its work did not complete."""
+        """Whether the node was last seen NotReady, its work did not complete, or a node check did not pass."""
         has_work = bool(self.exec_status or self.outcome)
-        return self.ready is False or (has_work and self.outcome != WorkOutcome.COMPLETED)
+        has_failed_check = any(result.status is not CheckStatus.PASSED for result in self.checks)
+        return self.ready is False or has_failed_check or (has_work and self.outcome != WorkOutcome.COMPLETED)
 
     @property
     def boot_id_changed(self) -> bool | None:
@@ -46,7 +51,7 @@ def collect_evidence(events: Sequence[JournalEvent]) -> dict[str, NodeEvidence]:
     """Return the evidence by node name. Nodes that were never held, and journals of zktui 0.1, have none."""
     evidence: dict[str, NodeEvidence] = {}
     for event in events:
-        if event.kind in ("exec", "exec-end", "node") or (event.kind == "work" and "outcome" in event.data):
+        if event.kind in ("exec", "exec-end", "node", "check") or (event.kind == "work" and "outcome" in event.data):
             evidence[event.node] = _apply_event(evidence.get(event.node, NodeEvidence()), event)
     return evidence
 
@@ -55,6 +60,8 @@ def _apply_event(evidence: NodeEvidence, event: JournalEvent) -> NodeEvidence:
     data = event.data
     if event.kind == "work":
         return replace(evidence, outcome=get_string(data, "outcome"))
+    if event.kind == "check":
+        return _apply_check(evidence, data)
     if event.kind == "node":
         age, gone = data.get("heartbeatAge"), data.get("gone") is True
         return replace(
@@ -74,6 +81,14 @@ def _apply_event(evidence: NodeEvidence, event: JournalEvent) -> NodeEvidence:
     )
 
 
+def _apply_check(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> NodeEvidence:
+    try:
+        result = CheckResult(NodeCheck(data.get("check")), CheckStatus(data.get("status")), get_string(data, "detail"))
+    except ValueError:  # written by a later release
+        return evidence
+    return replace(evidence, checks=(*(other for other in evidence.checks if other.check is not result.check), result))
+
+
 def _parse_info(fields: JsonValue) -> NodeInfo | None:
     if not isinstance(fields, Mapping):
         return None
@@ -91,6 +106,9 @@ def describe_evidence(evidence: NodeEvidence) -> str:
         parts.append(f"last heartbeat {format_duration(evidence.heartbeat_age)} earlier")
     if evidence.outcome in _OUTCOME_TEXTS:
         parts.append(_OUTCOME_TEXTS[evidence.outcome])
+    if passed := [result.check for result in evidence.checks if result.status is CheckStatus.PASSED]:
+        parts.append(f"checks passed: {', '.join(passed)}")
+    parts += [result.describe() for result in evidence.checks if result.status is not CheckStatus.PASSED]
     return "; ".join(parts)
 
 

@@ -256,6 +256,8 @@ def _iter_work_rows(options: Options) -> Iterator[tuple[str, Text]]:
         )
     if options.until is not None:
         yield "Wait until", options.until.value
+    if options.no_wait_for:
+        yield "Checks off", Styled(", ".join(sorted(options.no_wait_for)), TextStyle.WARNING)
 
 
 def _describe_lease(run: UnfinishedRun, now: float) -> str:

@@ -57,7 +57,7 @@ from zktui.maintenance.state.journal import (
 from zktui.maintenance.state.journal_metadata import is_same_context
 from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder, parse_operation_kind
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
-from zktui.maintenance.state.next_steps import UNCORDON_CONDITION, format_uncordon_commands
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION, format_protection_removal, format_uncordon_commands
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.stored_ensemble import list_workloads
 
@@ -438,7 +438,8 @@ def build_manual_commands(
         target = ("pods", "-l", selector, "-o", "wide") if selector else ("statefulset", key.name)
         target = target if selector or is_statefulset else ("pods", "-o", "wide")
         lines.append(command_hints.format_kubectl("get", *target, namespace=key.namespace))
-    keep_node = record is not None and record.options.keep_node
+    flags = command_hints.get_connection_flags()
+    keep_node = record is not None and record.options.keep_node and run.nodes is None
     has_exited = run.command is not None and run.command.exit_code is not None
     lines += [
         f"# The --exec command for {shlex.quote(node.name)}, or work that it began, may still be in progress."
@@ -446,7 +447,8 @@ def build_manual_commands(
         if record is not None and may_be_running(record, node) and not has_exited
     ]
     lines += [f"# Uncordon {UNCORDON_CONDITION}."] if cordoned else []
-    lines += format_uncordon_commands(cordoned, command_hints.get_connection_flags(), keep_node=keep_node)
+    lines += format_uncordon_commands(cordoned, flags, keep_node=keep_node)
+    lines += filter(None, (format_protection_removal(node, flags) for node in run.nodes or () if node.name in cordoned))
     if run.lease.resource_version:
         lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace))
     remaining = list_remaining_nodes(record) if record is not None else ()

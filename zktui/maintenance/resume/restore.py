@@ -106,6 +106,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         expected_records=inputs.expected_records,
         accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
         up_at_start=record.up_at_start,
+        pools=record.pools,
     )
 
 
@@ -250,6 +251,8 @@ def describe_next_step(record: LeaseRecord, command: ExecResult | None = None) -
     node = record.nodes[record.current]
     if record.get_step(node) is NodeStep.HOLD and (next_work := describe_next_work(record, node, command)):
         return next_work
+    if previous := next((n for n in record.nodes[: record.current] if n.baseline is not None), None):
+        return f"Wait until the cluster has recovered from {previous.name}, then start {node.name}."
     template = _NEXT_STEP_TEMPLATES.get(record.get_step(node), "Check the state of {node}, then continue.")
     pods = _describe_pods(record, node) or "the evicted members"
     return template.format(node=node.name, pods=pods, hold=_describe_hold(record.options))

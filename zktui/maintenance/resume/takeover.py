@@ -34,8 +34,9 @@ from zktui.maintenance.model.run import (
     RunStatus,
     UnfinishedRun,
 )
+from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.planner.work_checks import LOCAL_VOLUME_CODE, add_work_findings
+from zktui.maintenance.planner.work_checks import CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, add_work_findings
 from zktui.maintenance.resume.from_leases import LeasedRun, can_be_ended, list_cordoned_nodes
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.resume.restore_work import is_command_needed
@@ -101,10 +102,14 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
             raise RunStartError(text, "Resume without --until rebooted, or discard the run.")
 
 
-def _require_no_local_volume(run_id: str, plan: Plan) -> None:
-    """Raise `RunStartError` if a replacement needs the acknowledgment that only a new run's review can take."""
-    if finding := next((f for f in plan.unacknowledged if f.code == LOCAL_VOLUME_CODE), None):
-        advice = f"Discard the run ({_format_abort(run_id)}), then start a new run with {finding.remedy}."
+def _require_safe_replacement(run_id: str, plan: Plan, *, is_added: bool) -> None:
+    """Raise `RunStartError` if --until replaced needs an acknowledgment that only a new run's review can take.
+
+    A run of zktui 0.2 was never asked about the control plane.
+    """
+    codes = (CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, DATA_LOSS_CODE) if is_added else (CONTROL_PLANE_CODE,)
+    if finding := next((f for f in plan.unacknowledged if f.code.partition(":")[0] in codes), None):
+        advice = f"Discard the run ({_format_abort(run_id)}), then start a new run with --acknowledge {finding.code}."
         raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
 
 
@@ -156,8 +161,9 @@ class RunLoader:
         if denied:
             raise RunStartError(_describe_blocker(denied[0]), PERMISSION_HINT)
         _require_boot_ids(record, snapshot)
-        if adds_replacement:
-            _require_no_local_volume(run.run_id, add_work_findings(new_plan, snapshot, ensembles, can_exec=True))
+        if record.options.until is Until.REPLACED:
+            reviewed = add_work_findings(new_plan, snapshot, ensembles, can_exec=True)
+            _require_safe_replacement(run.run_id, reviewed, is_added=adds_replacement)
         findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
             advice = f"Fix the problem and resume, or discard the run: {_format_abort(run.run_id)}"

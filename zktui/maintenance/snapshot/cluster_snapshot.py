@@ -17,6 +17,7 @@ from zktui.core.kube.objects import (
     Node,
     PersistentVolume,
     Pod,
+    ReplicaCounts,
     StatefulSet,
     VolumeClaim,
 )
@@ -135,6 +136,10 @@ class ClusterSnapshot(Struct, frozen=True):
     leases: Mapping[str, Observation[Lease]] = {}
     """The `zktui-maintenance` Lease, by namespace."""
     owners: Mapping[OwnerKey, Observation[bool]] = {}
+    replica_counts: Mapping[tuple[str, str, str], Observation[ReplicaCounts]] = {}
+    """By `Workload.key`."""
+    workload_pods: Mapping[tuple[str, str, str], Observation[Pods]] = {}
+    """By `Workload.key`, the pods of each workload that has no replica counts, and of one that lacks Ready pods."""
     permissions: Mapping[str, Observation[bool]] = {}
     """Whether each `verb resource[/subresource] in namespace` is allowed. Read only for a review."""
 
@@ -182,6 +187,7 @@ class ClusterSnapshot(Struct, frozen=True):
     def list_bound_pods(self) -> Pods:
         """Return every pod that is known to be bound to a node, without duplicates."""
         pods_by_uid: dict[str, Pod] = {}
-        for observation in (*self.pods_by_node.values(), *self.pods.values(), *self.pods_by_query.values()):
+        lists = (self.workload_pods, self.pods_by_node, self.pods, self.pods_by_query)
+        for observation in (observation for by_key in lists for observation in by_key.values()):
             pods_by_uid.update((pod.uid, pod) for pod in observation.value or () if pod.node)
         return tuple(pods_by_uid.values())

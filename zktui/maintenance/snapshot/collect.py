@@ -19,6 +19,7 @@ from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leade
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_capacity
+from zktui.maintenance.snapshot.check_objects import read_check_objects
 from zktui.maintenance.snapshot.cluster_snapshot import (
     ClusterSnapshot,
     Observation,
@@ -38,7 +39,7 @@ from zktui.maintenance.snapshot.member_queries import (
     read_sessions,
     sync_members,
 )
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 
 MAX_DELAY = 0.8
 """The seconds by which an unresponsive member may delay a snapshot before everything else is read again."""
@@ -260,7 +261,7 @@ async def _read_objects(
         snapshot = await _read_other_capacity(cluster, scope, snapshot)
     if permissions_task is not None:
         snapshot = replace(snapshot, permissions=permissions_task.result())
-    return snapshot
+    return snapshot if scope.checks == CheckScope() else await read_check_objects(cluster, scope, snapshot)
 
 
 async def _read_budgets(

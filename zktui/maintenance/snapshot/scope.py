@@ -5,6 +5,25 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.model.node_checks import Workload
+
+UNSCHEDULED = ""
+"""The node name under which the pods without a node are read."""
+
+
+class CheckScope(Struct, frozen=True):
+    """What the node checks need besides the nodes under maintenance and their pods."""
+
+    pods_on: frozenset[str] = frozenset()
+    """Further nodes whose pods are read, and possibly `UNSCHEDULED`."""
+    workloads: frozenset[Workload] = frozenset()
+    daemonsets: frozenset[tuple[str, str]] = frozenset()
+    """The namespace and name of each DaemonSet whose existence is checked."""
+    claims: frozenset[str] = frozenset()
+    """The namespaces whose PVCs are read. With any, the PersistentVolumes are read too."""
+
+    def covers(self, other: CheckScope) -> bool:
+        return all(getattr(other, name) <= getattr(self, name) for name in self.__struct_fields__)
 
 
 class SnapshotScope(Struct, frozen=True):
@@ -46,6 +65,7 @@ class SnapshotScope(Struct, frozen=True):
     """Whether to read the ensembles' StatefulSets even without `for_gates`."""
     all_nodes: bool = False
     """Whether to list the nodes even without `for_gates`."""
+    checks: CheckScope = CheckScope()
 
     @property
     def allows_cached(self) -> bool:

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from zktui.core.interfaces import Clock
+from zktui.core.interfaces import Clock, ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus
 from zktui.maintenance.model.options import ExecCommand
@@ -64,9 +64,9 @@ class ExecLauncher(Protocol):
 
 
 class ShellLauncher:
-    """The `ExecLauncher` that runs commands through the shell. `context` is the name of the kubeconfig context."""
+    """The `ExecLauncher` that runs commands through the shell. `context` is the cluster under maintenance."""
 
-    def __init__(self, state_folder: Path, context: str, clock: Clock) -> None:
+    def __init__(self, state_folder: Path, context: ClusterContext, clock: Clock) -> None:
         self._folder = state_folder
         self._context = context
         self._clock = clock
@@ -77,7 +77,8 @@ class ShellLauncher:
             "ZKTUI_NODE": node.name,
             "ZKTUI_NODE_IP": node.address,
             "ZKTUI_PROVIDER_ID": node.provider_id,
-            "ZKTUI_CONTEXT": self._context,
+            "ZKTUI_KUBECONFIG": self._context.kubeconfig,
+            "ZKTUI_CONTEXT": self._context.context,
             "ZKTUI_RUN": run_id,
             "SSH_ASKPASS_REQUIRE": "never",
         }

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Lease, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import (
     PRIMARY_NAMESPACE_ANNOTATION,
@@ -29,6 +30,7 @@ from zktui.maintenance.model.run import (
     NodeRun,
     NodeStep,
     Options,
+    PodDrainVerdict,
     PodRun,
     PodStep,
     RunStatus,
@@ -41,6 +43,8 @@ from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 RECORD_VERSION = 1
 WORK_RECORD_VERSION = 2
 """The version of an unfinished run with --exec or --until, which zktui 0.1 must not resume without that work."""
+CHECKS_RECORD_VERSION = 3
+"""The version of an unfinished run that owes a node check, which zktui 0.2 would skip if it resumed the run."""
 MAX_RECORD_BYTES = 200_000
 MAX_RECORDED_UNPLANNED = 20
 """The most unplanned events, and names in each, that a record keeps. The journal has all."""
@@ -87,6 +91,7 @@ class LeaseRecord(Struct, frozen=True):
     """Whether `zktui abort` has ended the run."""
     up_at_start: Mapping[EnsembleKey, frozenset[str]] = {}
     unplanned: tuple[UnplannedEvent, ...] = ()
+    pools: PoolRecord | None = None
 
     def get_step(self, node: NodeRun) -> NodeStep:
         """Return the node's step, or the step at which it was stopped."""
@@ -99,7 +104,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     status = state.closing or run.status
     has_work = run.plan.options.has_work and status is not RunStatus.DONE
     document: dict[str, JsonValue] = {
-        "v": WORK_RECORD_VERSION if has_work and _is_unfinished(state) else RECORD_VERSION,
+        "v": _choose_version(state),
         "run": run.id,
         "who": state.holder,
         "started": round(state.start_timestamp, 1) if not comparable else 0,
@@ -114,6 +119,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     optional: dict[str, JsonValue] = {
         "crews": [*owner_groups] if any(owner_groups) else None,
         "work": work_record.work_options_to_json(run.plan.options) if has_work else None,
+        "checks": work_record.checks_to_json(run.plan.options, state.pools) if status is not RunStatus.DONE else None,
         "sent": [*sorted(state.evicted & recorded_uids)],
         "overrides": [[uid, gate.value] for uid, gate in sorted(state.overrides)],
         "doing": list(state.intent) if state.intent is not None else None,
@@ -136,6 +142,27 @@ def _encode_unplanned(events: Sequence[UnplannedEvent], *, comparable: bool) -> 
         )
         for e in events[:MAX_RECORDED_UNPLANNED]
     ]
+
+
+def _choose_version(state: MachineState) -> int:
+    """Return the lowest version whose readers can resume the run safely."""
+    options = state.run.plan.options
+    if (state.closing or state.run.status) is RunStatus.DONE or not _is_unfinished(state):
+        return RECORD_VERSION
+    if any(_owes_check(node, has_work=options.has_work) for node in state.run.nodes) or (
+        state.pools is not None and not state.run.is_on_last_node
+    ):
+        return CHECKS_RECORD_VERSION
+    return WORK_RECORD_VERSION if options.has_work else RECORD_VERSION
+
+
+def _owes_check(node: NodeRun, *, has_work: bool) -> bool:
+    """Return whether a check of the node is unmet, or has yet to show that the node's work broke nothing."""
+    is_open = node.baseline is not None or not node.step.is_finished
+    is_unmet = is_open and any(result.status is CheckStatus.UNMET for result in node.checks)
+    return is_unmet or (
+        has_work and node.baseline is not None and bool(node.baseline.agents or node.baseline.workloads)
+    )
 
 
 def _is_unfinished(state: MachineState) -> bool:
@@ -168,6 +195,8 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Jso
         fields["before"] = work_record.node_info_to_json(node.health.before)
     if node.work is not None and not node.step.is_finished:
         fields["work"] = work_record.work_to_json(node.work)
+    if node.baseline is not None:
+        fields["baseline"] = work_record.to_json(node.baseline)
     pods: list[JsonValue] = [_encode_pod(state, pod, comparable=comparable) for pod in _select_recorded_pods(node)]
     if pods:
         fields["pods"] = pods
@@ -242,10 +271,21 @@ def find_plan_size_error(state: MachineState) -> str:
         ]
         to_evict = (o for o in node.others if o.action is DrainAction.EVICT and node.name == fullest_node[0])
         pods += [PodRun(o.pod, False, PodStep.PENDING) for o in to_evict]
-        worst_case.append(NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0))
+        run = NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0)
+        has_baseline = node.name == fullest_node[0] and state.run.plan.options.node_checks
+        worst_case.append(replace(run, baseline=_build_largest_baseline(node.others)) if has_baseline else run)
     evicted = frozenset(pod.pod.uid for node in worst_case for pod in node.pods)
     worst_state = replace(state.with_nodes(tuple(worst_case)), evicted=evicted)
     return find_record_size_error(encode_record(worst_state), len(worst_case))
+
+
+def _build_largest_baseline(others: Sequence[PodDrainVerdict]) -> Baseline:
+    """Return a baseline in which each pod that stays is an agent, and each evicted one has an owner of its own."""
+    staying, evicted = ([o.pod for o in others if (o.action is DrainAction.SKIP) == stays] for stays in (True, False))
+    return Baseline(
+        tuple(Agent(pod.namespace, pod.name, True, PLACEHOLDER_UID * 2, PLACEHOLDER_UID) for pod in staying),
+        workloads=tuple(Workload(pod.namespace, "StatefulSet", pod.name, True, 100) for pod in evicted),
+    )
 
 
 def find_record_size_error(text: str, node_count: int) -> str:
@@ -267,11 +307,12 @@ def decode_record(text: str) -> LeaseRecord:
     try:
         document: Any = json.loads(text)
         version = document["v"]
-        if isinstance(version, int) and version > WORK_RECORD_VERSION:
+        if isinstance(version, int) and version > CHECKS_RECORD_VERSION:
             raise NewerRecordError(
-                f"it was written by a newer zktui (state version {version}; supported up to {WORK_RECORD_VERSION})"
+                f"it was written by a newer zktui (state version {version}; supported up to {CHECKS_RECORD_VERSION})"
             )
-        if version != RECORD_VERSION and (version != WORK_RECORD_VERSION or "work" not in document):
+        is_complete = version == WORK_RECORD_VERSION and "work" in document
+        if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION) and not is_complete:
             raise LeaseRecordError(f"unsupported version {version!r}")
         return _decode_document(document)
     except LeaseRecordError as error:
@@ -290,12 +331,14 @@ def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
     stopped = document["nodes"][current].get("stopped") if current < len(nodes) else None
     intent = _expect_strings(document["doing"], 2) if "doing" in document else None
     options = _decode_options(document["options"])
+    options = work_record.add_work_options(options, document["work"]) if "work" in document else options
+    options, pools = work_record.checks_from_json(options, document.get("checks", {}))
     return LeaseRecord(
         _expect_str(document["run"]),
         _expect_str(document["who"]),
         _expect_number(document["started"]),
         RunStatus(document["status"]),
-        work_record.add_work_options(options, document["work"]) if "work" in document else options,
+        options,
         ensembles,
         nodes,
         current,
@@ -318,6 +361,7 @@ def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
             for event in document.get("unplanned", ())
             if event["kind"] in tuple(UnplannedKind)  # a later release may add kinds
         ),
+        pools=pools,
     )
 
 
@@ -334,6 +378,7 @@ def _decode_node(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) ->
         health=work_record.health_from_json(fields["before"]) if "before" in fields else None,
         work=work_record.work_from_json(fields["work"]) if "work" in fields else None,
         finished_by=_expect_str(fields.get("finishedBy", "")),
+        baseline=convert(fields["baseline"], Baseline) if "baseline" in fields else None,
     )
 
 

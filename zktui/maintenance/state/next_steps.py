@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.command_hints import ConnectionFlags
+from zktui.core.kube.objects import Node
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION
-from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS
+from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS, build_protection_removal
 from zktui.util.document import Hint
 
 UNCORDON_CONDITION = "only when the node is back up and nobody works on it"
@@ -36,3 +37,11 @@ def format_uncordon_commands(nodes: Sequence[str], flags: ConnectionFlags, *, ke
     uncordon = flags.format_kubectl("uncordon", *nodes)
     removals = (f"{key}-" for key in (SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS))
     return (uncordon, flags.format_kubectl("annotate", "nodes", *nodes, *removals)) if keep_node else (uncordon,)
+
+
+def format_protection_removal(node: Node, flags: ConnectionFlags) -> str:
+    """Return the kubectl command that restores the node's autoscaler annotations, or "" if no run has set them."""
+    changes = [
+        f"{key}-" if value is None else f"{key}={value}" for key, value in build_protection_removal(node).items()
+    ]
+    return flags.format_kubectl("annotate", "--overwrite", "nodes", node.name, *changes) if changes else ""

@@ -32,20 +32,26 @@ def get_cordon_run_id(node: Node) -> str:
 
 
 def build_cordon_annotations(node: Node, run_id: str, *, keep_node: bool) -> AnnotationPatch:
-    """Return the run's id and, with `keep_node`, the autoscalers' annotations and their previous values."""
-    if not keep_node:
-        return {RUN_ANNOTATION: run_id}
+    """Return the run's id and, with `keep_node`, the protection from autoscalers."""
+    return {RUN_ANNOTATION: run_id, **(build_protection(node) if keep_node else {})}
+
+
+def build_protection(node: Node) -> AnnotationPatch:
+    """Return the autoscalers' annotations, and their previous values."""
     previous = json.dumps({key: node.annotations.get(key) for key in AUTOSCALER_ANNOTATIONS}, sort_keys=True)
     # After a kubectl uncordon, the node still has the values of the earlier cordon.
     saved = node.annotations.get(SAVED_AUTOSCALER_ANNOTATION, previous)
-    return {RUN_ANNOTATION: run_id, SAVED_AUTOSCALER_ANNOTATION: saved, **AUTOSCALER_ANNOTATIONS}
+    return {SAVED_AUTOSCALER_ANNOTATION: saved, **AUTOSCALER_ANNOTATIONS}
 
 
 def build_uncordon_annotations(node: Node) -> AnnotationPatch:
-    """Return the patch that reverts `build_cordon_annotations`. Annotations changed by others since are preserved."""
+    """Return the patch that reverts `build_cordon_annotations`."""
+    return {**({RUN_ANNOTATION: None} if RUN_ANNOTATION in node.annotations else {}), **build_protection_removal(node)}
+
+
+def build_protection_removal(node: Node) -> AnnotationPatch:
+    """Return the patch that reverts `build_protection`. Annotations changed by others since are preserved."""
     patch: dict[str, str | None] = {}
-    if RUN_ANNOTATION in node.annotations:
-        patch[RUN_ANNOTATION] = None
     if SAVED_AUTOSCALER_ANNOTATION in node.annotations:
         patch[SAVED_AUTOSCALER_ANNOTATION] = None
         previous = _parse_saved_values(node.annotations[SAVED_AUTOSCALER_ANNOTATION])

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
+from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import (
@@ -217,7 +218,9 @@ class MachineState(Struct, frozen=True):
     """The remaining changes of the requested action, in order."""
     heartbeat: Heartbeat = Heartbeat()
     reboot_seen: tuple[str, float] | None = None
-    """The current node's new boot ID, and the time at which it was first read."""
+    """The current node's new boot ID, and the time at which it was first read. A pause resets it."""
+    pools: PoolRecord | None = None
+    """Set from the first list of nodes, if the `capacity` check applies."""
     journaled_wait: str = ""
     """The last wait for --exec or --until that was journaled."""
     released_at: float | None = None
@@ -376,6 +379,7 @@ class StepContext:
         if node.since is not None and node.step is not NodeStep.PENDING:
             durations = (*durations, (node.step, self.now - node.since))
         self._replace_node(replace(node, step=step, since=self.now, durations=durations, note=note))
+        self.update_run(check_wait=None)
         self.start_wait(node.name)
 
     def update_pod(self, uid: str, **fields: Any) -> PodRun:
@@ -399,11 +403,16 @@ class StepContext:
         return self.now - self.state.wait_started.get(name, self.now)
 
     def record(
-        self, kind: str, text: str, pod: PodKey | None = None, data: Mapping[str, JsonValue] | None = None
+        self,
+        kind: str,
+        text: str,
+        pod: PodKey | None = None,
+        data: Mapping[str, JsonValue] | None = None,
+        *,
+        node: str = "",
     ) -> None:
-        """Append a journal event about the current node."""
-        node = self.run.node
-        node_name = node.name if node is not None else ""
+        """Append a journal event about `node`, or else about the current node."""
+        node_name = node or (self.run.node.name if self.run.node is not None else "")
         pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
         self.effects.append(AppendEvent(JournalEvent(0, 0.0, kind, text, node_name, pod_name, uid, data or {})))
 

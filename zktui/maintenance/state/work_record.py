@@ -1,6 +1,6 @@
-"""The parts of the Lease record for --exec and --until. Neither the command nor its output is ever among them.
+"""The parts of the Lease record for --exec, --until and the node checks. They never hold the command or its output.
 
-They have keys of their own, which zktui 0.1 ignores. It would reject a record with an unknown option or step.
+They have keys of their own, which earlier releases ignore. Those would reject a record with an unknown option or step.
 """
 
 from __future__ import annotations
@@ -12,19 +12,26 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import NodeInfo
+from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
-from zktui.maintenance.model.options import ExecCommand, Options, Until
+from zktui.maintenance.model.options import ExecCommand, NodeCheck, Options, Until
 from zktui.maintenance.model.run import JsonValue
 
 EXEC_INTENT = "exec"
 """The verb with which the record announces that the command is about to start."""
-WORK_OPTIONS = ("exec", "until", "hold_timeout")
+WORK_OPTIONS = ("exec", "until", "hold_timeout", "no_wait_for")
 
 
 class _StoredOptions(Struct, forbid_unknown_fields=True):
     exec: bool
     until: Until | None
     timeout: Annotated[float, Meta(ge=0)]
+
+
+class _StoredChecks(Struct, omit_defaults=True):
+    off: tuple[str, ...] = ()
+    timeout: Annotated[float, Meta(ge=0)] = Options().hold_timeout
+    pools: PoolRecord | None = None
 
 
 class _StoredWork(Struct, rename="camel", omit_defaults=True):
@@ -52,6 +59,25 @@ def add_work_options(options: Options, fields: Any) -> Options:
     stored = msgspec.convert(fields, _StoredOptions)
     command = ExecCommand() if stored.exec else None
     return replace(options, exec=command, until=stored.until, hold_timeout=stored.timeout)
+
+
+def checks_to_json(options: Options, pools: PoolRecord | None) -> JsonValue:
+    """Encode what the node checks need besides each node's baseline. The result is empty if all is at its default."""
+    timeout = Options().hold_timeout if options.has_work else options.hold_timeout
+    return to_json(_StoredChecks(tuple(sorted(options.no_wait_for)), timeout, pools))
+
+
+def checks_from_json(options: Options, fields: Any) -> tuple[Options, PoolRecord | None]:
+    """Return the options with the stored ones added, and the pools. Raises `msgspec.ValidationError`."""
+    stored = msgspec.convert(fields, _StoredChecks)
+    off = frozenset(check for check in NodeCheck if check in stored.off)  # a later release may add checks
+    timeout = options.hold_timeout if options.has_work else stored.timeout
+    return replace(options, no_wait_for=off, hold_timeout=timeout), stored.pools
+
+
+def to_json(value: Struct) -> JsonValue:
+    """Encode a struct with its sets in order, so that equal records have equal text."""
+    return msgspec.to_builtins(value, order="deterministic")
 
 
 def work_to_json(work: NodeWork) -> JsonValue:

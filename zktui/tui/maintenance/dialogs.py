@@ -59,6 +59,7 @@ def build_forced_uncordon_dialog(node: str, run: Run) -> ConfirmScreen:
         build_line(f"Uncordon {node} without waiting for it.", Tone.STRONG),
         build_line(end_sentence(run.awaiting_node)),
         build_warning("If the node is down, the next member may be scheduled there and never start."),
+        build_line("Its DaemonSet and static pods are not checked either."),
     ]
     return ConfirmScreen("Uncordon anyway?", lines, "uncordon", "cancel", confirmation=node, danger=True)
 

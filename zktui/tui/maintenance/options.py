@@ -14,7 +14,16 @@ from textual.screen import ModalScreen
 from textual.widgets import Static
 
 from zktui.core.kube.labels import parse_selector
-from zktui.maintenance.model.options import NO_HOLD, OPTION_SPECS_BY_FIELD, ExecCommand, Hold, HoldKind, Options, Until
+from zktui.maintenance.model.options import (
+    NO_HOLD,
+    OPTION_SPECS_BY_FIELD,
+    ExecCommand,
+    Hold,
+    HoldKind,
+    NodeCheck,
+    Options,
+    Until,
+)
 from zktui.maintenance.planner.document.overview import format_hold
 from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
 from zktui.tui.support.text import Span, to_content
@@ -121,6 +130,17 @@ def _with_command(options: Options, text: str) -> Options:
     return replace(options, exec=ExecCommand(text) if text.strip() else None)
 
 
+def _format_checks(options: Options) -> str:
+    return ", ".join(check for check in NodeCheck if check in options.no_wait_for)
+
+
+def _with_checks(options: Options, text: str) -> Options:
+    names = text.replace(",", " ").split()
+    if unknown := [name for name in names if name not in tuple(NodeCheck)]:
+        raise ValueError(f"{unknown[0]} is not one of {', '.join(NodeCheck)}")
+    return replace(options, no_wait_for=frozenset(map(NodeCheck, names)))
+
+
 def _list_hold_timeout_presets(options: Options) -> Sequence[Options]:
     return [replace(options, hold_timeout=limit) for limit in (Options().hold_timeout, 3600.0, 0.0, 300.0, 900.0)]
 
@@ -207,8 +227,17 @@ OPTION_EDITORS = (
         lambda options, seconds: replace(options, hold_timeout=float(seconds)),
         lambda options: options.hold_timeout,
     ),
+    OptionEditor(
+        "no_wait_for",
+        lambda options: _format_checks(options) or "none",
+        lambda options: [options],
+        get_text=_format_checks,
+        with_text=_with_checks,
+        placeholder=", ".join(NodeCheck),
+        danger=True,
+    ),
 )
-WORK_FIELDS = ("exec", "until", "hold_timeout", "hold")
+WORK_FIELDS = ("exec", "until", "hold_timeout", "hold", "no_wait_for")
 """The options for a drained node, in the order in which they apply."""
 
 

@@ -314,9 +314,16 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             self._confirm_node_command(build_dialog(run, node), RunCommand(CommandKind.SKIP))
 
     def action_choose(self, name: str) -> None:
-        """Confirm and apply a choice about the current node's work."""
+        """Confirm and apply a choice about the awaited node check, or else about the current node's work."""
         run, choice = self._engine.run, WorkChoice(name)
-        if self._admit_press() and run.node is not None and run.node.active_work is not None:
+        if not self._admit_press():
+            return
+        if (wait := run.check_wait) is not None:
+            self._confirm_and_send(
+                work_dialogs.build_check_dialog(wait),
+                RunCommand(CommandKind.CHOOSE, node=wait.node, choice=choice, check=wait.check),
+            )
+        elif run.node is not None and run.node.active_work is not None:
             self._confirm_node_command(
                 work_dialogs.build_choice_dialog(choice, run, run.node, run.node.active_work),
                 RunCommand(CommandKind.CHOOSE, node=run.node.name, choice=choice),

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, NodeWork, WorkChoice
-from zktui.maintenance.model.options import ExecCommand, Options
+from zktui.maintenance.model.options import ExecCommand, NodeCheck, Options
 from zktui.maintenance.model.run import NodeRun, Run
 from zktui.tui.maintenance.dialogs import build_line, build_warning, describe_next_node
 from zktui.tui.maintenance.panels.wording import describe_wait
@@ -16,6 +17,13 @@ from zktui.util.redact import redact_secrets
 
 COMMAND_EXAMPLE = "ssh {node} sudo reboot"
 UNVERIFIED_WARNING = "The maintenance is not verified. The node may still go down after it is uncordoned."
+_CHECK_RISKS = {
+    NodeCheck.CONTROL_PLANE: "etcd may lose its quorum, and the Kubernetes API with it.",
+    NodeCheck.VOLUMES: "A pod that needs the volume may wait six minutes for it on its next node.",
+    NodeCheck.AGENTS: "Pods may be scheduled on a broken node, and the next node may break in the same way.",
+    NodeCheck.CAPACITY: "The next node is deleted although the cluster is already smaller.",
+    NodeCheck.WORKLOADS: "The next drain may take down that workload's remaining pods.",
+}
 
 
 def build_choice_dialog(choice: WorkChoice, run: Run, node: NodeRun, work: NodeWork) -> ConfirmScreen:
@@ -70,6 +78,15 @@ def _build_leave_dialog(name: str, work: NodeWork, run: Run) -> ConfirmScreen:
     if any(node.members for node in run.plan.nodes[run.current + 1 :]):
         lines.append(build_warning("Without another spare node, each later member is Pending during its node's hold."))
     return ConfirmScreen("Leave this node cordoned?", lines, "leave cordoned", "cancel")
+
+
+def build_check_dialog(wait: CheckWait) -> ConfirmScreen:
+    lines = [
+        build_line(f"Stop waiting for {wait.subject}.", Tone.STRONG),
+        build_line(f"{wait.detail}."),
+        build_warning(_CHECK_RISKS[wait.check]),
+    ]
+    return ConfirmScreen("Continue anyway?", lines, "continue", "cancel", confirmation=wait.node, danger=True)
 
 
 def build_skip_dialog(run: Run, node: NodeRun) -> ConfirmScreen:

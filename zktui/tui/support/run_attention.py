@@ -38,6 +38,8 @@ def _iter_needs(run: Run) -> Iterator[Hashable]:
         return
     if run.blocked_gates:
         yield "blocked", node.name
+    if (wait := run.check_wait) is not None and wait.is_overdue:
+        yield "check", wait.node, wait.check
     if node.is_held and run.plan.options.hold.kind is not HoldKind.SECONDS:
         yield "held", node.name
     if (work := node.active_work) is None:

@@ -60,6 +60,10 @@ STATEFULSET_PODS = replace(PODS, label_selector="statefulset.kubernetes.io/pod-n
 STATEFULSETS: Resource[structs.StatefulSet, objects.StatefulSet] = Resource(
     APPS_API, "statefulsets", structs.StatefulSet, decode.decode_statefulset
 )
+REPLICA_COUNTS: dict[str, Resource[structs.Replicated, objects.ReplicaCounts]] = {
+    kind: Resource(APPS_API, plural, structs.Replicated, decode.decode_replica_counts)
+    for kind, plural in (("ReplicaSet", "replicasets"), ("StatefulSet", "statefulsets"))
+}
 BUDGETS: Resource[structs.PodDisruptionBudget, objects.DisruptionBudget] = Resource(
     POLICY_API, "poddisruptionbudgets", structs.PodDisruptionBudget, decode.decode_budget
 )

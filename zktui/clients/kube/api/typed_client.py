@@ -20,6 +20,7 @@ from zktui.clients.kube.api.resources import (
     LEASES,
     NODES,
     PODS,
+    REPLICA_COUNTS,
     STATEFULSETS,
     VOLUMES,
     Resource,
@@ -42,6 +43,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    ReplicaCounts,
     StatefulSet,
     Taint,
     VolumeClaim,
@@ -194,7 +196,9 @@ class HttpKubeClient:
         return reply.value if reply is not None and reply.at > since else ()
 
     def _get_pods_read_on_node(self, node: str, since: float) -> Iterable[Pod]:
-        return (pod for key in self._pod_lists for pod in self._get_pods_read_since(since, key) if pod.node == node)
+        pods = (pod for key in self._pod_lists for pod in self._get_pods_read_since(since, key))
+        # An unscheduled pod may have been bound before the watch began, which would then never see it.
+        return (pod for pod in pods if pod.node and pod.node == node)
 
     async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
         if allow_cached:
@@ -208,6 +212,9 @@ class HttpKubeClient:
         if allow_cached:
             return await self._list_cached(SourceKind.STATEFULSETS, self._statefulsets, namespace)
         return await self._list(self._statefulsets, namespace)
+
+    async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
+        return await self._get(REPLICA_COUNTS[kind], namespace, name)
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._list_cached(SourceKind.CLAIMS, CLAIMS, namespace)

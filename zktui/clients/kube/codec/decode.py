@@ -26,6 +26,7 @@ from zktui.core.kube.objects import (
     OwnerReference,
     PersistentVolume,
     Pod,
+    ReplicaCounts,
     StatefulSet,
     Taint,
     VolumeClaim,
@@ -73,6 +74,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         containers_ready=sum(s.ready for s in statuses),
         restarts=sum(s.restart_count for s in statuses),
         start_times=_decode_start_times(statuses),
+        container_id=statuses[0].container_id if statuses else "",
         created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the end of the grace period.
         deleting_since=None if deletion_time is None else deletion_time - grace,
@@ -148,6 +150,7 @@ def decode_node(item: structs.Node) -> Node:
             for entry in meta.managed_fields or ()
             if entry.fields_v1 and entry.fields_v1.spec and entry.fields_v1.spec.unschedulable is not None
         ),
+        volumes_in_use=tuple(status.volumes_in_use or ()),
     )
 
 
@@ -181,6 +184,11 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         created_at=parse_timestamp(meta.creation_timestamp),
         override=parse_override_annotations(spec.template.metadata.annotations),
     )
+
+
+def decode_replica_counts(item: structs.Replicated) -> ReplicaCounts:
+    desired = 1 if item.spec.replicas is None else item.spec.replicas
+    return ReplicaCounts(desired, item.status.replicas, item.status.ready_replicas, decode_selector(item.spec.selector))
 
 
 def decode_budget(item: structs.PodDisruptionBudget) -> DisruptionBudget:
@@ -229,6 +237,7 @@ def decode_volume(item: structs.PersistentVolume) -> PersistentVolume:
         topology=_decode_zones(meta.labels or NO_LABELS),
         driver=_find_csi_driver(spec),
         claim=(spec.claim_ref.namespace, spec.claim_ref.name) if spec.claim_ref else ("", ""),
+        handle=spec.csi.volume_handle if spec.csi is not None else "",
     )
 
 

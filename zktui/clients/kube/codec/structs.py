@@ -250,6 +250,7 @@ class ContainerStatus(WireStruct):
     ready: bool = False
     started: bool | None = None
     restart_count: int = 0
+    container_id: str = msgspec.field(default="", name="containerID")
     state: ContainerState | None = None
     last_state: ContainerState | None = None
 
@@ -297,6 +298,7 @@ class NodeStatus(WireStruct):
     node_info: NodeSystemInfo | None = None
     allocatable: StringMap | None = None
     conditions: list[Condition] | None = None
+    volumes_in_use: list[str] | None = None
 
 
 class ManagedSpecFields(WireStruct):
@@ -366,6 +368,23 @@ class StatefulSet(KubeObject):
     status: StatefulSetStatus = msgspec.field(default_factory=StatefulSetStatus)
 
 
+class ReplicatedSpec(WireStruct):
+    replicas: int | None = None
+    selector: LabelSelector | None = None
+
+
+class ReplicatedStatus(WireStruct):
+    replicas: int = 0
+    ready_replicas: int = 0
+
+
+class Replicated(KubeObject):
+    """The fields that a ReplicaSet and a StatefulSet have in common."""
+
+    spec: ReplicatedSpec = msgspec.field(default_factory=ReplicatedSpec)
+    status: ReplicatedStatus = msgspec.field(default_factory=ReplicatedStatus)
+
+
 class PodDisruptionBudgetSpec(WireStruct):
     selector: LabelSelector | None = None
     min_available: int | str | None = None
@@ -414,6 +433,7 @@ class ClaimRef(WireStruct):
 
 class CsiSource(WireStruct):
     driver: str = ""
+    volume_handle: str = ""
 
 
 class PersistentVolumeSpec(WireStruct):

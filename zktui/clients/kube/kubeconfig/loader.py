@@ -84,6 +84,20 @@ def load_context(path: str | None, context: str | None, namespace: str | None) -
     raise _make_missing_error(paths[0] if paths else Path(default_paths))
 
 
+def find_default_server() -> str:
+    """Return the API server that a plain kubectl would reach now, or "" if it would reach none. Never raises."""
+    paths = os.environ.get("KUBECONFIG") or "~/.kube/config"
+    with suppress(UsageError, OSError):
+        files = [read_kubeconfig(file) for file in _expand_paths(paths) if file.is_file()]  # a pipe would block
+        current = next((file.current_context for file in files if file.current_context), "")
+        if not current:
+            return _load_in_cluster(None, None).context.server if os.environ.get("KUBERNETES_SERVICE_HOST") else ""
+        name = next((file.contexts[current].cluster for file in files if current in file.contexts), "")
+        server = next((file.clusters[name].server for file in files if name in file.clusters), "")
+        return _parse_server_url(server, name)[0]
+    return ""
+
+
 def _make_missing_error(file: Path) -> UsageError:
     return UsageError(
         f"No kubeconfig found at {file}.",

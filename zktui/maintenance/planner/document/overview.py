@@ -16,7 +16,7 @@ from zktui.maintenance.planner.document.findings import (
 )
 from zktui.maintenance.planner.document.order_table import build_order_table
 from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
-from zktui.maintenance.planner.document.work import build_work_blocks
+from zktui.maintenance.planner.document.work import build_work_blocks, describe_node_checks
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 from zktui.util.document import (
     BULLET,
@@ -34,7 +34,7 @@ from zktui.util.text import format_duration, summarize_names
 
 DETAILS_KEY, OPTIONS_KEY, CORDON_AHEAD_KEY = "v", "o", "c"
 MAX_COMMANDS = 4
-_DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout")
+_DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for")
 """The options that are described in words or beside their findings, rather than as flags."""
 
 
@@ -58,7 +58,11 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> D
         _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
         _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
         build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
-        build_section("After each drain", build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS)),
+        build_section(
+            "After each drain",
+            build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS),
+            describe_node_checks(plan),
+        ),
         build_section("Client impact", _describe_clients(plan)),
         build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
         build_section("Options", Paragraph(_describe_options(plan.options))),

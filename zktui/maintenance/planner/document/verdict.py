@@ -6,6 +6,7 @@ import enum
 
 from msgspec import Struct
 
+from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE
 from zktui.maintenance.model.run import FindingLevel, Plan
 from zktui.maintenance.planner.document.findings import group_findings, list_findings
 from zktui.util.text import format_count
@@ -37,7 +38,8 @@ def build_verdict(plan: Plan, *, can_confirm: bool = False) -> PlanVerdict:
             VerdictKind.UNACKNOWLEDGED, f"Blocked: {format_count(len(pending), 'warning')} to acknowledge"
         )
     if (closed := plan.closed_gate) is not None and not (can_confirm and closed.remedy_kind.is_user_choice):
-        return PlanVerdict(VerdictKind.WOULD_WAIT, "Blocked for now: the run would wait before it evicts a member")
+        cause = "for the control plane" if closed.code == CONTROL_PLANE_WAIT_CODE else "before it evicts a member"
+        return PlanVerdict(VerdictKind.WOULD_WAIT, f"Blocked for now: the run would wait {cause}")
     if warnings := count_problems(plan, FindingLevel.WARN):
         return PlanVerdict(VerdictKind.READY_WITH_WARNINGS, f"OK to drain, with {format_count(warnings, 'warning')}")
     return PlanVerdict(VerdictKind.READY, "OK to drain")

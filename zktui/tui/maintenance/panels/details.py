@@ -64,7 +64,9 @@ def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Ite
     run, node = view.run, state.node
     yield from gates.build_gate_rows(view, compact=compact)
     yield from summary.build_unplanned_rows(run)
-    if node.active_work is not None:
+    if run.check_wait is not None:
+        yield from work.build_check_rows(view, run.check_wait)
+    elif node.active_work is not None:
         yield from work.build_rows(view, node, node.active_work, compact=compact)
     elif node.is_held:
         yield from _iter_hold_rows(view, node)
@@ -91,6 +93,7 @@ def _is_message_useful(view: RunView, state: NodeState) -> bool:
     is_explained = (
         node.step is NodeStep.HOLD
         or bool(run.awaiting_node)
+        or run.check_wait is not None
         or any(not gate.is_open for gate in run.gates)
         or (node.step is not NodeStep.UNCORDON and any(m.status is not MoveStatus.REJOINED for m in state.moves))
     )

@@ -135,6 +135,8 @@ def _describe_current(run: Run, node: NodeRun) -> tuple[Status, str]:
     work = node.active_work
     if run.aborting or run.status is RunStatus.PAUSED:
         return Status.WARNING, "aborting" if run.aborting else "paused"
+    if run.check_wait is not None:
+        return Status.ACTIVE, "waiting"
     if run.blocked_gates:
         return Status.STOPPED, "blocked"
     if work is not None and work.problem:

@@ -54,7 +54,8 @@ def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
         "skip": node is not None and node.step not in UNSKIPPABLE_STEPS and not is_held and not run.has_running_command,
     }
     actions = frozenset({"back", "note", "abort", *(name for name, is_available in available.items() if is_available)})
-    return Offers(actions, gate, uncordon, remediation, work.choices if work is not None and not is_halted else ())
+    choices = (WorkChoice.CONTINUE,) if run.check_wait is not None else work.choices if work is not None else ()
+    return Offers(actions, gate, uncordon, remediation, () if is_halted else choices)
 
 
 def _find_overridable_gate(run: Run) -> Gate | None:

@@ -120,7 +120,7 @@ def identify_step(run: Run) -> tuple[bool, int, NodeStep | None]:
 
 def find_timeout_start(events: Iterable[JournalEvent]) -> float | None:
     """Return the timestamp of the last event with which the engine restarts --hold-timeout, if there is one."""
-    starts = (e for e in events if e.seq == 1 or e.kind in ("hold", "exec", "resume") or "choice" in e.data)
+    starts = (e for e in events if e.seq == 1 or e.kind in ("hold", "exec", "resume", "check") or "choice" in e.data)
     return max((event.timestamp for event in starts), default=None)
 
 

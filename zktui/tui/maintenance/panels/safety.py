@@ -135,6 +135,7 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
     problems = f" Maintenance not verified on {summarize_names(unverified, 2)}." if unverified else ""
     problems += f" Skipped {summarize_names(skipped, 2)}." if skipped else ""
     problems += f" {format_count(len(run.unplanned), 'unplanned event')}." if run.unplanned else ""
+    problems += " Not everything is back yet." if run.outcome is not None and run.outcome.not_back else ""
     if problems or cordoned:
         severity = Severity.WAITING if problems else Severity.SAFE
         return Headline(severity, "!" if problems else "✔", "DONE", f"{counts}.{problems}{cordoned}")
@@ -155,6 +156,8 @@ def _build_step_headline(run: Run, moves: Sequence[Move]) -> Headline:
     node, gated = run.node, find_gated_pod(run)
     if node is None:
         return _build_waiting_headline("All nodes are done. Checking the quorum one last time.")
+    if run.check_wait is not None:
+        return _build_waiting_headline(f"Waiting for {run.check_wait.subject}.")
     if gated is not None and run.blocked_gates:
         return Headline(Severity.BLOCKED, "■", "BLOCKED", _describe_block(run, gated))
     if (work := node.active_work) is not None:

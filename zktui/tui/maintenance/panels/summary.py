@@ -36,6 +36,7 @@ def build_final_rows(view: RunView) -> list[PageRow]:
     if "uncordon" in view.offers.actions:
         rows.append(build_key_row("u", f"Uncordon {format_count(len(names), 'node') if names[1:] else names[0]}"))
     rows += build_unplanned_rows(run)
+    rows += [build_row([Span(" ! ", Tone.WAITING)], text, shorten=True) for text in outcome.not_back]
     rows += _iter_command_rows(run)
     rows += [build_move_row(move) for move in sorted(view.moves, key=lambda move: not move.is_missing)]
     rows += [row for node in view.nodes for row in build_outcome_rows(node, run)]

@@ -1,13 +1,15 @@
-"""The progress of --exec and --until on the run screen: the user's choices, the timeout, and the command's output."""
+"""The progress of --exec, --until and the node checks on the run screen: choices, timeouts and the output."""
 
 from __future__ import annotations
 
 from itertools import accumulate
 
-from zktui.maintenance.model.node_work import ExecOutput, ExecStatus, NodeWork, WorkOutcome
-from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.node_checks import CheckWait
+from zktui.maintenance.model.node_work import ExecOutput, ExecStatus, NodeWork, WorkChoice, WorkOutcome
+from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.run import NodeRun, RunStatus
 from zktui.tui.maintenance.panels import node_health
+from zktui.tui.maintenance.panels.gates import build_key_row
 from zktui.tui.maintenance.panels.node_health import build_field
 from zktui.tui.maintenance.panels.offers import CHOICE_KEYS
 from zktui.tui.maintenance.panels.run_view import RunView
@@ -20,6 +22,7 @@ from zktui.util.text import format_age, format_count
 MAX_OUTPUT_LINES = 200
 MAX_OUTPUT_CHARACTERS = 20_000
 """Bounds the time that it takes to wrap the output again for each new line."""
+_COMPLETIONS = {None: "command succeeded", Until.REBOOTED: "rebooted", Until.REPLACED: "deleted"}
 
 
 def build_rows(view: RunView, node: NodeRun, work: NodeWork, *, compact: bool) -> list[PageRow]:
@@ -33,6 +36,18 @@ def build_rows(view: RunView, node: NodeRun, work: NodeWork, *, compact: bool) -
     else:
         rows.append(build_field("Waiting", timeout))
     return [*rows, *node_health.build_rows(node, view.now, compact=compact)]
+
+
+def build_check_rows(view: RunView, wait: CheckWait) -> list[PageRow]:
+    """Build the rows for a node check that is awaited. The key works from the start, but a routine wait omits it."""
+    rows = [build_row(" ", [Span(f"{wait.detail}.", Tone.WAITING)])]
+    if wait.is_overdue and WorkChoice.CONTINUE in view.offers.choices:
+        rows.append(build_key_row(CHOICE_KEYS[WorkChoice.CONTINUE][0], f"Continue without waiting for {wait.check}"))
+    limit = view.run.plan.options.hold_timeout
+    if wait.is_overdue and limit and view.run.status is RunStatus.RUNNING:
+        left = format_elapsed(max(0.0, wait.since + limit - view.now))
+        rows.append(build_row(" ", [Span(f"Times out in {left} (--hold-timeout {format_age(limit)})", Tone.DIM)]))
+    return rows
 
 
 def _format_command_state(work: NodeWork) -> list[Span]:
@@ -69,7 +84,7 @@ def format_outcome(node: NodeRun, options: Options) -> Span | None:
         return None
     match node.work.outcome:
         case WorkOutcome.COMPLETED:
-            return Span(options.until.value if options.until is not None else "command succeeded", Tone.SAFE)
+            return Span(_COMPLETIONS[options.until], Tone.SAFE)
         case WorkOutcome.OVERRIDDEN:
             return Span("maintenance not verified", Tone.WAITING)
         case WorkOutcome.NODE_GONE:

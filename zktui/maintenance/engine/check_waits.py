@@ -1,0 +1,280 @@
+"""The waits for the node checks. Each `wait_*` function returns True while the run must not take its next step."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Node
+from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.gates import node_checks, workload_check
+from zktui.maintenance.gates.workload_check import Cordons
+from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckStatus, CheckWait, Workload
+from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.model.run import NodeRun, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
+from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
+from zktui.util.text import format_age
+
+VOLUMES_TIMEOUT = 120.0
+ROUTINE_WAIT = 15.0
+"""Seconds within which a healthy cluster usually meets a check. The scheduler retries a pod within 10 s."""
+MAX_READ_CORDONS = 8
+"""The most nodes with this run's cordon whose pods are read to see whether a Pending pod would fit there."""
+_FINAL_STATUSES = (CheckStatus.OVERRIDDEN, CheckStatus.GAVE_UP)
+
+
+def _applies(ctx: StepContext, node: NodeRun, check: NodeCheck) -> bool:
+    result = node.get_check(check)
+    return check in ctx.run.plan.options.node_checks and (result is None or result.status not in _FINAL_STATUSES)
+
+
+def _get_wait_key(name: str, check: NodeCheck) -> str:
+    """Return the wait's key in `wait_started`. It cannot collide with a node name."""
+    return f"{name} {check}"
+
+
+def _get_node(ctx: StepContext, name: str) -> NodeRun:
+    return next(node for node in ctx.run.nodes if node.name == name)
+
+
+def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
+    """Store the result, and journal it unless only a detail has changed. Any result but UNMET ends the wait."""
+    node, wait = _get_node(ctx, name), ctx.run.check_wait
+    old = node.get_check(result.check)
+    if old is None or old.describe().partition(" (")[0] != result.describe().partition(" (")[0]:
+        _journal_result(ctx, name, result)
+    if old != result:
+        ctx.update_named_node(name, checks=(*(other for other in node.checks if other is not old), result))
+    if result.status is not CheckStatus.UNMET:
+        ctx.end_wait(_get_wait_key(name, result.check))
+        if wait is not None and (wait.node, wait.check) == (name, result.check):
+            ctx.update_run(check_wait=None)
+
+
+def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
+    prefix = "Warning: " if result.status in (CheckStatus.GAVE_UP, CheckStatus.NOT_CHECKED) else ""
+    is_waiting = result.status is CheckStatus.UNMET and ctx.run.node is not None
+    text = _build_wait(ctx, name, result).message if is_waiting else f"{prefix}{name}: {result.describe()}"
+    data = {"check": result.check.value, "status": result.status.value, "detail": result.detail}
+    ctx.record("check", text, data=data, node=name)
+
+
+def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
+    moment = f"on {name}" if result.check in (NodeCheck.VOLUMES, NodeCheck.AGENTS) else f"before {ctx.node.name}"
+    since = ctx.state.wait_started.get(_get_wait_key(name, result.check), ctx.now)
+    return CheckWait(
+        result.check, name, f"{result.check} {moment}", result.detail, since, ctx.now - since >= ROUTINE_WAIT
+    )
+
+
+def _wait(ctx: StepContext, name: str, result: CheckResult | None) -> bool:
+    """Wait while the result is unmet, and fail the run at --hold-timeout. Without one, a wider snapshot follows."""
+    if result is None:
+        return True
+    _set_result(ctx, name, result)
+    if result.status is not CheckStatus.UNMET:
+        return False
+    key, wait = _get_wait_key(name, result.check), _build_wait(ctx, name, result)
+    if key not in ctx.state.wait_started:
+        ctx.start_wait(key)
+    ctx.update_run(check_wait=wait, message=wait.message)
+    if 0 < (limit := ctx.run.plan.options.hold_timeout) <= ctx.now - wait.since:
+        _journal_result(ctx, name, result)
+        ctx.update_run(blocked=True)
+        advice = f"To go on without this check, resume with --no-wait-for {result.check}"
+        fail_run(ctx, "check-timeout", f"--hold-timeout {format_age(limit)} expired. {wait.message}. {advice}")
+    return True
+
+
+def override_wait(ctx: StepContext, command: RunCommand) -> None:
+    """Stop waiting for the check that the command names, if the run is still waiting for it."""
+    wait = ctx.run.check_wait
+    if wait is None or (wait.node, wait.check) != (command.node, command.check) or ctx.run.aborting:
+        ctx.update_run(message=f"The run is no longer waiting for {command.check}. Nothing was changed")
+    elif ctx.run.status is RunStatus.PAUSED:
+        ctx.update_run(message="The run is paused. Resume it first")
+    else:
+        override_check(ctx, wait.node, wait.check)
+        ctx.set_message(f"Continuing without waiting for {wait.check}")
+
+
+def override_check(ctx: StepContext, name: str, check: NodeCheck) -> None:
+    node, pools = _get_node(ctx, name), ctx.state.pools
+    if not _applies(ctx, node, check):
+        return
+    last = node.get_check(check)
+    state = f", although {last.detail}" if last is not None and last.status is CheckStatus.UNMET else ""
+    _set_result(ctx, name, CheckResult(check, CheckStatus.OVERRIDDEN, f"{ctx.user} chose to continue{state}"))
+    if check is NodeCheck.CAPACITY and pools is not None:  # the same missing nodes must not hold up the next node too
+        ctx.update(pools=replace(pools, deleted=node_checks.count_replacements(ctx.snapshot, pools)))
+
+
+# --- on the current node ----------------------------------------------------------------------------------------------
+
+
+def _is_on_control_plane(ctx: StepContext) -> bool:
+    observed = find_node(ctx.snapshot, ctx.node.name)
+    is_member = observed is not None and node_checks.is_control_plane(observed)
+    return is_member and _applies(ctx, ctx.node, NodeCheck.CONTROL_PLANE)
+
+
+def wait_for_control_plane(ctx: StepContext) -> bool:
+    name = ctx.node.name
+    return _is_on_control_plane(ctx) and _wait(ctx, name, node_checks.check_control_plane(ctx.snapshot, name))
+
+
+def _list_uncounted(ctx: StepContext) -> list[Workload]:
+    baseline, applies = ctx.node.baseline, _applies(ctx, ctx.node, NodeCheck.WORKLOADS)
+    return [w for w in baseline.workloads if w.ready is None and not w.error] if baseline and applies else []
+
+
+def wait_for_ready_counts(ctx: StepContext) -> bool:
+    """Complete the baseline before the first eviction. The cordon itself does not change how many pods are Ready."""
+    baseline, uncounted = ctx.node.baseline, _list_uncounted(ctx)
+    if baseline is None or not uncounted:
+        return False
+    counted = (workload_check.count_ready(ctx.snapshot, w) if w in uncounted else w for w in baseline.workloads)
+    ctx.update_node(baseline=replace(baseline, workloads=tuple(counted)))
+    reads = [workload_check.get_observation(ctx.snapshot, workload) for workload in _list_uncounted(ctx)]
+    if failures := [read.reason for read in reads if read is not None]:
+        return _wait(ctx, ctx.node.name, node_checks.build_result(NodeCheck.WORKLOADS, failures, ""))
+    if not reads:
+        ctx.end_wait(_get_wait_key(ctx.node.name, NodeCheck.WORKLOADS))
+        ctx.update_node(checks=tuple(result for result in ctx.node.checks if result.check is not NodeCheck.WORKLOADS))
+        ctx.update_run(check_wait=None)
+    return bool(reads)
+
+
+def wait_before_command(ctx: StepContext) -> bool:
+    name = ctx.node.name
+    observed, pods = find_node(ctx.snapshot, name), ctx.snapshot.pods_by_node[name].value
+    if observed is None or pods is None:
+        return ctx.run.check_wait is not None and _keep_waiting(ctx, ctx.run.check_wait)
+    if _applies(ctx, ctx.node, NodeCheck.VOLUMES):
+        result = node_checks.check_volumes(ctx.snapshot, observed, pods)
+        is_late = ctx.get_wait_time(_get_wait_key(name, NodeCheck.VOLUMES)) >= VOLUMES_TIMEOUT
+        if result is not None and result.status is CheckStatus.UNMET and is_late:
+            detail = f"after {format_age(VOLUMES_TIMEOUT)}, {result.detail}. Its detach may take six minutes"
+            result = CheckResult(NodeCheck.VOLUMES, CheckStatus.GAVE_UP, detail)
+        if _wait(ctx, name, result):
+            return True
+    return wait_for_control_plane(ctx)
+
+
+def _keep_waiting(ctx: StepContext, wait: CheckWait) -> bool:
+    """Go on with the last result while the node cannot be read, so that the time limit still applies."""
+    return _wait(ctx, wait.node, _get_node(ctx, wait.node).get_check(wait.check))
+
+
+def wait_for_agents(ctx: StepContext, observed: Node, *, restores_quorum: bool) -> bool:
+    """Wait before the uncordon, unless something that the agents may depend on is itself waiting for the uncordon."""
+    name, baseline = observed.name, ctx.node.baseline
+    if baseline is None or baseline.agents_deferred or not _applies(ctx, ctx.node, NodeCheck.AGENTS):
+        return False
+    result = node_checks.check_agents(ctx.snapshot, observed, baseline)
+    pending = workload_check.list_unscheduled(ctx.snapshot, baseline.workloads)
+    held = workload_check.list_held_pods(ctx.snapshot, pending, Cordons(frozenset({name}), is_settled=True))
+    if result.status is CheckStatus.UNMET and (restores_quorum or held):
+        cause = "restores quorum" if restores_quorum else f"lets pod {held[0].namespace}/{held[0].name} be scheduled"
+        defer_agents(ctx)
+        result = CheckResult(NodeCheck.AGENTS, CheckStatus.DEFERRED, f"the uncordon comes first, because it {cause}")
+    return _wait(ctx, name, result)
+
+
+def defer_agents(ctx: StepContext) -> None:
+    if (baseline := ctx.node.baseline) is not None:
+        ctx.update_node(baseline=replace(baseline, agents_deferred=True))
+
+
+def wait_for_deferred_agents(ctx: StepContext) -> bool:
+    name, baseline = ctx.node.name, ctx.node.baseline
+    if baseline is None or not baseline.agents_deferred or not _applies(ctx, ctx.node, NodeCheck.AGENTS):
+        return False
+    read = ctx.snapshot.target_nodes[name]
+    if is_node_gone(ctx):
+        return _wait(ctx, name, CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists"))
+    if read.value is None:
+        return _wait(ctx, name, node_checks.build_result(NodeCheck.AGENTS, [read.reason], ""))
+    return _wait(ctx, name, node_checks.check_agents(ctx.snapshot, read.value, baseline))
+
+
+# --- after a node -----------------------------------------------------------------------------------------------------
+
+
+def _find_previous(ctx: StepContext) -> tuple[NodeRun, Baseline] | None:
+    """Return the finished node from which the cluster has yet to be seen to recover."""
+    return next(((n, n.baseline) for n in ctx.run.nodes[: ctx.run.current] if n.baseline is not None), None)
+
+
+def _get_cordons(ctx: StepContext, name: str) -> Cordons:
+    if ctx.run.node is None:
+        return Cordons(frozenset(), is_settled=True)  # nothing is awaited, so nothing has to be exempt
+    is_settled = ctx.get_wait_time(_get_wait_key(name, NodeCheck.WORKLOADS)) >= ROUTINE_WAIT
+    return Cordons(frozenset(ctx.run.cordoned), is_settled)
+
+
+def wait_for_recovery(ctx: StepContext) -> bool:
+    """Wait until the cluster has recovered from the previous node. After the last node, only record whether it has."""
+    if (previous := _find_previous(ctx)) is None:
+        return False
+    (node, baseline), results = previous, list[CheckResult | None]()
+    if _applies(ctx, node, NodeCheck.CAPACITY) and ctx.state.pools is not None:
+        results.append(node_checks.check_capacity(ctx.snapshot, ctx.state.pools))
+    if _applies(ctx, node, NodeCheck.WORKLOADS):
+        results.append(workload_check.check_workloads(ctx.snapshot, baseline, _get_cordons(ctx, node.name)))
+    if ctx.run.node is not None and any(_wait(ctx, node.name, result) for result in results):
+        return True
+    if None in results:
+        return True
+    for result in filter(None, results):
+        _set_result(ctx, node.name, result)
+    ctx.update_named_node(node.name, baseline=None)
+    return False
+
+
+# --- what the next snapshot must read ---------------------------------------------------------------------------------
+
+
+def build_check_scope(ctx: StepContext) -> CheckScope:
+    """Return what the next check needs, judging by the latest snapshot. A healthy node adds few requests or none."""
+    node = ctx.run.node
+    if ctx.state.snapshot is None or not ctx.run.plan.options.node_checks:
+        return CheckScope()
+    if (previous := _find_previous(ctx)) is not None:
+        return _build_recovery_scope(ctx, *previous)
+    if node is None or node.name not in ctx.snapshot.target_nodes:
+        return CheckScope()
+    if node.step is NodeStep.DRAIN:
+        return CheckScope(workloads=frozenset(_list_uncounted(ctx)))
+    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node[node.name].value or ()
+    if node.step.is_releasing:
+        result = node.get_check(NodeCheck.AGENTS)
+        if node.baseline is None or result is None or result.status is not CheckStatus.UNMET:
+            return CheckScope()
+        absent = node_checks.list_absent_daemonsets(node.baseline, pods)
+        scope = _build_pending_scope(ctx, node.baseline.workloads)
+        return replace(scope, daemonsets=frozenset((agent.namespace, agent.name) for agent in absent))
+    is_starting = node.active_work is not None and node.active_work.is_start_due
+    users = node_checks.list_volume_users(observed, pods) if observed is not None and is_starting else ()
+    is_needed = (is_starting or node.step.is_untouched) and _is_on_control_plane(ctx)
+    control_plane = node_checks.list_control_plane(ctx.snapshot) if is_needed else ()
+    return CheckScope(frozenset(n.name for n in control_plane), claims=frozenset(pod.namespace for pod in users))
+
+
+def _build_recovery_scope(ctx: StepContext, node: NodeRun, baseline: Baseline) -> CheckScope:
+    """Read every workload, or only those that were short last time. Once they have recovered, all are read again."""
+    if not _applies(ctx, node, NodeCheck.WORKLOADS):
+        return CheckScope()
+    counted = frozenset(workload for workload in baseline.workloads if workload.ready is not None)
+    short = frozenset(workload_check.list_short(ctx.snapshot, counted, _get_cordons(ctx, node.name)))
+    if not counted or not ctx.run.cordoned or ctx.run.node is None:
+        return CheckScope(workloads=short or counted)
+    scope = _build_pending_scope(ctx, tuple(counted))
+    pods_on = scope.pods_on.union(ctx.run.cordoned[:MAX_READ_CORDONS])
+    return replace(scope, pods_on=pods_on, workloads=short or counted)
+
+
+def _build_pending_scope(ctx: StepContext, workloads: tuple[Workload, ...]) -> CheckScope:
+    """Return what shows whether a cordon keeps a pod of these workloads Pending."""
+    namespaces = (pod.namespace for pod in workload_check.list_unscheduled(ctx.snapshot, workloads) if pod.spec.claims)
+    return CheckScope(frozenset({UNSCHEDULED} if workloads else ()), claims=frozenset(namespaces))

@@ -1,0 +1,84 @@
+"""The protection from autoscalers that `--until rebooted` implies, which lasts only while the node has to come back.
+
+The cordon sets it and the uncordon removes it, each in the same request. This module handles the other cases: a node
+that stays cordoned after its reboot or after the run's end, and a resumed run that needs the protection again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.core import command_hints
+from zktui.core.interfaces import Reply, Success, failure_reason
+from zktui.core.kube.objects import Node
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION, NodeRun, NodeStep
+from zktui.maintenance.state.effects import AnnotateNode
+from zktui.maintenance.state.next_steps import format_protection_removal
+from zktui.maintenance.state.node_annotations import build_protection, build_protection_removal, get_cordon_run_id
+from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
+
+ANNOTATE_INTENT = "annotate"
+
+
+def is_temporary(options: Options) -> bool:
+    return options.protects_nodes and not options.keep_node
+
+
+def _is_needed(ctx: StepContext, node: NodeRun) -> bool:
+    is_back = (
+        node.step.is_finished or node.step.is_releasing or (node.work is not None and node.work.outcome is not None)
+    )
+    return is_temporary(ctx.run.plan.options) and ctx.state.closing is None and not is_back
+
+
+def find_change(ctx: StepContext) -> tuple[AnnotateNode, PauseReason] | None:
+    """Return the next change of a node's protection, and the mark that keeps it from being tried twice."""
+    return next(((c, mark) for c, mark in _iter_changes(ctx) if mark not in ctx.state.reported_reasons), None)
+
+
+def _iter_changes(ctx: StepContext) -> Iterator[tuple[AnnotateNode, PauseReason]]:
+    options, run = ctx.run.plan.options, ctx.run
+    if options.keep_node or options.until is None:  # a resume can change "rebooted" to "replaced"
+        return
+    listed = {node.name: node for node in ctx.snapshot.nodes.value or ()}
+    for node in (node for node in run.nodes if node.cordoned_by_us):
+        observed, is_needed = find_node(ctx.snapshot, node.name) or listed.get(node.name), _is_needed(ctx, node)
+        is_waiting = run.check_wait is not None or bool(run.awaiting_node) or ctx.state.closing is not None
+        if (
+            observed is None
+            or get_cordon_run_id(observed) != run.id
+            or (node.step is NodeStep.UNCORDON and not is_waiting)
+        ):
+            continue
+        if is_needed != (SAVED_AUTOSCALER_ANNOTATION in observed.annotations):
+            patch = build_protection(observed) if is_needed else build_protection_removal(observed)
+            yield (
+                AnnotateNode(observed, patch),
+                PauseReason("protection", f"{node.uid} {is_needed} {ctx.state.closing}", ""),
+            )
+
+
+def send_change(ctx: StepContext, change: AnnotateNode, mark: PauseReason) -> None:
+    ctx.mark_reported(mark)
+    name = change.node.name
+    text = (
+        f"Protecting {name} from autoscalers"
+        if _is_adding(change)
+        else f"Ending the protection of {name} from autoscalers"
+    )
+    ctx.send(change, "note", text, data={"code": "protection"})
+
+
+def _is_adding(change: AnnotateNode) -> bool:
+    return change.annotations[SAVED_AUTOSCALER_ANNOTATION] is not None
+
+
+def on_reply(ctx: StepContext, change: AnnotateNode, reply: Reply[Node]) -> None:
+    if not isinstance(reply, Success):
+        command = format_protection_removal(change.node, command_hints.get_connection_flags())
+        state = "An autoscaler may delete it" if _is_adding(change) else f"To end its protection: {command}"
+        text = (
+            f"Warning: cannot change the autoscaler annotations of {change.node.name}: {failure_reason(reply)}. {state}"
+        )
+        ctx.note("protection-failed", text)

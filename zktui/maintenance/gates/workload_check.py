@@ -1,0 +1,130 @@
+"""The `workloads` node check: the owners of the evicted pods have as many Ready pods as before."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Pod
+from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
+from zktui.maintenance.model.node_checks import REPLICATED_KINDS, Baseline, Census, CheckResult, CheckStatus, Workload
+from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
+from zktui.maintenance.snapshot.node_filters import capacity_reason
+from zktui.maintenance.snapshot.placement import find_unfit_nodes
+from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.maintenance.snapshot.scope import UNSCHEDULED
+from zktui.util.text import summarize_names
+
+
+class Cordons(Struct, frozen=True):
+    """The run's own cordons, for whose Pending pods it must not wait."""
+
+    nodes: frozenset[str]
+    is_settled: bool
+    """Whether the scheduler has had time to retry since the last uncordon, so that its verdict is current."""
+
+
+def list_workloads(evicted: Iterable[Pod]) -> tuple[Workload, ...]:
+    """Return the controllers of the Ready pods among these, except Jobs, whose pods are not meant to stay."""
+    owners = ((pod.namespace, pod.owner) for pod in evicted if pod.owner is not None and is_up(pod))
+    workloads = {
+        Workload(namespace, o.kind, o.name, o.kind in REPLICATED_KINDS and o.api_version in ("", "apps/v1"))
+        for namespace, o in owners
+        if o.kind != "Job"
+    }
+    return tuple(sorted(workloads, key=lambda workload: workload.key))
+
+
+def get_observation(snapshot: ClusterSnapshot, workload: Workload) -> Observation[object] | None:
+    """Return the read that counts the workload's Ready pods, or None if it was not requested."""
+    return (snapshot.replica_counts if workload.is_replicated else snapshot.workload_pods).get(workload.key)
+
+
+def count_ready(snapshot: ClusterSnapshot, workload: Workload) -> Workload:
+    """Return the workload with its Ready count, or with the reason why it can never be read. Otherwise as it is."""
+    read = get_observation(snapshot, workload)
+    if read is None or (read.value is None and not read.absent):
+        return replace(workload, error=read.reason) if read is not None and read.denied else workload
+    if workload.is_replicated:
+        counts = snapshot.replica_counts[workload.key].value
+        return replace(workload, ready=counts.ready if counts is not None else 0)
+    pods = snapshot.workload_pods[workload.key].value or ()
+    return replace(workload, ready=sum(map(is_up, pods)), pods=Census.take(pods))
+
+
+def list_short(snapshot: ClusterSnapshot, workloads: Iterable[Workload], cordons: Cordons) -> dict[Workload, str]:
+    """Return what is wrong with each of the workloads that the snapshot has read, and that must be awaited."""
+    counted = (w for w in workloads if w.ready is not None and get_observation(snapshot, w) is not None)
+    return {workload: problem for workload in counted if (problem := _find_problem(snapshot, workload, cordons))}
+
+
+def check_workloads(snapshot: ClusterSnapshot, baseline: Baseline, cordons: Cordons) -> CheckResult | None:
+    """Require each workload to have recovered. One that has not is enough to fail, but a pass needs all to be read."""
+    counted = [workload for workload in baseline.workloads if workload.ready is not None]
+    if short := list_short(snapshot, counted, cordons):
+        return build_result(NodeCheck.WORKLOADS, list(short.values()), "")
+    if any(get_observation(snapshot, workload) is None for workload in counted):
+        return None
+    unread = [workload for workload in baseline.workloads if workload.ready is None]
+    if unread or baseline.is_missing:
+        names = f"{summarize_names(workload.label for workload in unread)}: " if unread else ""
+        reason = next((workload.error for workload in unread), "") or NOT_RECORDED
+        return CheckResult(NodeCheck.WORKLOADS, CheckStatus.NOT_CHECKED, f"{names}{reason}")
+    success = "the owners of the evicted pods have recovered" if counted else "no other workload lost a Ready pod"
+    if exempt := list_short(snapshot, counted, Cordons(frozenset(), is_settled=True)):
+        success = f"only this run's cordons keep pods of {summarize_names(w.label for w in exempt)} Pending"
+    return build_result(NodeCheck.WORKLOADS, (), success)
+
+
+def _find_problem(snapshot: ClusterSnapshot, workload: Workload, cordons: Cordons) -> str:
+    read, listed = get_observation(snapshot, workload), snapshot.workload_pods.get(workload.key)
+    if read is not None and read.value is None:
+        return "" if read.absent else read.reason
+    pods = (listed.value if listed is not None else None) or tuple(list_unscheduled(snapshot, [workload]))
+    unready = [pod for pod in pods if not pod.ready and not pod.is_terminating]
+    counts = snapshot.replica_counts[workload.key].value if workload.is_replicated else None
+    if counts is not None:
+        ready, required, uncreated = (
+            counts.ready,
+            min(workload.ready or 0, counts.desired),
+            counts.desired - counts.created,
+        )
+    else:
+        unready = [pod for pod in unready if workload.pods is None or workload.pods.is_new(pod)]
+        ready, uncreated = sum(map(is_up, pods)), 0
+        required = min(workload.ready or 0, ready + len(unready))
+    if ready >= required:
+        return ""
+    held = list_held_pods(snapshot, unready, cordons)
+    # Under OrderedReady, a Pending pod also keeps the later ordinals from being created.
+    if held and ready + len(held) + max(0, uncreated) >= required:
+        return ""
+    cause = max((pod for pod in unready if pod not in held), key=lambda pod: pod.created_at or 0.0, default=None)
+    reason = f": {describe_unready(cause)}" if cause is not None else ""
+    reason = reason or (" (its controller has not created a replacement)" if uncreated > 0 else "")
+    return f"{workload.label} has {ready} of {required} Ready pods{reason}"
+
+
+def list_unscheduled(snapshot: ClusterSnapshot, workloads: Sequence[Workload]) -> list[Pod]:
+    pods = snapshot.pods_by_node.get(UNSCHEDULED, Observation[Pods]()).value or ()
+    return [pod for pod in pods if not pod.is_terminating and any(workload.owns(pod) for workload in workloads)]
+
+
+def list_held_pods(snapshot: ClusterSnapshot, pods: Iterable[Pod], cordons: Cordons) -> list[Pod]:
+    """Return the pods that the scheduler has rejected, and that would fit on a node if its cordon were lifted."""
+    rejected = [pod for pod in pods if not pod.node and pod.reason == "Unschedulable"]
+    if not rejected or not cordons.nodes:
+        return []
+    state = build_scheduling_state(snapshot, uncordoned=cordons.nodes)
+    # A node whose pods were not read counts as empty, because a wait for its cordon could never end.
+    state = replace(state, read_nodes=frozenset(state.nodes))
+    pods_by_node, held = state.group_pods_by_node(), list[Pod]()
+    for pod in rejected:
+        candidates = (state.nodes[name] for name in state.nodes.keys() - find_unfit_nodes(pod, state))
+        fitting = {n.name for n in candidates if not capacity_reason(pod, n, pods_by_node.get(n.name, ()), state)}
+        if fitting & cordons.nodes and (cordons.is_settled or fitting <= cordons.nodes):
+            held.append(pod)
+    return held

@@ -1,0 +1,154 @@
+"""What was healthy before a node's drain, and the results of the checks that require it to be healthy again.
+
+`Baseline`, `PoolRecord` and their parts are stored in the Lease under their field names.
+"""
+
+from __future__ import annotations
+
+import enum
+import zlib
+from collections.abc import Collection
+
+from msgspec import Struct
+
+from zktui.core.kube.objects import Node, Pod
+from zktui.maintenance.model.options import NodeCheck
+
+CLOCK_MARGIN = 300.0
+"""Seconds by which the clocks of a cluster's API servers may differ."""
+REPLICATED_KINDS = ("ReplicaSet", "StatefulSet")
+
+
+class CheckStatus(enum.StrEnum):
+    PASSED = "passed"
+    UNMET = "unmet"
+    """The run is waiting for the check, stopped while it waited, or does not wait because no node follows."""
+    DEFERRED = "deferred"
+    """The wait was moved from before the uncordon to after it."""
+    GAVE_UP = "gave-up"
+    """The run went on by itself after the check's own time limit."""
+    OVERRIDDEN = "overridden"
+    NOT_CHECKED = "not-checked"
+    """What the check needs cannot be read, or was not recorded."""
+
+
+class CheckResult(Struct, frozen=True):
+    check: NodeCheck
+    status: CheckStatus
+    detail: str
+    """A clause on what was found. Text in parentheses can change with every snapshot."""
+
+    def describe(self) -> str:
+        return f"{self.check} {_STATUS_TEXTS[self.status]}: {self.detail}"
+
+
+_STATUS_TEXTS = {
+    CheckStatus.PASSED: "passed",
+    CheckStatus.UNMET: "not met",
+    CheckStatus.DEFERRED: "deferred",
+    CheckStatus.GAVE_UP: "not met, and no longer awaited",
+    CheckStatus.OVERRIDDEN: "overridden",
+    CheckStatus.NOT_CHECKED: "not checked",
+}
+
+
+class CheckWait(Struct, frozen=True):
+    """The check that the run is waiting for."""
+
+    check: NodeCheck
+    node: str
+    """The node that the check is about. It is the previous one for `capacity` and `workloads`."""
+    subject: str
+    """What is awaited, such as "agents on node-1"."""
+    detail: str
+    """Why it is not ready."""
+    since: float
+    is_overdue: bool = False
+    """Whether the wait has lasted longer than a routine one, so that the user is told how to end it."""
+
+    @property
+    def message(self) -> str:
+        return f"Waiting for {self.subject}: {self.detail}"
+
+
+class Census(Struct, frozen=True, omit_defaults=True):
+    """Tells the objects that existed at one moment from later ones, without storing all of their UIDs."""
+
+    cutoff: float = 0.0
+    """Every object that was created before this time, on the API server's clock, existed."""
+    recent: frozenset[int] = frozenset()
+    """The checksums of the UIDs of the others."""
+
+    @classmethod
+    def take(cls, objects: Collection[Node | Pod]) -> Census:
+        cutoff = max((item.created_at or 0.0 for item in objects), default=0.0) - CLOCK_MARGIN
+        return cls(cutoff, frozenset(_checksum(item) for item in objects if (item.created_at or 0.0) >= cutoff))
+
+    def is_new(self, item: Node | Pod) -> bool:
+        return (item.created_at is None or item.created_at >= self.cutoff) and _checksum(item) not in self.recent
+
+
+def _checksum(item: Node | Pod) -> int:
+    return zlib.crc32(item.uid.encode())
+
+
+class Agent(Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """A DaemonSet's pod on a node, or a static pod. It is identified by `name`, because its pod may be recreated."""
+
+    namespace: str
+    name: str
+    """The name of the DaemonSet, or of the static pod."""
+    is_static: bool = False
+    container_id: str = ""
+    boot_id: str = ""
+    """The boot in which the container was seen running."""
+
+
+class Workload(Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """The controller of a Ready pod that the run evicts."""
+
+    namespace: str
+    kind: str
+    name: str
+    is_replicated: bool = False
+    """Whether it is an apps/v1 object of one of `REPLICATED_KINDS`, whose status counts its Ready pods."""
+    ready: int | None = None
+    """The number of its Ready pods before the drain, or None if they were not counted."""
+    pods: Census | None = None
+    """Its pods before the drain, unless it `is_replicated`."""
+    error: str = ""
+    """Why its pods could not be counted."""
+
+    @property
+    def key(self) -> tuple[str, str, str]:
+        return self.namespace, self.kind, self.name
+
+    @property
+    def label(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}"
+
+    def owns(self, pod: Pod) -> bool:
+        return pod.owner is not None and (pod.namespace, pod.owner.kind, pod.owner.name) == self.key
+
+
+class Baseline(Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """What was healthy on a node, and among the owners of its pods, before the run disturbed anything."""
+
+    agents: tuple[Agent, ...] = ()
+    conditions: tuple[str, ...] = ()
+    """The node's pressure and NetworkUnavailable conditions that were already true."""
+    workloads: tuple[Workload, ...] = ()
+    pool: str | None = None
+    """The `label=value` of the node's pool, or "" if it has none. None if it needs no replacement, or was counted."""
+    is_autoscaled: bool = False
+    """Whether an autoscaler was removing the node when it was last seen."""
+    agents_deferred: bool = False
+    is_missing: bool = False
+    """Whether the drain was made by a process that recorded nothing."""
+
+
+class PoolRecord(Struct, frozen=True, omit_defaults=True):
+    """The nodes that existed when the run began, and the number of nodes that it has deleted from each pool."""
+
+    nodes: Census
+    deleted: dict[str, int] = {}
