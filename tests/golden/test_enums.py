@@ -8,7 +8,8 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import StartupState
 from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.eviction_result import EvictionOutcome
-from zktui.maintenance.model.options import HoldKind
+from zktui.maintenance.model.node_checks import CheckStatus
+from zktui.maintenance.model.options import HoldKind, NodeCheck
 from zktui.maintenance.model.plan import ActionKind, DrainAction, FindingLevel, GateName, GateStatus, PlanStepKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.lease import OperationKind
@@ -32,6 +33,8 @@ ENUMS = {
     "lease purpose": OperationKind,
     "log level": LogLevel,
     "member role": ServerMode,
+    "node check": NodeCheck,
+    "node check status": CheckStatus,
     "node step": NodeStep,
     "operator command": CommandKind,
     "plan action": PlanStepKind,

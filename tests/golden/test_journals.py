@@ -28,8 +28,9 @@ from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.merge_groups import merge_owner_groups
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.node_checks import Agent, Baseline, Census, PoolRecord, Workload
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.options import ExecCommand, Options
+from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, Options
 from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.state.journal import to_json
 from zktui.maintenance.state.journal_metadata import options_to_json
@@ -40,6 +41,7 @@ ALL_OPTIONS = """
     --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b
     --skip-wait-for-delete-timeout 7 --accept-outage --spare 0 --dwell 3 --hold 2 --no-cordon-ahead --keep-node
     --no-probe --probe-writes --acknowledge emptydir --exec reboot --until rebooted --hold-timeout 60
+    --no-wait-for agents
 """
 
 
@@ -61,6 +63,7 @@ def test_options_from_flags_to_lease_and_journal():
     record = encode_record(make_state(options))
     stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
     stored["lease"] |= {f"work.{key}": value for key, value in json.loads(record)["work"].items()}
+    stored["lease"] |= {f"checks.{key}": value for key, value in json.loads(record)["checks"].items()}
     assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
     assert decode_record(record).options == replace(options, exec=ExecCommand())
     assert_golden(
@@ -85,7 +88,7 @@ async def test_maintenance(tmp_path, capsys):
 async def test_maintenance_with_work(tmp_path, capsys):
     """The first command fails and is retried."""
     harness = make_work_harness(tmp_path, code=1, reboots=False)
-    engine = await start_run(harness, ("node-2",), REBOOT)
+    engine = await start_run(harness, ("node-2",), replace(REBOOT, hold=Hold(HoldKind.SECONDS, 1.0)))
     await wait_for_choices(harness, engine)
     set_script(harness)
     choose(engine, WorkChoice.RETRY)
@@ -94,6 +97,19 @@ async def test_maintenance_with_work(tmp_path, capsys):
     show_runs(tmp_path, RunsRequest("last", "json"))
     lines |= describe_documents("runs -o json", parse_documents(capsys.readouterr().out))
     assert_golden("maintain-work", lines | describe_events("journal", engine.journal.events))
+
+
+def test_record_of_the_node_checks():
+    """The stored names of the baseline are its field names."""
+    agent, census = Agent("ns", "name", True, "container", "boot"), Census(1.0, frozenset({1}))
+    baseline = Baseline(
+        (agent,), ("DiskPressure",), (Workload("ns", "Kind", "name", True, 1, census, "error"),), "", True, True, True
+    )
+    state = make_state(Options(hold_timeout=60.0))
+    nodes = (replace(state.run.nodes[0], baseline=baseline), *state.run.nodes[1:])
+    record = json.loads(encode_record(replace(state.with_nodes(nodes), pools=PoolRecord(census, {"POOL": 1}))))
+    document = {"baseline": record["nodes"][0]["baseline"], "checks": record["checks"]}
+    assert_golden("node-checks", describe_documents("lease record", [document]))
 
 
 def test_journal_lines_of_runs_with_faults():

@@ -138,7 +138,7 @@ async def test_failed_run_retries_the_stored_command(tmp_path, capsys):
 async def test_command_output_and_exit_code(name, run, node, status, exit_code, last_lines, tmp_path):
     folder = shutil.copytree(V0_2 / f"state-{name}/zktui", tmp_path / "zktui")
     lines = []
-    result = await ShellLauncher(folder, STORED_CLUSTER.context, SystemClock()).attach(run, node, 1).wait(lines.extend)
+    result = await ShellLauncher(folder, STORED_CLUSTER, SystemClock()).attach(run, node, 1).wait(lines.extend)
     assert (result.status, result.exit_code) == (status, exit_code)
     assert lines == [f"upgrading {node}", "warning: 2 packages were kept back", *last_lines]
 

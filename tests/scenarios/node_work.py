@@ -16,7 +16,7 @@ from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, has_tool, wait_for
 from tests.scenarios.terminal import Terminal
 from tests.scenarios.test_resume import start_maintenance
-from tests.scenarios.waits import LEASE_PATH, wait_for_healthy
+from tests.scenarios.waits import LEASE_PATH, PODS_PATH, wait_for_healthy
 
 NODES_PATH = "/api/v1/nodes"
 CHOICE_PROMPT = "Type your choice"
@@ -61,6 +61,24 @@ def open_terminal(cluster: ScenarioCluster, *arguments: str) -> Generator[Termin
     command = [sys.executable, "-m", "zktui", *arguments]
     with closing(Terminal(command, cluster.build_env(), cluster.folder, columns=250, rows=250)) as terminal:
         yield terminal
+
+
+@contextmanager
+def run_pinned_workload(api: RawApiClient, node: str) -> Generator[None]:
+    """Keep a ReplicaSet whose one pod is Ready on this node, because only this node has the label `pinned`."""
+    path, labels = "/apis/apps/v1/namespaces/default/replicasets", {"pinned": "yes"}
+    container = {"name": "sleep", "image": "zookeeper:3.9", "command": ["sleep", "infinity"]}
+    pod = {"terminationGracePeriodSeconds": 1, "nodeSelector": labels, "containers": [container]}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    api.patch(f"{NODES_PATH}/{node}", {"metadata": {"labels": labels}})
+    api.create(path, {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "pinned"}, "spec": spec})
+    try:
+        wait_for("the pod to be Ready", lambda: api.get(f"{path}/pinned").get("status", {}).get("readyReplicas"))
+        yield
+    finally:
+        api.delete(f"{path}/pinned")
+        api.patch(f"{NODES_PATH}/{node}", {"metadata": {"labels": {"pinned": None}}})
+        wait_for("its pods to be deleted", lambda: not api.get(f"{PODS_PATH}?labelSelector=pinned")["items"])
 
 
 def answer(terminal: Terminal, text: str, prompt_number: int = 1) -> None:

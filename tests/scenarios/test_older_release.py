@@ -13,7 +13,7 @@ from tests.gated_command import GatedCommand
 from tests.release import RELEASE, RELEASE_WITHOUT_EXEC, build_import_env, extract_release
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command
-from tests.scenarios.node_work import EmptyNode, decode_state, read_state, uncordon
+from tests.scenarios.node_work import EmptyNode, decode_state, read_state, run_pinned_workload, uncordon
 from tests.scenarios.test_resume import kill, kill_during_hold, start_maintenance
 from tests.scenarios.waits import LEASE_PATH, LEASES_PATH
 
@@ -74,6 +74,20 @@ def test_release_resumes_killed_run_without_repeating_its_command(
     assert (result.code, empty_node.is_cordoned) == (0, False), result
     assert gated.started == [empty_node.name] and empty_node.boot_id != boot_id
     assert_reports_done(release, api, empty_node)
+
+
+@pytest.mark.parametrize("commit", [RELEASE])
+def test_release_refuses_killed_run_that_owes_a_node_check(
+    release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
+) -> None:
+    with run_pinned_workload(api, empty_node.name):
+        with empty_node.start_command(gated) as process:
+            kill(process)
+        assert_cannot_resume(release, api, empty_node)
+        gated.release()
+        assert cluster.zktui("resume", "--yes").code == 0
+    assert_reports_done(release, api, empty_node)
+    assert_can_start(release, empty_node)
 
 
 @pytest.mark.parametrize("commit", [RELEASE])

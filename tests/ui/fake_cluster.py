@@ -17,6 +17,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    ReplicaCounts,
     StatefulSet,
     Taint,
     VolumeClaim,
@@ -97,6 +98,9 @@ class FakeCluster:
 
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
         return self._succeed(self._world.store.get_view().statefulsets)
+
+    async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
+        return self._succeed(ReplicaCounts(1, 1, 1))
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return self._succeed(tuple(self._world.store.get_view().claims.values()))

@@ -79,8 +79,9 @@ def test_every_run_option_has_editor() -> None:
 def test_option_editor_formats_each_preset_distinctly(editor: options.OptionEditor) -> None:
     values = list(editor.list_presets(Options()))
     if editor.with_text is not None:
-        values.append(editor.with_text(Options(), "tier=5"))
-        assert editor.get_text(values[-1]) == "tier=5"
+        text = "agents, capacity" if editor.field == "no_wait_for" else "tier=5"
+        values.append(editor.with_text(Options(), text))
+        assert editor.get_text(values[-1]) == text
     assert Options() in values
     assert len({editor.format_value(preset) for preset in values}) == len(values) > 1
     if editor.with_seconds is not None:

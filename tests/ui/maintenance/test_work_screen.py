@@ -14,7 +14,9 @@ from tests.ui.maintenance.run_scenes import build_view, read_details
 from tests.ui.maintenance.test_wizard import start_wizard
 from tests.ui.maintenance.work_states import REBOOTED, STATES, UNCHANGED
 from zktui.core.kube.objects import NodeInfo
+from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import ExecOutput, NodeHealth, WorkChoice
+from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeRun, NodeStep, RunCommand
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.banner import build_run_parts
@@ -51,6 +53,24 @@ def read_dialog(wizard):
 
 def read_health(health, since=NOW - 60):
     return join_rows(node_health.build_rows(NodeRun("node-3", "", health=health, since=since), NOW))
+
+
+@pytest.mark.parametrize("is_overdue", [False, True])
+async def test_check_wait_names_its_cause_and_continues_on_the_typed_node_name(tmp_path, is_overdue):
+    wait = CheckWait(
+        NodeCheck.WORKLOADS, "node-4", "workloads before node-3", "[red]db has 1 of 2", NOW - 20, is_overdue
+    )
+    async with open_run(tmp_path, "running") as wizard:
+        run = work_states.update_node(STATES["running"](), step=NodeStep.PENDING, work=None, health=None, pods=())
+        await show_run(wizard, replace(run, check_wait=wait))
+        screen = read_screen(wizard.app)
+        assert wait.subject in screen and wait.detail in screen
+        assert ("Continue without waiting" in screen) == is_overdue
+        await wizard.press("c")
+        await wizard.press(*"node-4", "enter")
+        assert wizard.engine.commands == [
+            RunCommand(CommandKind.CHOOSE, node="node-4", choice=WorkChoice.CONTINUE, check=NodeCheck.WORKLOADS)
+        ]
 
 
 def test_node_health(snapshot):

@@ -34,6 +34,7 @@ QUORUM = "core/zookeeper/test_quorum.py"
 PDB = "core/kube/test_pdb.py"
 LIVE = "clients/zookeeper/status/test_live.py"
 EXEC_STEPS = "maintenance/engine/test_exec_steps.py"
+CHECK_WAITS = "maintenance/engine/test_check_waits.py"
 OUTCOME = "maintenance/engine/test_outcome.py"
 STOPPED_RUNS = "maintenance/resume/test_stopped_runs.py"
 ADVICE_TEST = "maintenance/schedules/test_advice.py::test_following_the_advice_is_safe_and_completes_the_run"
@@ -457,6 +458,19 @@ RUN_RULES = (
         f"{EXEC_STEPS}::test_replacement_that_tolerates_the_cordon_is_named_and_stays",
         f"{EXEC_STEPS}::test_resume_neither_uses_nor_lifts_a_later_cordon_of_someone_else",
         ADVICE_TEST,
+    ),
+    make_rule(
+        "What was healthy before a node's drain is healthy again before the run goes on.",
+        f"{CHECK_WAITS}::test_broken_agent_stops_the_run_at_its_node_until_a_resume_turns_the_check_off",
+        f"{CHECK_WAITS}::test_status_from_before_the_reboot_does_not_count",
+        f"{CHECK_WAITS}::test_command_waits_until_the_volume_is_unmounted",
+        f"{CHECK_WAITS}::test_second_broker_is_not_evicted_while_the_first_cannot_start",
+        f"{CHECK_WAITS}::test_next_node_is_deleted_only_after_a_usable_replacement_of_the_same_pool",
+    ),
+    make_rule(
+        "No work starts on a control-plane node while another one, or one of its static pods, is not Ready.",
+        f"{CHECK_WAITS}::test_control_plane_node_is_not_started_while_another_is_broken",
+        f"{CHECK_WAITS}::test_control_plane_is_checked_again_before_the_command",
     ),
     make_rule(
         "A stopped run can be continued, and skips the nodes that it or a later run has finished.",

@@ -43,11 +43,11 @@ def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
         began = ctx.state.start_timestamp if ctx.state.resume_message else float("inf")
         existing = [other for other in ctx.snapshot.nodes.value if (other.created_at or 0.0) <= began]
         ctx.update(pools=PoolRecord(Census.take(existing)))
-    if node is None or not checks:
+    if node is None:
         return
     observed = find_node(ctx.snapshot, node.name)
     is_drained = node.step in _DRAINED_STEPS and ctx.state.skipping != node.name
-    if node.baseline is None and is_drained and node.name in ctx.snapshot.target_nodes:
+    if checks and node.baseline is None and is_drained and node.name in ctx.snapshot.target_nodes:
         ctx.update_node(baseline=Baseline(pool=find_pool(observed) if observed is not None else "", is_missing=True))
     if (baseline := ctx.node.baseline) is None:
         return

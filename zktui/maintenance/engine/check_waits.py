@@ -24,8 +24,10 @@ _FINAL_STATUSES = (CheckStatus.OVERRIDDEN, CheckStatus.GAVE_UP)
 
 
 def _applies(ctx: StepContext, node: NodeRun, check: NodeCheck) -> bool:
-    result = node.get_check(check)
-    return check in ctx.run.plan.options.node_checks and (result is None or result.status not in _FINAL_STATUSES)
+    options, result = ctx.run.plan.options, node.get_check(check)
+    # A resume with --hold 0 does not undo the hold that the node has had.
+    is_owed = check is NodeCheck.AGENTS and node.baseline is not None and check not in options.no_wait_for
+    return (check in options.node_checks or is_owed) and (result is None or result.status not in _FINAL_STATUSES)
 
 
 def _get_wait_key(name: str, check: NodeCheck) -> str:
@@ -238,7 +240,7 @@ def wait_for_recovery(ctx: StepContext) -> bool:
 def build_check_scope(ctx: StepContext) -> CheckScope:
     """Return what the next check needs, judging by the latest snapshot. A healthy node adds few requests or none."""
     node = ctx.run.node
-    if ctx.state.snapshot is None or not ctx.run.plan.options.node_checks:
+    if ctx.state.snapshot is None:
         return CheckScope()
     if (previous := _find_previous(ctx)) is not None:
         return _build_recovery_scope(ctx, *previous)
@@ -255,7 +257,8 @@ def build_check_scope(ctx: StepContext) -> CheckScope:
         scope = _build_pending_scope(ctx, node.baseline.workloads)
         return replace(scope, daemonsets=frozenset((agent.namespace, agent.name) for agent in absent))
     is_starting = node.active_work is not None and node.active_work.is_start_due
-    users = node_checks.list_volume_users(observed, pods) if observed is not None and is_starting else ()
+    checks_volumes = is_starting and _applies(ctx, node, NodeCheck.VOLUMES)
+    users = node_checks.list_volume_users(observed, pods) if observed is not None and checks_volumes else ()
     is_needed = (is_starting or node.step.is_untouched) and _is_on_control_plane(ctx)
     control_plane = node_checks.list_control_plane(ctx.snapshot) if is_needed else ()
     return CheckScope(frozenset(n.name for n in control_plane), claims=frozenset(pod.namespace for pod in users))

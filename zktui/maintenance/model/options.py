@@ -122,7 +122,7 @@ class Options(Struct, frozen=True):
         applies = {
             NodeCheck.CONTROL_PLANE: self.has_work,
             NodeCheck.VOLUMES: self.exec is not None,
-            NodeCheck.AGENTS: self.has_work or (self.hold != NO_HOLD and self.hold.kind is not HoldKind.LEAVE),
+            NodeCheck.AGENTS: self.has_work or self.hold != NO_HOLD,
             NodeCheck.CAPACITY: self.until is Until.REPLACED,
             NodeCheck.WORKLOADS: self.has_work,
         }

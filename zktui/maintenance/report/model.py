@@ -239,6 +239,7 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
                 inferred,
                 headline=event.text,
                 is_degraded=data.get("degraded") is True,
+                not_back=get_strings(data, "notBack"),
                 is_resumable=data.get("resumable", inferred.is_resumable and status != RunStatus.DONE) is True,
             )
             # Earlier releases recorded only the cordoned nodes, or none of these.

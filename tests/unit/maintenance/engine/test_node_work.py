@@ -25,6 +25,7 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.node_work import WorkChoice, WorkOutcome
+from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     CommandKind,
@@ -48,7 +49,7 @@ async def test_each_node_is_rebooted_once_while_empty_and_cordoned(tmp_path, cod
 
     def check_start(name):
         record = read_record(harness)
-        assert (record["v"], record["doing"]) == (2, ["exec", name])
+        assert (record["v"], record["doing"]) == (3, ["exec", name])
         assert record["nodes"][record["at"]]["work"]["bootId"] == "boot-1"
         assert harness.service.engine.journal.events[-1].kind == "exec"
         assert is_cordoned(harness, name) and world.has_quorum()
@@ -245,7 +246,7 @@ async def test_failed_command_waits_for_a_choice_even_if_the_node_reboots(tmp_pa
     assert engine.run.node.work.problem and engine.run.node.work.choices == ALL_CHOICES
     choose(engine, WorkChoice.STOP)
     run = await wait_for_run_end(harness)
-    assert (get_exit_code(run), run.cordoned, read_record(harness)["v"]) == (1, ("node-4",), 2)
+    assert (get_exit_code(run), run.cordoned, read_record(harness)["v"]) == (1, ("node-4",), 3)
 
 
 @pytest.mark.parametrize("code", [1, 255])
@@ -383,9 +384,11 @@ async def test_replaced_waits_for_the_deletion_and_for_the_member(tmp_path):
     assert not any("node-9" in call for call in harness.cluster.calls)
 
 
-async def test_next_node_waits_for_the_replacement_to_join(tmp_path):
+async def test_next_member_waits_for_a_node_even_without_the_capacity_check(tmp_path):
     harness = make_work_harness(tmp_path, reboots=False)
-    engine = await start_run(harness, ("node-4", "node-2"), REPLACE)
+    engine = await start_run(
+        harness, ("node-4", "node-2"), replace(REPLACE, no_wait_for=frozenset({NodeCheck.CAPACITY}))
+    )
     await wait_for_command(harness)
     harness.world.delete_node("node-4", replaced=False)
     await advance_time(harness, 20)

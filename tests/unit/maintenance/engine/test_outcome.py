@@ -156,7 +156,7 @@ async def measure_uncordon_delay(tmp_path, options, *, loses_quorum):
 @pytest.mark.parametrize(
     ("options", "loses_quorum", "earliest", "latest"),
     [
-        (REBOOT, False, 5, 13),
+        (REBOOT, False, 0, 2),
         (REBOOT, True, 0, 2),
         (replace(REBOOT, hold=Hold(HoldKind.SECONDS, 45.0)), True, 45, 62),
         (EXEC, False, 10, 23),

@@ -13,10 +13,12 @@ from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
 from tests.unit.maintenance.sim.journals import find_events
 from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.cli.handlers.run_follower import get_exit_code
-from zktui.core.kube.objects import OwnerReference
+from zktui.core.kube.labels import Requirement
+from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, OwnerReference
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid
 from zktui.maintenance.gates.data_loss import is_loss_accepted
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import FindingLevel, GateName, PodStep
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
@@ -56,6 +58,26 @@ def test_data_loss_on_only_voter_blocks_plan_until_acknowledged(spec, dirs, reas
     plan = make_plan_with_storage(world, spec, dirs, ACKNOWLEDGED_OPTIONS)
     assert plan.can_start
     assert get_placement_gate(plan).is_open
+
+
+@pytest.mark.parametrize("until", [*Until])
+@pytest.mark.parametrize("storage", ["hostPath", HOSTNAME_TOPOLOGY, "topology.topolvm.io/node", "zone"])
+def test_replacing_the_node_of_a_pinned_single_server_loses_its_data(storage, until):
+    world = make_world(replicas=1, local_volumes=True)
+    world.nodes["node-1"].labels = {"topology.topolvm.io/node": "node-1", "zone": "a"}
+    spec = replace(PVC_SPEC, claims=("data-zk-0",), claim_volumes=(("data", "data-zk-0"),))
+    if storage == "hostPath":
+        spec = replace(HOST_PATH_SPEC, node_selector={HOSTNAME_TOPOLOGY: "node-1"})
+
+    def bind_volume(snapshot):
+        affinity = ((Requirement(storage, "In", ("a" if storage == "zone" else "node-1",)),),)
+        volumes = tuple(replace(volume, node_affinity=affinity) for volume in snapshot.volumes.value)
+        return replace(snapshot, volumes=replace(snapshot.volumes, value=volumes))
+
+    plan = make_plan_with_storage(world, spec, ALL_ON_VOLUME, replace(OUTAGE_OPTIONS, until=until), bind_volume)
+    is_lost = until is Until.REPLACED and storage != "zone"
+    assert [stop.code for stop in plan.stops] == [DATA_LOSS_CODE] * is_lost
+    assert get_placement_gate(plan).is_open != is_lost
 
 
 def test_data_that_follows_pod_does_not_block_plan():

@@ -107,13 +107,15 @@ def test_threat_to_quorum_is_reported_before_the_closed_pdb():
     assert f". {GateName.QUORUM.label}: " in index_findings(plan)["gate-closed"].text
 
 
-def test_kured_prefer_no_schedule_taint_is_only_note():
+def test_kured_taint_is_only_note():
     cluster = make_world()
     cluster.nodes["node-3"].taints = (KURED_TAINT,)
     plan = make_drain_plan(cluster, ("node-2",))
     assert get_plan_exit_code(plan) == 0
     assert index_findings(plan)["kured"].level is FindingLevel.INFO
     cluster.nodes["node-3"].taints = (replace(KURED_TAINT, effect="NoSchedule"),)
+    assert get_plan_exit_code(make_drain_plan(cluster, ("node-2",))) == 0
+    cluster.nodes["node-3"].taints = (AUTOSCALER_TAINT,)
     assert "would pause" in index_findings(make_drain_plan(cluster, ("node-2",)))["gate-closed"].text
 
 

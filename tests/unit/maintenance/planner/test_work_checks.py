@@ -3,9 +3,24 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.work_helpers import EXEC, REBOOT, REPLACE, make_work_harness
-from zktui.core.kube.objects import NodeInfo
-from zktui.maintenance.model.run import FindingLevel
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.engine.work_helpers import (
+    EXEC,
+    REBOOT,
+    REPLACE,
+    make_work_harness,
+    resume_by_id,
+    wait_for_command,
+)
+from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.plan_json import plan_to_json
+from zktui.core import command_hints
+from zktui.core.interfaces import ClusterContext
+from zktui.core.kube.objects import NodeInfo, Taint
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.options import NO_HOLD, ExecCommand, NodeCheck, Until
+from zktui.maintenance.model.run import CommandKind, FindingLevel, Hold, RunCommand
+from zktui.maintenance.planner.work_checks import check_default_cluster
 
 
 async def review(harness, options):
@@ -53,3 +68,80 @@ async def test_served_session_offers_until_but_not_exec(tmp_path):
 async def test_replacing_a_node_with_a_local_volume_needs_an_acknowledgment(tmp_path, options, codes):
     plan = await review(make_work_harness(tmp_path, local_volumes=True), options)
     assert [finding.code for finding in plan.unacknowledged] == codes
+
+
+def label_control_plane(harness, *names):
+    for name in names:
+        harness.world.nodes[name].labels["node-role.kubernetes.io/control-plane"] = ""
+
+
+@pytest.mark.parametrize("others", [(), ("node-3",)])
+@pytest.mark.parametrize(("options", "needs_acknowledgment"), [(REPLACE, True), (REBOOT, False), (EXEC, False)])
+async def test_control_plane_node_gets_a_warning(tmp_path, others, options, needs_acknowledgment):
+    harness = make_work_harness(tmp_path)
+    label_control_plane(harness, "node-2", *others)
+    plan = await review(harness, options)
+    (finding,) = (finding for finding in plan.findings if finding.code.startswith("control-plane"))
+    assert (finding.level, bool(plan.unacknowledged)) == (FindingLevel.WARN, needs_acknowledgment)
+    assert ("the only" in finding.text) == (not others)
+    assert NodeCheck.CONTROL_PLANE in plan.node_checks
+
+
+async def test_plain_drain_of_a_control_plane_node_gets_no_warning(tmp_path):
+    harness = make_work_harness(tmp_path)
+    label_control_plane(harness, "node-2")
+    assert "control-plane" not in [f.code for f in (await review(harness, replace(EXEC, exec=None))).findings]
+
+
+async def test_resume_cannot_add_the_replacement_of_a_control_plane_node(tmp_path):
+    harness = make_work_harness(tmp_path)
+    label_control_plane(harness, "node-4")
+    engine = await start_run(harness, ("node-4",), REBOOT)
+    await wait_for_command(harness)
+    engine.send_command(RunCommand(CommandKind.ABORT))
+    run = await wait_for_run_end(harness)
+    with pytest.raises(RunStartError, check=lambda error: "--acknowledge control-plane" in error.hint):
+        await resume_by_id(harness, run.id, until=Until.REPLACED)
+
+
+@pytest.mark.parametrize(
+    ("options", "checks"),
+    [
+        (replace(EXEC, exec=None, hold=NO_HOLD), []),
+        (replace(EXEC, exec=None, hold=Hold()), ["agents"]),
+        (replace(REBOOT, exec=None), ["agents", "workloads"]),
+        (REPLACE, ["volumes", "agents", "capacity", "workloads"]),
+        (replace(REPLACE, no_wait_for=frozenset({NodeCheck.CAPACITY})), ["volumes", "agents", "workloads"]),
+    ],
+)
+async def test_review_lists_the_checks_that_apply(tmp_path, options, checks):
+    harness = make_work_harness(tmp_path)
+    plan = await harness.run_until_complete(harness.service.review(("node-2", "node-4"), options))
+    assert plan_to_json(plan)["nodeChecks"] == checks
+    assert ("--no-wait-for capacity" in format_plan(plan, explain=False)) == ("capacity" in checks)
+
+
+@pytest.mark.parametrize("options", [REBOOT, EXEC])
+async def test_review_mentions_autoscalers_once(tmp_path, options):
+    harness = make_work_harness(tmp_path)
+    for node in harness.world.nodes.values():
+        node.taints = (Taint("DeletionCandidateOfClusterAutoscaler", "PreferNoSchedule"),)
+    plan = await harness.run_until_complete(harness.service.review(tuple(harness.world.nodes), options))
+    (finding,) = (finding for finding in plan.list_findings() if "autoscaler" in finding.text)
+    assert (finding.code, "--keep-node" in finding.remedy) == ("candidate", options is EXEC)
+
+
+@pytest.mark.parametrize(
+    ("default", "command", "warns"),
+    [
+        ("https://prod", "kubectl delete node {node}", False),
+        ("https://staging", "./patch.sh {node}", True),
+        ("", "kubectl delete node {node}", True),
+        ("", "ssh {node} reboot", False),
+    ],
+)
+def test_other_default_cluster_gets_a_warning(default, command, warns):
+    context = ClusterContext("prod", "prod", "https://prod", "ann", "default")
+    with command_hints.use_cluster(command_hints.ConnectionFlags(), context):
+        findings = list(check_default_cluster(replace(EXEC, exec=ExecCommand(command)), default))
+    assert [(f.code, "$ZKTUI_KUBECONFIG" in f.remedy) for f in findings] == [("exec-other-cluster", True)] * warns

@@ -28,6 +28,8 @@ async def test_reboot_is_recorded_across_a_resume(tmp_path):
     await wait_for_run_end(harness)
     evidence, markdown = read_evidence(tmp_path)
     assert evidence.pop("heartbeatAge") < 1
+    checks = {check["check"]: check["status"] for check in evidence.pop("checks")}
+    assert checks == dict.fromkeys(("volumes", "agents", "workloads"), "passed")
     assert evidence == {
         "outcome": "completed",
         "exec": {"attempts": 1, "status": "failed", "exitCode": 255},

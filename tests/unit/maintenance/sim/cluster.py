@@ -40,6 +40,7 @@ from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.sim.unknown_servers import UnknownServerGroup
+    from tests.unit.maintenance.sim.workloads import SimWorkload
 
 __all__ = ["EPOCH", "NAMESPACE", "SimNode", "SimPod", "SimWorld"]
 
@@ -73,6 +74,9 @@ class SimWorld(SimControllers):
     """The additional ensembles on these nodes."""
     unknown_groups: list[UnknownServerGroup] = field(default_factory=list["UnknownServerGroup"])
     """The groups of ZooKeeper servers on these nodes that belong to no known ensemble."""
+    workloads: dict[str, SimWorkload] = field(default_factory=dict[str, "SimWorkload"])
+    agent_report_delay: float = 0.0
+    """The seconds after a boot for which the API still shows the old status of the node's agents."""
     leases: dict[str, Lease] = field(default_factory=dict[str, Lease])
     evicted: list[PodKey] = field(default_factory=list[PodKey])
     """The evictions that the API server granted, of members and of other pods."""
@@ -140,7 +144,7 @@ class SimWorld(SimControllers):
                 self.remove_pod(pod)
         if self.missing_web_pods:
             self.replace_web_pods()
-        for group in self.unknown_groups:
+        for group in (*self.unknown_groups, *self.workloads.values()):
             group.tick()
         for ensemble in (self, *self.neighbors):
             ensemble.now, ensemble.clock_offset = self.now, self.clock_offset
@@ -296,6 +300,9 @@ class SimWorld(SimControllers):
         number = int(node.info.boot_id.rpartition("-")[2]) + 1
         node.info = replace(node.info, boot_id=f"boot-{number}", kernel_version=f"6.1.0-{number}")
         node.ready, node.powered_off_at, node.version = True, math.inf, node.version + 1
+        for pod in self.pods.values():
+            if pod.node == name and not pod.is_member:
+                pod.restart_times += (self.now + self.agent_report_delay,)
 
     def delete_node(self, name: str, *, replaced: bool) -> None:
         """Delete a node and its pods. With `replaced`, a new node registers under the same name."""
@@ -315,7 +322,9 @@ class SimWorld(SimControllers):
             str(node.version),
             node.unschedulable,
             node.ready,
-            labels={HOSTNAME_TOPOLOGY: node.name},
+            labels={HOSTNAME_TOPOLOGY: node.name, **node.labels},
+            pressures=node.conditions,
+            volumes_in_use=node.volumes_in_use,
             annotations=dict(node.annotations),
             taints=node.taints,
             pod_limit=110,
@@ -380,10 +389,12 @@ class SimWorld(SimControllers):
     def to_api_pod(self, pod: SimPod) -> Pod:
         if pod.unknown_group is not None:
             return pod.unknown_group.to_api_pod(pod)
+        if (workload := self.workloads.get(pod.owner_name)) is not None:
+            return workload.to_api_pod(pod)
         return self.get_owner_world(pod)._build_member_pod(pod) if pod.is_member else self._build_other_pod(pod)
 
     def _build_other_pod(self, pod: SimPod) -> Pod:
-        kind = "DaemonSet" if pod.is_daemon else self.web_owner_kind
+        kind = "Node" if pod.is_static else "DaemonSet" if pod.is_daemon else self.web_owner_kind
         workload = pod.name.split(".")[0]
         return Pod(
             NAMESPACE,
@@ -391,7 +402,9 @@ class SimWorld(SimControllers):
             pod.uid,
             node=pod.node,
             phase="Running" if pod.is_running(self.now) else "Pending",
-            ready=True,
+            ready=self.now >= pod.unready_until,
+            mirror=pod.is_static,
+            container_id=f"{pod.uid}/{sum(at <= self.now for at in pod.restart_times)}",
             ready_since=EPOCH + pod.running_at if pod.running_at > 0 else EPOCH - 999,
             created_at=pod.created_at,
             deleting_since=pod.deletion_timestamp,

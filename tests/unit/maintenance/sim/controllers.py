@@ -41,6 +41,9 @@ class SimNode:
     cordoned_by_engine: bool = False
     taints: tuple[Taint, ...] = ()
     annotations: dict[str, str] = field(default_factory=dict[str, str])
+    labels: dict[str, str] = field(default_factory=dict[str, str])
+    conditions: tuple[str, ...] = ()
+    volumes_in_use: tuple[str, ...] = ()
 
     @property
     def is_schedulable(self) -> bool:

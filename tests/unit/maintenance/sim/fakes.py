@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.commands import FakeLauncher
+from tests.unit.maintenance.sim.workloads import WORKLOAD_NAMESPACE
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import (
@@ -23,6 +24,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    ReplicaCounts,
     StatefulSet,
     Taint,
     VolumeClaim,
@@ -94,6 +96,10 @@ class FakeKubeClient:
     """The seconds for which the cached list of a node's pods lacks a new web pod, unless an uncached list had it."""
     _listed_at: float = -math.inf
     on_lease_write: Callable[[], Reply[Lease] | None] = lambda: None
+    on_replica_read: Callable[[], Reply[ReplicaCounts] | None] = lambda: None
+    reads: list[str] = field(default_factory=list[str])
+    """The reads of other workloads."""
+    deleted_owners: set[str] = field(default_factory=set[str])
 
     async def _reply(self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
@@ -118,6 +124,10 @@ class FakeKubeClient:
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
     ) -> Reply[tuple[Pod, ...]]:
+        if namespace == WORKLOAD_NAMESPACE:
+            self.reads.append(f"pods in {namespace}")
+            workloads = [w for w in self.world.workloads.values() if selector in ("", f"app={w.name}")]
+            return await self._reply(lambda: tuple(w.to_api_pod(pod) for w in workloads for pod in w.list_pods()))
         assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods may be listed"
         return await self._reply(lambda: tuple(self.world.to_api_pod(p) for p in self.world.list_members()))
 
@@ -142,6 +152,15 @@ class FakeKubeClient:
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
         return await self._reply(lambda: (self.world.get_statefulset(),))
 
+    async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
+        self.reads.append(f"{kind} {name}")
+        await self.clock.sleep(self.delay)
+        if (reply := self.on_replica_read()) is not None:
+            return reply
+        if name not in self.world.workloads:
+            return Rejection(404, "NotFound", "not found", self.clock.now())
+        return Success(self.world.workloads[name].get_counts(), self.clock.now())
+
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._reply(self.world.list_claims)
 
@@ -152,7 +171,7 @@ class FakeKubeClient:
         return await self._reply(tuple[AttachLimits, ...])
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
-        return await self._reply(lambda: True)
+        return await self._reply(lambda: name not in self.deleted_owners)
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None

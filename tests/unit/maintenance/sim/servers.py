@@ -34,6 +34,9 @@ class SimPod:
     node: str = ""
     is_member: bool = True
     is_daemon: bool = False
+    is_static: bool = False
+    restart_times: tuple[float, ...] = ()
+    """When the API first shows each further container of a pod that is not a member."""
     tolerates_cordon: bool = False
     created_at: float = 0.0
     running_at: float = math.inf

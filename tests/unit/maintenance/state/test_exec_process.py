@@ -17,6 +17,7 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.cluster import run_in_pty
+from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus
 from zktui.maintenance.model.options import ExecCommand
@@ -25,14 +26,16 @@ from zktui.maintenance.state.exec_process import LOST, NOT_FOUND, STOPPED, ExecP
 
 RUN = "20260101-000000-abcd"
 NODE = Node("node-1", "uid-1", address="10.0.0.1", provider_id="aws:///eu-west-1a/i-1")
+CONTEXT = ClusterContext("prod", "prod", "https://prod", "ann", "default", "/kube/a:/kube/b")
 SUCCEEDED = ExecResult(ExecStatus.SUCCEEDED, 0)
 EARLIER_ZKTUI = f"""
 import os, pathlib, sys
+from zktui.core.interfaces import ClusterContext
 from zktui.core.interfaces.clock import SystemClock
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_process import ShellLauncher
-launcher = ShellLauncher(pathlib.Path(sys.argv[1]), "prod", SystemClock())
+launcher = ShellLauncher(pathlib.Path(sys.argv[1]), {CONTEXT!r}, SystemClock())
 process = launcher.start(ExecCommand(sys.argv[2]), "{RUN}", Node("{NODE.name}", "uid"), 1)
 os._exit(0)
 """
@@ -62,7 +65,7 @@ class Shell:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.clock = ManualClock()
-        self.launcher = ShellLauncher(folder, "prod", self.clock)
+        self.launcher = ShellLauncher(folder, CONTEXT, self.clock)
         self.lines: list[str] = []
         self.output_path = get_output_path(folder, RUN, NODE.name, 1)
 
@@ -124,8 +127,17 @@ async def test_environment_describes_the_node(shell: Shell, monkeypatch: pytest.
     monkeypatch.setenv("SSH_ASKPASS_REQUIRE", "force")
     monkeypatch.setenv("INHERITED", "kept")
     names = "ZKTUI_NODE ZKTUI_NODE_IP ZKTUI_PROVIDER_ID ZKTUI_CONTEXT ZKTUI_RUN SSH_ASKPASS_REQUIRE INHERITED"
-    await shell.run(f"for name in {names}; do printenv $name; done")
-    assert shell.lines == ["node-1", "10.0.0.1", "aws:///eu-west-1a/i-1", "prod", RUN, "never", "kept"]
+    await shell.run(f"for name in ZKTUI_KUBECONFIG {names}; do printenv $name; done")
+    assert shell.lines == [
+        "/kube/a:/kube/b",
+        "node-1",
+        "10.0.0.1",
+        "aws:///eu-west-1a/i-1",
+        "prod",
+        RUN,
+        "never",
+        "kept",
+    ]
 
 
 async def test_command_has_a_new_session_no_input_and_a_file_for_output(shell: Shell) -> None:

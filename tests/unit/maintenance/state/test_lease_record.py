@@ -13,7 +13,7 @@ from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, r
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.options import ExecCommand, Until
+from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
 from zktui.maintenance.model.run import (
     DrainAction,
     GateName,
@@ -114,9 +114,9 @@ def test_every_option_round_trips() -> None:
     """This also covers future fields of `Options`. A run must resume with the options that it started with."""
     work = Options(exec=ExecCommand(), until=Until.REPLACED, hold_timeout=2.5)
     assert decode_record(encode_record(make_state(work))).options == work
-    for field in (field for field in fields(Options) if field.name not in ("exec", "until", "hold_timeout")):
+    for field in (field for field in fields(Options) if field.name not in ("exec", "until")):
         default: object = getattr(Options(), field.name)
-        candidates: tuple[Any, ...] = (not default, "x", 2, 2.5, Hold(HoldKind.LEAVE), frozenset({"a", "b"}))
+        candidates: tuple[Any, ...] = (not default, "x", 2, 2.5, Hold(HoldKind.LEAVE), frozenset(NodeCheck))
         kind = int if default is None else type(default)
         new_value = next(value for value in candidates if type(value) is kind and value != default)
         changed = replace(Options(), **{field.name: new_value})
@@ -126,7 +126,7 @@ def test_every_option_round_trips() -> None:
 def test_record_of_newer_version_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
     with pytest.raises(NewerRecordError):
-        decode_record(json.dumps({**document, "v": 3, "nodes": "another shape"}))
+        decode_record(json.dumps({**document, "v": 4, "nodes": "another shape"}))
 
 
 @pytest.mark.parametrize(
@@ -138,6 +138,8 @@ def test_record_of_newer_version_is_rejected() -> None:
         {"options": {"exec": "rm -rf /"}},
         {"options": {"exec": ["rm -rf /"]}},
         {"v": 2},
+        {"checks": {"timeout": -1}},
+        {"checks": {"pools": {"deleted": {"": "many"}}}},
     ],
 )
 def test_record_never_supplies_a_command(change) -> None:

@@ -54,18 +54,16 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> D
     unfold = (
         None if explain or not plan.steps else Hint("show the simulation and all details", DETAILS_KEY, "--explain")
     )
+    work = build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS)
+    checks = describe_node_checks(plan)
     return (
         _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
         _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
         build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
-        build_section(
-            "After each drain",
-            build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS),
-            describe_node_checks(plan),
-        ),
+        build_section("After each drain", work, checks if plan.options.has_work else None),
         build_section("Client impact", _describe_clients(plan)),
         build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
-        build_section("Options", Paragraph(_describe_options(plan.options))),
+        build_section("Options", Paragraph(_describe_options(plan.options)), None if plan.options.has_work else checks),
     )
 
 
