@@ -266,7 +266,8 @@ def build_check_scope(ctx: StepContext) -> CheckScope:
 
 def _build_recovery_scope(ctx: StepContext, node: NodeRun, baseline: Baseline) -> CheckScope:
     """Read every workload, or only those that were short last time. Once they have recovered, all are read again."""
-    if not _applies(ctx, node, NodeCheck.WORKLOADS):
+    wait = ctx.run.check_wait
+    if not _applies(ctx, node, NodeCheck.WORKLOADS) or (wait is not None and wait.check is NodeCheck.CAPACITY):
         return CheckScope()
     counted = frozenset(workload for workload in baseline.workloads if workload.ready is not None)
     short = frozenset(workload_check.list_short(ctx.snapshot, counted, _get_cordons(ctx, node.name)))

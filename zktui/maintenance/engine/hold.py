@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zktui.maintenance.engine import node_health, node_work
 from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import HoldKind, NodeStep, PodStep
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, is_node_gone
 from zktui.util.text import format_duration, summarize_names
@@ -72,6 +73,8 @@ def _describe_hold(ctx: StepContext) -> str:
     if is_node_gone(ctx):
         return f"{describe_gone_node(ctx)}. {pending} until a node has room" if waiting else describe_gone_node(ctx)
     options, work = ctx.run.plan.options, ctx.node.work
+    if options.until is Until.REPLACED and not options.keep_node:
+        return f"{pending} until a node has room" if waiting else "Its deletion is expected"
     is_protected = options.keep_node or (options.protects_nodes and (work is None or work.outcome is None))
     text = "The cluster autoscaler may delete this node (--keep-node prevents that)"
     if is_protected and ctx.node.cordoned_by_us:

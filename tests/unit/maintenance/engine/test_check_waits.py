@@ -62,10 +62,9 @@ def get_agent(harness, node):
     return next(pod for pod in harness.world.pods.values() if pod.node == node and pod.is_daemon)
 
 
-def delete_on_command(harness, then=lambda name: None):
+def delete_on_command(harness):
     async def script(name):
         harness.world.delete_node(name, replaced=False)
-        then(name)
         return 0
 
     harness.launcher.script = script
@@ -433,8 +432,10 @@ async def test_next_node_is_deleted_only_after_a_usable_replacement_of_the_same_
     for node in harness.world.nodes.values():
         node.labels[POOL] = "a"
     delete_on_command(harness)
+    add_workload(harness.world, "node-4")
     engine = await start_run(harness, SPARES, REPLACE)
     await wait_for_check(harness, engine, NodeCheck.CAPACITY)
+    harness.cluster.reads.clear()
     add_node(harness, "other-pool", labels={POOL: "b"})
     new = add_node(harness, "new", labels={POOL: "a"})
     for name, bad, good in (
@@ -445,6 +446,7 @@ async def test_next_node_is_deleted_only_after_a_usable_replacement_of_the_same_
         setattr(new, name, bad)
         await advance_time(harness, 20)
         assert list_started(harness) == ["node-4"]
+        assert harness.cluster.reads == []  # the workloads are not polled meanwhile
         assert "new " in engine.run.check_wait.detail
         setattr(new, name, good)
     run = await wait_for_run_end(harness)
