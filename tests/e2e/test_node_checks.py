@@ -1,5 +1,6 @@
 """The node checks on real nodes, with real DaemonSet and Deployment pods, under the released role."""
 
+import asyncio
 import json
 
 import pytest
@@ -41,12 +42,12 @@ def web(harness, short_tmp_path):
         harness.kubectl("delete", "-f", str(path), "--cascade=foreground", TIMEOUT)
 
 
-async def maintain(harness, command, until):
+def maintain(harness, command, until):
     """Maintain the spare node and a follower's, and return the latter and each node's last check statuses."""
     follower = next(m.node for m in harness.list_members().values() if m.name != harness.find_leader())
     options = ("--ignore-daemonsets", "--exec", command, "--until", until, "-o", "jsonl", *SHORT_DWELL)
     with user_with_roles(harness.cluster, "zktui-maintain") as user:
-        result = await user.zktui("maintain", SPARE_NODE, follower, "--yes", *options)
+        result = asyncio.run(user.zktui("maintain", SPARE_NODE, follower, "--yes", *options))
     assert result.code == 0, result
     events = [json.loads(line) for line in result.out.splitlines()]
     checks = [(e["node"], e["data"]["check"], e["data"]["status"]) for e in events if e["kind"] == "check"]
@@ -54,8 +55,8 @@ async def maintain(harness, command, until):
 
 
 @pytest.mark.usefixtures("web")
-async def test_reboots_wait_for_agents_and_the_deployment(harness):
-    follower, statuses = await maintain(harness, harness.cluster.get_reboot_command(), "rebooted")
+def test_reboots_wait_for_agents_and_the_deployment(harness):
+    follower, statuses = maintain(harness, harness.cluster.get_reboot_command(), "rebooted")
     assert [statuses[SPARE_NODE, check] for check in ("volumes", "agents", "workloads")] == ["passed"] * 3
     assert statuses[follower, "agents"] == "passed"
     assert list_cordoned_nodes(harness) == []
@@ -63,8 +64,8 @@ async def test_reboots_wait_for_agents_and_the_deployment(harness):
 
 
 @pytest.mark.usefixtures("web")
-async def test_replacements_wait_for_the_new_node_and_the_deployment(harness):
+def test_replacements_wait_for_the_new_node_and_the_deployment(harness):
     before = {name: node["metadata"]["uid"] for name, node in read_nodes(harness).items()}
-    _, statuses = await maintain(harness, harness.cluster.get_replace_command(), "replaced")
+    _, statuses = maintain(harness, harness.cluster.get_replace_command(), "replaced")
     assert [statuses[SPARE_NODE, check] for check in ("capacity", "workloads")] == ["passed"] * 2
     assert read_nodes(harness)[SPARE_NODE]["metadata"]["uid"] != before[SPARE_NODE]
