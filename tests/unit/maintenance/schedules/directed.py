@@ -36,7 +36,7 @@ class DirectedSchedule(Schedule):
 
 @dataclass
 class DiskFullInRejoin(DirectedSchedule):
-    """A schedule with a note and failing journal writes while the run waits for an unschedulable member to rejoin."""
+    """A schedule with a repair request, a note and failing journal writes while an unschedulable member rejoins."""
 
     def make_world(self) -> SimWorld:
         return SimWorld(self.rng, 3, ordered=False, spare_nodes=0)
@@ -45,7 +45,7 @@ class DiskFullInRejoin(DirectedSchedule):
         return [f"node-{self.rng.randrange(3) + 1}"]
 
     def pick_targeted_faults(self) -> list[tuple[NodeStep, str]]:
-        return [(NodeStep.REJOIN, "note"), (NodeStep.REJOIN, "disk-full")]
+        return [(NodeStep.REJOIN, "act"), (NodeStep.REJOIN, "note"), (NodeStep.REJOIN, "disk-full")]
 
 
 @dataclass
