@@ -179,7 +179,12 @@ def test_every_changed_option_is_shown():
         pod_selector="tier=5",
     )
     plan = make_drain_plan(make_world(), ("node-4",))
-    assert set(re.findall(r"--\S+", format_rows(replace(plan, options=options))[-1])) == {
+
+    def get_flags(options):
+        (row,) = (row for row in format_rows(replace(plan, options=options)) if row.startswith("Hold:"))
+        return set(re.findall(r"--\S+", row))
+
+    assert get_flags(options) == {
         "--force",
         "--no-cordon-ahead",
         "--keep-node",
@@ -190,7 +195,7 @@ def test_every_changed_option_is_shown():
         "--skip-wait-for-delete-timeout=60",
         "--pod-selector=tier=5",
     }
-    assert "--" not in format_rows(replace(plan, options=Options()))[-1]
+    assert get_flags(Options()) == set()
 
 
 def test_text_summarizes_nodes_that_explain_and_json_list():
