@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing
 from pathlib import Path
@@ -65,14 +66,18 @@ def make_connection(server: FakeApiServer, tmp_path: Path) -> Iterator[Connectio
 async def collect_deltas(
     connection: ClusterConnection, is_done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
 ) -> list[Delta]:
-    """Collect a source's deltas until `is_done`, then close the source and check that its thread exits."""
+    """Collect a source's deltas until `is_done`, then close the source and check that its thread exits.
+
+    The result ends with the delta that satisfied `is_done`. What follows it in the same batch depends on timing.
+    """
     source = next(source for source in connection.create_sources(None) if source.kinds == (kind,))
     deltas: list[Delta] = []
     async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
-        async for batch in batches:
-            deltas += batch
-            if is_done(deltas):
-                break
+        pending: deque[Delta] = deque()
+        while not is_done(deltas):
+            if not pending:
+                pending += await anext(batches)
+            deltas.append(pending.popleft())
     async with asyncio.timeout(DEADLINE):
         while any(thread.name == f"zktui-watch-{kind}" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.001)
