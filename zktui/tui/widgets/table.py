@@ -264,6 +264,10 @@ class Grid(LineView, inherit_bindings=False):
     def set_marks(self, uids: frozenset[str]) -> None:
         self._set_marks(uids & {row.uid for row in self._all_rows})
 
+    def _announce(self, message: Message) -> None:
+        """Post a message as the grid's own. Textual stops one at its sender, which may be the pane that filters."""
+        self.post_message(message.set_sender(self))
+
     # -- layout
 
     def _shrink_columns(self) -> None:
@@ -315,7 +319,7 @@ class Grid(LineView, inherit_bindings=False):
         else:
             self.refresh()
         if self.cursor_uid != uid:
-            self.post_message(self.CursorMoved(self, self.cursor_uid))
+            self._announce(self.CursorMoved(self, self.cursor_uid))
 
     def _get_sort_key(self, row: TableRow) -> SortKey:
         assert self.sorted_by is not None
@@ -328,7 +332,7 @@ class Grid(LineView, inherit_bindings=False):
         available = max(1, self._layout_width - self._gutter_width - RIGHT_MARGIN)
         placed, gap = layout_columns(self.columns, self._content_widths, available)
         if self.name_column is not None:
-            self.post_message(self.ColumnsChanged())
+            self._announce(self.ColumnsChanged())
         current = {column.index: column.width for column in self._placed_columns}
         still_fits = len(placed) == len(current) and all(p.width <= current.get(p.index, -1) for p in placed)
         if self._has_placed_rows and still_fits and not resized:
@@ -430,7 +434,7 @@ class Grid(LineView, inherit_bindings=False):
             self._refresh_row(self._cursor)
             self._cursor = line
             self._refresh_row(line)
-            self.post_message(self.CursorMoved(self, self.cursor_uid))
+            self._announce(self.CursorMoved(self, self.cursor_uid))
         body_height = max(1, self.size.height - 1)
         top = self.scroll_offset.y
         # Without force, Textual ignores a scroll until the next frame has added the scrollbar.
@@ -450,7 +454,7 @@ class Grid(LineView, inherit_bindings=False):
 
     def action_choose(self) -> None:
         if self._rows:
-            self.post_message(self.RowChosen(self, self.cursor_uid))
+            self._announce(self.RowChosen(self, self.cursor_uid))
 
     def action_sort(self, step: int) -> None:
         """Sort by the next visible column. After the last one, restore the original order."""
@@ -476,7 +480,7 @@ class Grid(LineView, inherit_bindings=False):
             self._strip_cache.pop(uid, None)
             if uid in self._line_by_uid:
                 self._refresh_row(self._line_by_uid[uid])
-        self.post_message(self.MarksChanged(self, marks))
+        self._announce(self.MarksChanged(self, marks))
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "copy_name":
