@@ -103,6 +103,20 @@ async def test_concurrent_change_is_merged_and_never_overwritten(
         await wait_until(lambda: memory.nodes["/app/one"].data == b"both", "the merged value")
 
 
+async def test_review_warns_of_broken_json_until_it_is_repaired(
+    world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    memory.commit_as_other_client(SetDataOp("/app/one", b'{"a": 1}', 0))
+    stub_editor(monkeypatch, lambda _: '{"a": 2', lambda text: text + "}")
+    async with open_znode_pane(world, make_shared_session(world, memory, tmp_path)) as (driver, pilot):
+        await driver.press(pilot, "down", "right", "right")
+        await pilot.press("E")
+        await wait_for_texts(driver, "was valid JSON", '+{"a": 2')
+        await pilot.press("e")
+        await wait_for_texts(driver, '+{"a": 2}')
+        assert "JSON" not in driver.read_screen()
+
+
 async def test_cancelling_diff_writes_nothing(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

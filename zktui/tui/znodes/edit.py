@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import shlex
 from collections.abc import Callable
@@ -29,6 +30,7 @@ from zktui.znodes.edit.undo import build_undo_edit
 from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
 from zktui.znodes.fetch import fetch_znode
 from zktui.znodes.formats.render import format_size
+from zktui.znodes.formats.syntax import find_broken_syntax_reason
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 from zktui.znodes.tree_model import get_basename
 
@@ -93,6 +95,8 @@ class ZnodeEditor:
             data = _from_editor_text(edited, as_hex=as_hex)
             if data is None:
                 warning = "Invalid hex: each byte needs two hex digits. Press e to edit."
+            elif reason := await asyncio.to_thread(find_broken_syntax_reason, original.data, data):
+                warning = f"{warning} {reason}".strip()
             title = (
                 Span("Edit ", Tone.STRONG),
                 f"{path} · v{original.stat.version} · {format_size(len(data or b''))}",
