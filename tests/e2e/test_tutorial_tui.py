@@ -66,7 +66,7 @@ def select_member_node(terminal: Terminal, member: str) -> str:
 def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
     """Change the `hold` option from "manual" to its last value, "leave cordoned"."""
     terminal.press("o")
-    terminal.wait_for_text("OPTION", "VALUE", "manual")
+    terminal.wait_for_text(re.compile(r"▸ ignore-daemonsets"), "manual")
 
     def get_selected_option() -> str:
         """Return the option under the cursor. The options list has the last cursor on the screen."""

@@ -135,6 +135,7 @@ def test_rollout_results(snapshot):
     results = {
         "done": done,
         "blocked": replace(blocked, cause=AbortCause.NOT_REJOINED, min_serving_uncertain=True),
+        "leader_restarted": replace(done, min_serving=0),
         "member_down": replace(blocked, cause=AbortCause.NOT_REJOINED, waivers=Waivers(overridden=(down,))),
         "taken_over": replace(
             done,

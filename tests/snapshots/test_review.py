@@ -47,6 +47,8 @@ async def test_ready(tmp_path, snapshot, names, size):
         assert await capture(wizard, ReviewScreen, *SELECT_FOUR, "enter") == snapshot(name="review")
         assert await capture(wizard, ReviewScreen, "v") == snapshot(name="unfolded")
         assert await capture(wizard, OptionsScreen, "v", "o") == snapshot(name="options")
+        await wizard.press("escape", "x")
+        assert await capture(wizard, OptionsScreen, "j", "space", *"ssh {node} sudo reboot") == snapshot(name="work")
 
 
 @on_every_cluster

@@ -44,6 +44,7 @@ SCENES = {
     "moving": (run_states.STATES["scheduled"], {}),
     "hold": (lambda: work_states.update_node(run_states.make_hold_run(), health=work_states.UNCHANGED), {}),
     "exec": (work_states.STATES["running"], {}),
+    "not-rebooting": (work_states.STATES["not-rebooting"], {}),
     "aborted": (run_states.STATES["aborted"], {}),
     "done": (run_states.STATES["done"], {}),
     "degraded": (run_states.STATES["degraded"], {0: DOWN}),

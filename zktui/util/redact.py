@@ -14,6 +14,18 @@ _SECRET_PATTERNS = (
     re.compile(r"""(?i)((?:password|passwd|secret|token|client-key-data|api[_-]?key)["']?\s*[:=]\s*)["'][^"']+["']"""),
 )
 """Each pattern keeps its first group. The last requires quotes, to keep a traceback's source lines readable."""
+_SHELL_WORD = r"""(?:'[^']*'|"(?!\$)[^"]*"|[^\s;&|<>()'"`$-][^\s;&|<>()'"`]*)"""
+_COMMAND_PATTERNS = tuple(
+    re.compile(f"({prefix}){_SHELL_WORD}")
+    for prefix in (
+        r"(?i:password|passwd|secret|token|api[_-]?key|access[_-]?key)=",
+        r"(?i:--[\w-]{0,20}(?:password|passwd|secret|token|api-key)) +",
+        r"\bsshpass +-p *",
+        r"\bipmitool\b[^;&|]{0,200}? -P *",
+        r"\bcurl\b[^;&|]{0,200}? (?:-u *|--user +)(?:[^\s:'\"]{1,64}:)?",
+    )
+)
+"""The usual ways to pass a secret on a command line. A value that comes from a variable or a command stays visible."""
 
 MIN_SECRET_LENGTH = 6
 """A shorter secret is not registered, because it could be an ordinary word."""
@@ -39,3 +51,11 @@ def redact_secrets(text: str) -> str:
     for pattern in _SECRET_PATTERNS:
         text = pattern.sub(rf"\g<1>{REDACTED}", text)
     return text
+
+
+def redact_command(command: str) -> str:
+    """Return a shell command without its secrets, which need no quotes there."""
+    command = redact_secrets(command)
+    for pattern in _COMMAND_PATTERNS:
+        command = pattern.sub(rf"\g<1>{REDACTED}", command)
+    return command

@@ -300,6 +300,18 @@ async def test_incident_event_jumps_to_log_lines_at_its_time(world: FakeWorld, t
         assert "fsync-ing" in read_lines(view)[0]
 
 
+async def test_enter_shows_a_line_whole(world: FakeWorld, session: Session) -> None:
+    async with open_log_pane(world, session, size=(60, 16)) as (driver, pilot):
+        words = [f"[b]{n}" for n in range(60)]
+        driver.write(0, " ".join(words) + " \x1b[2J", second=9)
+        await wait_until(lambda: len(driver.texts) == 7)
+        await pilot.press("enter")
+        page = pilot.app.screen.query_one(Page)
+        assert " ".join(read_lines(page)).split() == [*words, "␛[2J"]
+        await pilot.press("escape", "up", "enter")
+        assert pilot.app.screen.query_one(Page).text.strip() == "again zk-2"
+
+
 async def test_long_lines_are_wrapped(world: FakeWorld, session: Session) -> None:
     async with open_log_pane(world, session, size=(60, 16)) as (driver, pilot):
         long_text = " ".join(f"word{n}" for n in range(40))

@@ -133,15 +133,15 @@ async def test_letters_typed_into_filter_trigger_no_bindings(world: FakeWorld, s
 
 
 async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -> None:
-    async with open_log_pane(world, session, (111, 20)) as (driver, pilot):
+    async with open_log_pane(world, session, (125, 20)) as (driver, pilot):
         common_hints = ["level", "members", "one member", "health checks"]
-        assert driver.list_footer_hints() == ["pause", "filter", "search", *common_hints, "time", "raw"]
+        assert driver.list_footer_hints() == ["pause", "filter", "search", "whole line", *common_hints, "time", "raw"]
         await pilot.press("space", "slash")
         await pilot.pause()
         assert driver.list_footer_hints() == ["done", "cancel"]
         await pilot.press("x", "enter")
         await pilot.pause()
-        assert driver.list_footer_hints() == ["follow", "filter", "search", "clear filter", *common_hints]
+        assert driver.list_footer_hints() == ["follow", "filter", "search", "whole line", "clear filter", *common_hints]
         await pilot.press("s")
         await pilot.pause()
         assert driver.list_footer_hints() == ["select", "show or hide", "all", "done"]

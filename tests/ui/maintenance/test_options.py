@@ -16,7 +16,7 @@ from zktui.maintenance.model.run import (
     HoldKind,
     Options,
 )
-from zktui.tui.maintenance import options
+from zktui.tui.maintenance.option_editors import OPTION_EDITORS, OptionEditor
 from zktui.tui.maintenance.options import OptionsScreen
 from zktui.tui.maintenance.review import ReviewScreen
 
@@ -67,16 +67,16 @@ def test_every_documented_kubectl_drain_option_has_editor() -> None:
     table = (Path(__file__).parents[3] / "docs" / "verification" / "drain.md").read_text().splitlines()
     documented = {name for line in table if line.startswith("| ") for name in re.findall(r"`--([a-z-]+)", line)}
     assert {"pod-selector", "grace-period", "force"} <= documented
-    assert documented - {"plan"} <= {editor.name for editor in options.OPTION_EDITORS} | set(OPTIONS_WITHOUT_EDITOR)
+    assert documented - {"plan"} <= {editor.name for editor in OPTION_EDITORS} | set(OPTIONS_WITHOUT_EDITOR)
 
 
 def test_every_run_option_has_editor() -> None:
     names = {field.name.replace("_", "-") for field in fields(Options)}
-    assert names - {"acknowledged"} == {editor.name for editor in options.OPTION_EDITORS}
+    assert names - {"acknowledged"} == {editor.name for editor in OPTION_EDITORS}
 
 
-@pytest.mark.parametrize("editor", options.OPTION_EDITORS, ids=lambda editor: editor.name)
-def test_option_editor_formats_each_preset_distinctly(editor: options.OptionEditor) -> None:
+@pytest.mark.parametrize("editor", OPTION_EDITORS, ids=lambda editor: editor.name)
+def test_option_editor_formats_each_preset_distinctly(editor: OptionEditor) -> None:
     values = list(editor.list_presets(Options()))
     if editor.with_text is not None:
         text = "agents, capacity" if editor.field == "no_wait_for" else "tier=5"
@@ -93,6 +93,6 @@ async def test_summary_of_each_option_fits_a_small_terminal(tmp_path):
     async with start_wizard(tmp_path, size=SIZES[0]) as wizard:
         await wizard.press("enter", "o")
         await wizard.wait_for_screen(OptionsScreen)
-        for editor in options.OPTION_EDITORS:
+        for editor in OPTION_EDITORS:
             assert editor.summary in read_screen(wizard.pilot)
             await wizard.press("down")

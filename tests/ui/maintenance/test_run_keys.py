@@ -31,6 +31,7 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.table import Grid
 from zktui.tui.widgets.type_ahead import REPEAT_INTERVAL
+from zktui.util.short_names import ShortNames
 
 
 def open_run(folder, run, names=None, **options):
@@ -128,7 +129,7 @@ async def test_selected_node_is_shown_and_copied_in_full_and_the_cursor_follows_
 
 async def test_number_keys_zoom_panes_on_a_small_terminal(tmp_path):
     async with open_run(tmp_path, STATES["scheduled"]()) as wizard:
-        screen, overview = wizard.app.screen, ["steps", "budget", "now", "output"]
+        screen, overview = wizard.app.screen, ["now", "steps", "budget", "output"]
 
         def list_panes():
             return [pane.id for pane in screen.query("Page, Grid") if pane.region.area]
@@ -141,7 +142,7 @@ async def test_number_keys_zoom_panes_on_a_small_terminal(tmp_path):
         assert list_panes() == overview
         await wizard.press("4")
         await wizard.pilot.resize_terminal(140, 40)
-        await wizard.wait_until(lambda: list_panes() == [*overview, "journal"])
+        await wizard.wait_until(lambda: list_panes() == ["now", "steps", "budget", "journal", "output"])
 
 
 async def test_zoom_ends_when_the_run_needs_the_user(tmp_path):
@@ -255,3 +256,14 @@ async def test_read_without_a_response_times_out():
     activity = await pod_activity.read_activity(FakeEvents(None), world.logs, get_pod(world, 2), "zookeeper", None)
     assert activity.events.error
     assert not activity.events.is_denied
+
+
+def test_events_and_log_lines_are_in_time_order_and_start_with_the_run():
+    def make_feed(*entries):
+        return pod_activity.Feed(tuple(pod_activity.Entry(at, "INFO", text) for at, text in entries))
+
+    events = make_feed((400.0, "old probe"), (1000.0, "first"), (1004.0, "third"))
+    log = make_feed((999.0, "old line"), (1002.5, "second"), (1004.5, "fourth"))
+    activity = pod_activity.PodActivity(STATES["scheduled"]().node.pods[-1].pod, events, log)
+    rows = pod_activity.build_rows(activity, 1000.4, 80, 10, ShortNames())
+    assert [row.head.plain.split()[-1] for row in rows] == ["first", "second", "third", "fourth"]

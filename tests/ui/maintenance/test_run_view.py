@@ -13,17 +13,20 @@ from tests.ui.maintenance.run_states import STATES
 from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.options import NO_HOLD
+from zktui.maintenance.model.node_checks import CheckResult, CheckStatus, CheckWait
+from zktui.maintenance.model.options import NO_HOLD, NodeCheck
 from zktui.maintenance.model.run import RUN_ANNOTATION, GateName, Hold, HoldKind, NodeStep, Options, PodStep, RunStatus
 from zktui.tui.maintenance.panels.ensemble_state import ChipState, build_ensemble_state, merge_member_reports
 from zktui.tui.maintenance.panels.move_state import MoveStatus
 from zktui.tui.maintenance.panels.node_state import Status, StepKind
+from zktui.tui.maintenance.panels.node_table import format_steps
 from zktui.tui.maintenance.panels.run_view import NOTICE_SECONDS, Notice, identify_step
 from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.maintenance.panels.summary import build_move_row
 
 DOWN, LOOKING = ServerMode.UNREACHABLE, ServerMode.LOOKING
 CHECKS, CORDON, DRAIN, SYNC, WORK, HOLD, UNCORDON = StepKind
+CONTROL_PLANE, VOLUMES, AGENTS, CAPACITY, WORKLOADS = NodeCheck
 
 
 def get_steps(view, index=1):
@@ -171,7 +174,9 @@ async def test_notice_ends_with_its_step_or_after_a_few_seconds():
     ("options", "index", "kinds"),
     [
         (Options(), 0, [CORDON, HOLD, UNCORDON]),
-        (Options(), 1, [CHECKS, CORDON, DRAIN, SYNC, HOLD, UNCORDON]),
+        (Options(), 1, [CHECKS, CORDON, DRAIN, SYNC, HOLD, AGENTS, UNCORDON]),
+        (work_states.OPTIONS, 1, [CHECKS, CORDON, DRAIN, SYNC, VOLUMES, WORK, AGENTS, UNCORDON, WORKLOADS]),
+        (Options(no_wait_for=frozenset({AGENTS})), 1, [CHECKS, CORDON, DRAIN, SYNC, HOLD, UNCORDON]),
         (Options(hold=NO_HOLD), 1, [CHECKS, CORDON, DRAIN, SYNC, UNCORDON]),
         (work_states.OPTIONS, 0, [CORDON, WORK, UNCORDON]),
         (Options(hold=Hold(HoldKind.LEAVE)), 3, [CHECKS, CORDON, DRAIN, SYNC]),
@@ -180,6 +185,52 @@ async def test_notice_ends_with_its_step_or_after_a_few_seconds():
 async def test_only_steps_that_apply_are_listed(options, index, kinds):
     run = STATES["gates"]()
     assert list(get_steps(build_view(replace(run, plan=replace(run.plan, options=options))), index)) == kinds
+
+
+@pytest.mark.parametrize(
+    ("result", "status"),
+    [
+        (CheckStatus.PASSED, Status.DONE),
+        (CheckStatus.GAVE_UP, Status.WARNING),
+        (CheckStatus.OVERRIDDEN, Status.WARNING),
+        (CheckStatus.NOT_CHECKED, Status.WARNING),
+    ],
+)
+async def test_node_check_is_done_only_if_it_passed(result, status):
+    run = work_states.update_node(work_states.STATES["running"](), checks=(CheckResult(VOLUMES, result, ""),))
+    assert get_steps(build_view(run))[VOLUMES] is status
+
+
+async def test_node_check_from_before_a_resume_is_not_shown_as_passed_or_pending():
+    assert VOLUMES not in get_steps(build_view(work_states.STATES["held"]()))
+
+
+@pytest.mark.parametrize(
+    ("state", "check", "node", "following"),
+    [
+        ("hold", VOLUMES, "node-3", WORK),
+        ("hold", CONTROL_PLANE, "node-3", VOLUMES),
+        ("acquire", CONTROL_PLANE, "node-3", CHECKS),
+        ("uncordon", AGENTS, "node-3", UNCORDON),
+        ("acquire", WORKLOADS, "node-4", CHECKS),
+        ("acquire", CAPACITY, "node-4", CHECKS),
+    ],
+)
+async def test_awaited_node_check_is_the_only_active_step(state, check, node, following):
+    run = STATES[state]()
+    wait = CheckWait(check, node, str(check), "not yet", NOW)
+    steps = build_view(replace(run, plan=replace(run.plan, options=work_states.OPTIONS), check_wait=wait)).current.steps
+    (index,) = (index for index, step in enumerate(steps) if step.status is Status.ACTIVE)
+    assert (steps[index].kind, steps[index + 1].kind, steps[index + 1].status) == (check, following, Status.PENDING)
+
+
+@pytest.mark.parametrize("state", ["acquire", "scheduled", "hold", "uncordon"])
+async def test_line_of_steps_fits_and_keeps_the_active_step(state):
+    run = STATES[state]()
+    steps = build_view(replace(run, plan=replace(run.plan, options=work_states.OPTIONS))).current.steps
+    for width in range(30, 130):
+        line = "".join(span.text for span in format_steps(steps, width))
+        assert len(line) <= width and "▸" in line
 
 
 async def test_member_that_needs_the_uncordon_is_awaited_after_it():

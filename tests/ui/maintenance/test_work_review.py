@@ -18,7 +18,8 @@ from zktui.cli.handlers.plan_format import format_plan
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, HoldKind, OptionChanges, Options, Until
 from zktui.maintenance.model.run import RunStatus
 from zktui.tui.maintenance import unfinished, work_review
-from zktui.tui.maintenance.options import OptionsDraft, OptionsScreen
+from zktui.tui.maintenance.option_editors import OptionsDraft
+from zktui.tui.maintenance.options import OptionRow, OptionsScreen
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen
@@ -53,18 +54,19 @@ async def edit_work(wizard, *keys):
 
 async def test_default_hold_follows_exec_and_until(tmp_path):
     async with open_review(tmp_path) as wizard:
-        assert "Press x to run a command on each node" in read_screen(wizard.pilot)
+        assert "Press x to reboot or replace" in read_screen(wizard.pilot)
         expected = Options(exec=ExecCommand("up"), hold=NO_HOLD)
-        assert await edit_work(wizard, "space", *"up", "enter") == expected
+        assert await edit_work(wizard, *"jjj", "space", *"up", "enter") == expected
         expected = replace(expected, until=Until.REBOOTED, hold_timeout=90.0)
         assert await edit_work(wizard, "down", "space", "down", "9", "0") == expected
-        assert await edit_work(wizard, "space", "backspace", "backspace", "enter") == replace(expected, exec=None)
+        expected = replace(expected, exec=None)
+        assert await edit_work(wizard, *"jj", "space", "backspace", "backspace", "enter") == expected
         assert await edit_work(wizard, "down", "left") == Options(hold_timeout=90.0)
 
 
 async def test_chosen_manual_hold_survives_later_edits_and_reviews(tmp_path):
     async with open_review(tmp_path) as wizard:
-        assert await edit_work(wizard, "down", "space", "down", "down", "space") == Options(until=Until.REBOOTED)
+        assert await edit_work(wizard, *"jjjj", "space", *"jj", "space") == Options(until=Until.REBOOTED)
         await wizard.press("escape")
         await wizard.wait_for_screen(SelectNodesScreen)
         await wizard.press("enter")
@@ -105,11 +107,20 @@ async def test_confirmation_keeps_its_keys_in_view_with_a_command_that_wraps(tmp
 
 @pytest.mark.parametrize(("length", "listed"), [(10, 4), (100, 1), (5000, 1)])
 def test_confirmation_counts_the_nodes_that_it_cannot_list(length, listed):
-    options = Options(exec=ExecCommand("x" * length))
+    options = Options(exec=ExecCommand("x" * length + " {node}"))
     text = join_rows(work_review.build_dialog_rows(options, [f"n{n}" for n in range(50)]))
     assert text.count("x" * length) == listed
     assert f"{50 - listed} more nodes" in text
     assert "will not wait for a reboot" in text
+
+
+def test_identical_commands_are_shown_once():
+    options = Options(exec=ExecCommand("./patch-all"))
+    plan = run_states.make_plan(options)
+    dialog = join_rows(work_review.build_dialog_rows(options, [f"n{n}" for n in range(50)]))
+    for text in (format_plan(plan), format_plan(plan, explain=True), dialog):
+        assert text.count("./patch-all") == 1
+        assert "more node" not in text
 
 
 def test_plan_has_no_bare_exec_flag_and_hands_no_node_to_the_user():
@@ -120,11 +131,11 @@ def test_plan_has_no_bare_exec_flag_and_hands_no_node_to_the_user():
 
 async def test_served_session_has_no_exec_field(tmp_path):
     async with open_review(tmp_path, can_exec=False) as wizard:
-        assert "run a command" not in wizard.read_page("plan")
+        assert "with a command" not in wizard.read_page("plan")
         for key in "xo":
             await wizard.press(key)
             await wizard.wait_for_screen(OptionsScreen)
-            names = [row.uid for row in wizard.app.screen.query_one("#options").rows]
+            names = [row.subject.name for row in wizard.app.screen.query(OptionRow)]
             assert "until" in names
             assert "exec" not in names
             await wizard.press("escape")

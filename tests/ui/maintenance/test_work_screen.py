@@ -15,7 +15,7 @@ from tests.ui.maintenance.test_wizard import start_wizard
 from tests.ui.maintenance.work_states import REBOOTED, STATES, UNCHANGED
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_checks import CheckWait
-from zktui.maintenance.model.node_work import ExecOutput, NodeHealth, WorkChoice
+from zktui.maintenance.model.node_work import ExecOutput, NodeHealth, WaitKind, WorkChoice
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeRun, NodeStep, RunCommand
 from zktui.tui.app import ZktuiApp
@@ -65,7 +65,7 @@ async def test_check_wait_names_its_cause_and_continues_on_the_typed_node_name(t
         await show_run(wizard, replace(run, check_wait=wait))
         screen = read_screen(wizard.app)
         assert wait.subject in screen and wait.detail in screen
-        assert ("Continue without waiting" in screen) == is_overdue
+        assert ("Continue without waiting" in screen) == ("Continue" in wizard.enabled_hints) == is_overdue
         await wizard.press("c")
         await wizard.press(*"node-4", "enter")
         assert wizard.engine.commands == [
@@ -94,6 +94,58 @@ def test_heartbeat_is_not_unknown_before_its_first_read():
 async def test_node_stays_visible_during_the_heartbeat_check():
     run = replace(work_states.update_node(STATES["held"](), step=NodeStep.UNCORDON), awaiting_node="Waiting")
     assert "6.1.0-17 → 6.1.0-18" in read_details(run)
+
+
+@pytest.mark.parametrize("is_routine", [True, False])
+async def test_routine_heartbeat_wait_invites_no_override_but_takes_it(tmp_path, is_routine):
+    run = work_states.update_node(STATES["held"](), step=NodeStep.UNCORDON)
+    async with open_run(tmp_path, "held") as wizard:
+        await show_run(
+            wizard, replace(run, awaiting_node="Waiting for a kubelet heartbeat", is_wait_routine=is_routine)
+        )
+        screen = read_screen(wizard.pilot)
+        assert ("without waiting" in screen) == ("Override" in wizard.enabled_hints) == (not is_routine)
+        assert "heartbeat 1s ago" not in screen
+        await wizard.press("o")
+        await wizard.press(*"node-3", "enter")
+        assert wizard.engine.commands == [RunCommand(CommandKind.UNCORDON, confirmation="node-3", node="node-3")]
+
+
+async def test_heartbeat_after_a_reboot_invites_no_choice(tmp_path):
+    waiting = replace(STATES["waiting"]().node.work, wait_kind=WaitKind.HEARTBEAT)
+    async with open_run(tmp_path, "waiting") as wizard:
+        assert "c continue" in read_screen(wizard.pilot)
+        await show_run(wizard, work_states.make_run(waiting, REBOOTED))
+        assert not any(text in read_screen(wizard.pilot) for text in ("continue", "leave cordoned", "1s ago"))
+        await wizard.press("c")
+        assert isinstance(wizard.app.screen, ConfirmScreen)
+
+
+@pytest.mark.parametrize(("state", "is_shown"), [("cut-off", False), ("still-up", True), ("not-rebooting", True)])
+async def test_last_line_of_the_command_is_shown_while_the_node_stays_up(state, is_shown):
+    output = ExecOutput("node-3", 1, ("Connecting", "ssh: Could not resolve hostname", ""), 3)
+    assert ("Could not resolve hostname" in read_details(STATES[state](), output=output)) is is_shown
+    assert "resolve" not in read_details(STATES[state](), output=replace(output, node="node-4"))
+
+
+@pytest.mark.parametrize("size", [(60, 20), (80, 23), (100, 28), (160, 45)], ids=str)
+async def test_output_gets_the_space_and_the_allowed_disruptions_stay_visible(tmp_path, size):
+    async with open_run(tmp_path, "running") as wizard:
+        wizard.engine.exec_output = ExecOutput("node-3", 1, tuple(f"step {n}" for n in range(50)), 50)
+        await wizard.pilot.resize_terminal(*size)
+        await wizard.wait_until(lambda: read_screen(wizard.pilot).count("step ") >= min(9, size[1] - 14))
+        for key in "2345":
+            screen = read_screen(wizard.pilot)
+            assert "PDB allows 1" in screen or " 1  disruption allowed" in screen or " 1  allowed" in screen
+            await wizard.press(key)
+            assert wizard.app.focused.region.area
+
+
+async def test_nodes_get_their_place_and_the_focus_back_after_the_command(tmp_path):
+    async with open_run(tmp_path, "running") as wizard:
+        assert wizard.app.focused.id == "output"
+        await show_run(wizard, STATES["held"]())
+        assert wizard.app.focused.id == "steps" and "2 Nodes" in read_screen(wizard.pilot)
 
 
 def list_steps(run):

@@ -13,6 +13,7 @@ from zktui.maintenance.model.node_work import (
     ExecStatus,
     NodeHealth,
     NodeWork,
+    WaitKind,
     WorkChoice,
     WorkOutcome,
 )
@@ -54,6 +55,10 @@ def make_unknown_run():
     return make_run(work, options=replace(OPTIONS, until=None))
 
 
+def make_cut_off_run(kind=WaitKind.ORDINARY, waiting_for=AWAITING_REBOOT):
+    return make_run(make_work(ExecStatus.FAILED, 255, waiting_for=waiting_for, choices=ALL_CHOICES, wait_kind=kind))
+
+
 def make_held_run():
     work = make_work(ExecStatus.SUCCEEDED, 0, outcome=WorkOutcome.COMPLETED)
     run = make_run(work, REBOOTED, replace(OPTIONS, hold=Hold()))
@@ -78,7 +83,9 @@ STATES = {
     "waiting": lambda: make_run(
         make_work(ExecStatus.SUCCEEDED, 0, waiting_for=AWAITING_REBOOT, choices=ALL_CHOICES[1:])
     ),
-    "cut-off": lambda: make_run(make_work(ExecStatus.FAILED, 255, waiting_for=AWAITING_REBOOT, choices=ALL_CHOICES)),
+    "cut-off": make_cut_off_run,
+    "still-up": lambda: make_cut_off_run(WaitKind.STILL_UP),
+    "not-rebooting": lambda: make_cut_off_run(WaitKind.NOT_REBOOTING, "node-3 is still up, with the same boot ID"),
     "failed": make_failed_run,
     "failed-without-until": lambda: make_failed_run(replace(OPTIONS, until=None)),
     "failed-paused": lambda: replace(make_failed_run(), status=RunStatus.PAUSED),

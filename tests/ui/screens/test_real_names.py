@@ -12,6 +12,7 @@ from tests.ui.ensemble.states import DOWN, LOOKING, make_session, make_world, op
 from tests.ui.fakes import make_node
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.pane_app import make_log_line, read_lines
+from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.absences import FIRST_LOOKUP_DELAY
 from zktui.tui.app import ZktuiApp
@@ -46,6 +47,20 @@ async def test_selected_name_is_shown_in_full_and_can_be_copied(tmp_path, size):
             region = pilot.app.focused.parent.content_region
             lines = read_screen(pilot).splitlines()[region.y : region.bottom]
             assert name in "".join(line[region.x : region.right].strip() for line in lines)
+
+
+async def test_spare_width_goes_to_the_names(tmp_path):
+    async with open_state("healthy", EKS, (160, 45), tmp_path) as pilot:
+        header, row = read_screen(pilot).splitlines()[2:4]
+    assert row.count(f"{ENSEMBLE}-0") == 2 and "AGE ID" in header
+
+
+async def test_key_for_editing_a_znode_is_shown_on_a_small_terminal(tmp_path):
+    session = make_shared_session(make_world("healthy", EKS), FakeSharedClient(), tmp_path)
+    async with ZktuiApp(session).run_test(size=SMALL) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("3")
+        await wait_until(pilot, lambda: "E edit" in read_screen(pilot).splitlines()[-1])
 
 
 async def test_contexts_stay_distinct_in_a_narrow_picker(tmp_path):

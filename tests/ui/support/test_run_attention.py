@@ -33,6 +33,7 @@ def count_rings(*runs):
         WORK["failed"](),
         WORK["unknown"](),
         WORK["held"](),
+        WORK["not-rebooting"](),
     ],
 )
 def test_rings_once_and_is_armed_again(run):
@@ -42,7 +43,9 @@ def test_rings_once_and_is_armed_again(run):
 def test_stays_silent_while_the_run_needs_nobody():
     timed = replace(PLAIN["hold"](), plan=run_states.make_plan(Options(hold=Hold(HoldKind.SECONDS, 60.0))))
     runs = [PLAIN[name]() for name in ("gates", "waiting", "paused", "aborting", "aborted", "done")]
-    assert not any(count_rings(*runs, timed, WORK["running"](), WORK["waiting"](), WORK["cut-off"]()))
+    assert not any(
+        count_rings(*runs, timed, WORK["running"](), WORK["waiting"](), WORK["cut-off"](), WORK["still-up"]())
+    )
 
 
 def test_rings_for_a_retry_that_failed_between_two_updates():

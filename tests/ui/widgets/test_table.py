@@ -68,6 +68,12 @@ def test_column_grows_beyond_max_width_only_into_spare_cells() -> None:
     assert [p.width for p in placed] == [10, 5, 8]
 
 
+@pytest.mark.parametrize(("status", "widths"), [(5, [22, 5]), (15, [12, 15])])
+def test_cut_name_takes_the_cells_that_another_column_does_not_use(status, widths):
+    placed, _ = layout_columns((Column("NAME", 6, 10), Column("READY", 15, 22)), (22, status), 29)
+    assert [p.width for p in placed] == widths
+
+
 def test_required_column_is_truncated_if_it_does_not_fit() -> None:
     placed, _ = layout_columns((NAME_COLUMN,), (10,), 6)
     assert [p.width for p in placed] == [6]

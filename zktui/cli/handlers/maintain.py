@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+import sys
 from typing import Literal
 
 from msgspec import Struct
@@ -28,6 +30,7 @@ from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.session import Session
+from zktui.util import terminal
 from zktui.util.errors import (
     EXIT_BLOCKED,
     EXIT_FAILED,
@@ -141,7 +144,8 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
 
 def _print_plan(plan: Plan, request: MaintainRequest) -> None:
     if request.output == "text":
-        echo(format_plan(plan, explain=request.explain))
+        width = shutil.get_terminal_size().columns if sys.stdout.isatty() and not terminal.is_plain() else None
+        echo(format_plan(plan, explain=request.explain, width=width))
     elif request.output == "json":
         echo_json(plan_to_json(plan), indent=2)
     else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.run import Finding, Gate, JsonValue, NodePlan, Options, Plan, PlanStep, PodDrainVerdict
 from zktui.maintenance.state.journal_metadata import client_impact_to_json
-from zktui.util.redact import redact_secrets
+from zktui.util.redact import redact_command
 
 JsonObject = dict[str, JsonValue]
 
@@ -41,7 +41,7 @@ def _node_to_json(node: NodePlan, options: Options) -> JsonObject:
         "uid": node.uid,
         "unschedulable": node.was_cordoned,
         "cordonsAhead": list(node.cordon_ahead),
-        "exec": redact_secrets(options.exec.render(node.name)) if options.exec is not None else None,
+        "exec": redact_command(options.exec.render(node.name)) if options.exec is not None else None,
         "members": None
         if not node.members and not node.has_known_pods
         else [

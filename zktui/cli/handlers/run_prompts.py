@@ -10,7 +10,7 @@ from zktui.cli.handlers.console import discard_pending_input, is_interactive, re
 from zktui.cli.handlers.output import echo, warn
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_checks import CheckWait
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Run, RunCommand, RunStatus
 from zktui.util.text import format_duration, sanitize
 
@@ -25,6 +25,7 @@ class RunPrompt(Struct, frozen=True):
     """A question, and the command that each answer sends. The answer "" stands for any line."""
 
     text: str
+    """Empty during a routine wait, when the answers work but are not offered."""
     answers: dict[str, RunCommand]
     fallback: RunCommand | None = None
     """The command to send if there is no terminal. Without one, the run keeps waiting."""
@@ -48,7 +49,7 @@ def find_prompt(run: Run) -> RunPrompt | None:
         text = f"{name} is ready for maintenance. Press Enter to uncordon: "
         return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
-        text = f"To uncordon {name} without waiting, type its name: "
+        text = "" if run.is_wait_routine else f"To uncordon {name} without waiting, type its name: "
         return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
     return None
 
@@ -71,8 +72,11 @@ def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
     answers = {choice.value: RunCommand(CommandKind.CHOOSE, node=name, choice=choice) for choice in work.choices}
     lines = (f"  {choice.value:<10}{_CHOICE_TEXTS[choice]}" for choice in work.choices)
     menu = (*lines, "Type your choice, or press Ctrl-C to abort: ")
+    if work.wait_kind is WaitKind.HEARTBEAT:
+        return RunPrompt("", answers)
     if not work.problem:
         text = f"The command for {name} did not report success. This is normal if its connection was cut."
+        text = f"{work.waiting_for}." if work.wait_kind is WaitKind.NOT_REBOOTING else text
         return RunPrompt(f"{text} Still waiting. You can also choose:", answers, menu=menu)
     stop = RunCommand(CommandKind.CHOOSE, node=name, choice=WorkChoice.STOP)
     return RunPrompt(f"{work.problem}. {name} stays cordoned until you choose:", answers, stop, menu)
@@ -86,10 +90,14 @@ async def prompt_user(engine: Engine) -> None:
         while True:
             await asyncio.sleep(0)  # The journal's new lines are printed first.
             if (prompt := find_prompt(engine.run)) != shown:
+                # An answer that is being typed stays valid when only its hint appears.
+                keeps_input = bool(shown and prompt and not shown.text and shown.answers == prompt.answers)
                 shown = prompt
                 if reader is not None:
                     reader.cancel()
                     await asyncio.wait({reader})
+                if prompt is not None and not keeps_input and is_interactive():
+                    discard_pending_input()
                 reader = group.create_task(_ask(engine, prompt)) if prompt is not None else None
             await changed.wait()
             changed.clear()
@@ -108,7 +116,6 @@ async def _ask(engine: Engine, prompt: RunPrompt) -> None:
 
 async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
     """Ask until the prompt no longer applies or the input ends."""
-    discard_pending_input()
     while find_prompt(engine.run) == prompt:
         if prompt.text:
             echo("\n".join(("", sanitize(prompt.text), *prompt.menu)))

@@ -13,9 +13,6 @@ from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import PauseReason, StepContext
 from zktui.util.text import format_count
 
-ELECTIONS_CODE = "elections"
-"""The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""
-
 
 def find_excess_elections(ctx: StepContext) -> PauseReason | None:
     """Return a pause reason if the run now needs more elections than planned, else None.

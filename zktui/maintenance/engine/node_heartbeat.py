@@ -19,6 +19,8 @@ from zktui.util.text import format_duration
 
 UNREADABLE_TIMEOUT = 15.0
 """Seconds for which failed reads of the Lease are retried before the Ready condition alone decides."""
+RENEWAL_INTERVAL, RENEWAL_MARGIN = 10.0, 5.0
+"""The seconds between a kubelet's renewals, and those by which a routine wait for them may be longer."""
 
 
 def find_node_to_watch(state: MachineState) -> str:
@@ -50,6 +52,10 @@ def count_renewals_since(ctx: StepContext, since: float) -> int | None:
         _count_renewal(ctx, since)
     heartbeat = ctx.state.heartbeat
     return None if heartbeat.unavailable else heartbeat.renewals
+
+
+def is_renewal_overdue(waited: float, renewals: int = 1) -> bool:
+    return waited >= renewals * RENEWAL_INTERVAL + RENEWAL_MARGIN
 
 
 def track_heartbeat(ctx: StepContext) -> None:
@@ -105,7 +111,8 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
     reason = _waiting_reason(ctx, node)
     if reason and reason != ctx.run.awaiting_node:
         ctx.note("awaiting-node", reason)
-    ctx.update_run(awaiting_node=reason)
+    is_overdue = is_renewal_overdue(ctx.get_wait_time(node.name), max(1, _get_required_renewals(ctx)))
+    ctx.update_run(awaiting_node=reason, is_wait_routine=node.ready is True and not is_overdue)
     if not reason:
         return False
     ctx.set_message(reason)

@@ -28,6 +28,7 @@ from zktui.maintenance.engine.pod_list import PodListing, list_pods
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
+from zktui.maintenance.model.options import ELECTIONS_CODE
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     Gate,
@@ -140,7 +141,7 @@ def _pause_for_elections(ctx: StepContext) -> bool:
     reason = election_budget.find_excess_elections(ctx)
     if reason is None or not ctx.mark_reported(reason):
         return False
-    if election_budget.ELECTIONS_CODE in ctx.run.plan.options.acknowledged:
+    if ELECTIONS_CODE in ctx.run.plan.options.acknowledged:
         ctx.note("elections-accepted", f"{reason.text}. Accepted in advance")
         return False
     pause_run(ctx, reason, "Resume to accept this")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice, WorkOutcome
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, is_node_gone
@@ -41,14 +41,25 @@ def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
     elif problem := _find_problem(ctx, work):
         _ask_user(ctx, problem)
     elif reason := until.find_unmet_reason(ctx, work):
-        # The boot ID must be in the Lease before the run announces that it is waiting for a reboot.
-        _wait(ctx, reason, _list_choices(ctx, work), journal=not has_leases or lease_renewal.store_progress(ctx))
+        _wait_for_condition(ctx, work, reason, has_leases=has_leases)
     elif work.failure_accepted and ctx.run.plan.options.until is None:
         finish_work(ctx, WorkOutcome.OVERRIDDEN)
     elif work.result.status is ExecStatus.NOT_STARTED and ctx.run.plan.options.exec is not None:
         finish_work(ctx, WorkOutcome.NODE_GONE)
     else:
         finish_work(ctx, WorkOutcome.COMPLETED)
+
+
+def _wait_for_condition(ctx: StepContext, work: NodeWork, reason: str, *, has_leases: bool) -> None:
+    key = f"{ctx.node.name} until {work.attempts}"
+    if key not in ctx.state.wait_started:
+        ctx.start_wait(key)
+    kind = until.classify_wait(ctx, work, ctx.get_wait_time(key))
+    if kind is WaitKind.NOT_REBOOTING:
+        reason = f"{ctx.node.name} is still up, with the same boot ID. Its command may not have reached it"
+    # The boot ID must be in the Lease before the run announces that it is waiting for a reboot.
+    journal = not has_leases or lease_renewal.store_progress(ctx)
+    _wait(ctx, reason, _list_choices(ctx, work), journal=journal, kind=kind)
 
 
 def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
@@ -107,18 +118,25 @@ def _ask_user(ctx: StepContext, problem: str) -> None:
     """Wait for the user's choice, without a timeout."""
     if problem not in (ctx.work.problem, exec_steps.describe_result(ctx.node.name, ctx.work.result)):
         ctx.note("work-problem", problem)  # the command's result is already in the journal
-    ctx.update_work(problem=problem, waiting_for="", choices=_list_choices(ctx, ctx.work))
+    ctx.update_work(problem=problem, waiting_for="", choices=_list_choices(ctx, ctx.work), wait_kind=WaitKind.ORDINARY)
     ctx.set_message(problem)
 
 
-def _wait(ctx: StepContext, reason: str, choices: tuple[WorkChoice, ...] = (), *, journal: bool = True) -> None:
+def _wait(
+    ctx: StepContext,
+    reason: str,
+    choices: tuple[WorkChoice, ...] = (),
+    *,
+    journal: bool = True,
+    kind: WaitKind = WaitKind.ORDINARY,
+) -> None:
     """Wait for the command or for --until, and fail the run once --hold-timeout has passed."""
     # A detail in parentheses can change with every snapshot.
     summary = reason.partition(" (")[0]
     if journal and summary != ctx.state.journaled_wait:
         ctx.update(journaled_wait=summary)
         ctx.record("work", reason)
-    ctx.update_work(problem="", waiting_for=reason, choices=choices)
+    ctx.update_work(problem="", waiting_for=reason, choices=choices, wait_kind=kind)
     ctx.set_message(reason)
     limit = ctx.run.plan.options.hold_timeout
     if 0 < limit <= ctx.get_wait_time(_get_wait_key(ctx)) and ctx.state.pending_effect is None:
@@ -180,5 +198,6 @@ def _carry_out_choice(ctx: StepContext, work: NodeWork, choice: WorkChoice) -> N
     else:
         is_retry = choice is WorkChoice.RETRY
         ctx.update_work(retry_requested=is_retry, failure_accepted=not is_retry, problem="", choices=())
+        ctx.update_work(wait_kind=WaitKind.ORDINARY)
         ctx.start_wait(_get_wait_key(ctx))
         ctx.set_message(f"{'Retrying' if is_retry else 'Continuing after'} the command for {ctx.node.name}")

@@ -76,7 +76,9 @@ def _record_leaders(ctx: StepContext, causes: Mapping[EnsembleKey, str]) -> None
         leaders[ensemble.key] = leader.pod
         if old is not None:
             epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
-            text = ctx.label_ensemble(ensemble, f"Leader changed: {old.name} → {leader.pod.name}{epoch}")
+            previous, name = ctx.name_pod(old), ctx.name_pod(leader.pod)
+            change = f"Leader re-elected: {name}" if name == previous else f"Leader changed: {previous} → {name}"
+            text = ctx.label_ensemble(ensemble, f"{change}{epoch}")
             if update := causes[ensemble.key]:
                 text += f", because of the rolling update of {update}"
                 add_unplanned(ctx, UnplannedEvent(UnplannedKind.UPDATE, update, count=1))

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.engine.node_heartbeat import count_renewals_since
-from zktui.maintenance.model.node_work import NodeWork
+from zktui.maintenance.engine.node_heartbeat import count_renewals_since, is_renewal_overdue
+from zktui.maintenance.model.node_work import LATE_HEARTBEAT_AGE, SSH_DISCONNECT_CODE, NodeWork, WaitKind
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import find_successors
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node, is_node_gone
+
+SHUTDOWN_SECONDS = 60.0
+"""Seconds after its command within which a node that reboots has usually stopped its heartbeats."""
 
 
 def has_taken_effect(ctx: StepContext, work: NodeWork) -> bool:
@@ -49,6 +52,21 @@ def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
     if node.ready is not True:
         return f"{name} has rebooted. Waiting for it to become Ready"
     return f"{name} has rebooted. Waiting for a heartbeat from its kubelet" if renewals == 0 else ""
+
+
+def classify_wait(ctx: StepContext, work: NodeWork, since_command: float) -> WaitKind:
+    """Judge the wait for an unmet --until. `since_command` is the number of seconds since the command ended."""
+    health, seen = ctx.node.health, ctx.state.reboot_seen
+    if ctx.run.plan.options.until is not Until.REBOOTED or health is None or health.read_error or not health.ready:
+        return WaitKind.ORDINARY
+    if has_taken_effect(ctx, work):
+        return WaitKind.ORDINARY if seen is None or is_renewal_overdue(ctx.now - seen[1]) else WaitKind.HEARTBEAT
+    age = since_command if health.heartbeat_at is None else ctx.now - health.heartbeat_at
+    # Without a readable Lease, the Ready condition decides. A node that is off loses it within a minute.
+    is_silent = age >= LATE_HEARTBEAT_AGE and (health.heartbeat_at is not None or bool(ctx.snapshot.node_lease.value))
+    if work.result.exit_code != SSH_DISCONNECT_CODE or is_silent:
+        return WaitKind.ORDINARY
+    return WaitKind.STILL_UP if since_command < SHUTDOWN_SECONDS else WaitKind.NOT_REBOOTING
 
 
 def _list_displaced(state: MachineState) -> list[PodRun]:

@@ -11,6 +11,8 @@ from zktui.maintenance.model.options import Options, Until
 
 SSH_DISCONNECT_CODE = 255
 """The exit code of ssh when its connection fails or is cut off, as by a reboot."""
+LATE_HEARTBEAT_AGE = 20.0
+"""The age in seconds from which a heartbeat is late. A kubelet sends one every 10 s."""
 
 
 class ExecStatus(enum.StrEnum):
@@ -54,6 +56,18 @@ class WorkOutcome(enum.StrEnum):
     """The node was deleted before the command could start."""
 
 
+class WaitKind(enum.Enum):
+    """How a wait for --until looks. This decides what the user is told, and nothing else."""
+
+    ORDINARY = enum.auto()
+    HEARTBEAT = enum.auto()
+    """The node is back, and only its next heartbeat is awaited, which is not overdue."""
+    STILL_UP = enum.auto()
+    """The command exited with `SSH_DISCONNECT_CODE`, but the node has the same boot ID and still sends heartbeats."""
+    NOT_REBOOTING = enum.auto()
+    """The node has been `STILL_UP` for longer than a shutdown usually takes, so ssh may never have reached it."""
+
+
 class NodeWork(Struct, frozen=True):
     """The progress of --exec and --until on one node. Both are part of the HOLD step, and precede the hold itself."""
 
@@ -76,6 +90,7 @@ class NodeWork(Struct, frozen=True):
     """A sentence on why the work cannot go on without the user's choice, or "" if it can."""
     choices: tuple[WorkChoice, ...] = ()
     """What the user can do now. Without a `problem`, the work also goes on by itself."""
+    wait_kind: WaitKind = WaitKind.ORDINARY
 
     @property
     def is_running(self) -> bool:

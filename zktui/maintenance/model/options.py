@@ -12,6 +12,9 @@ import shlex
 from msgspec import Struct
 from msgspec.structs import replace
 
+ELECTIONS_CODE = "elections"
+"""The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""
+
 
 class HoldKind(enum.StrEnum):
     ASK = "ask"

@@ -295,6 +295,8 @@ class Run(Struct, frozen=True):
     """The number of further voters that can be lost without losing quorum. Negative without quorum, None if unknown."""
     awaiting_node: str = ""
     """Why the current node cannot be uncordoned yet after its hold, as a sentence. Empty if nothing is awaited."""
+    is_wait_routine: bool = False
+    """Whether `awaiting_node` is only about a heartbeat that is not overdue. The user is then offered no override."""
     check_wait: CheckWait | None = None
     release_locked: bool = False
     """Whether an uncordon of the held node is ignored for now, because the previous node was only just released."""

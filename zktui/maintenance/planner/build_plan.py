@@ -174,7 +174,7 @@ def _describe_savings(
     saved = [
         format_count(number, noun) for number, noun in ((moves, "eviction"), (elections, "election")) if number > 0
     ]
-    return f"This order saves up to {' and '.join(saved)} compared with the order given" if saved else ""
+    return f"This order saves up to {' and '.join(saved)} over the order given" if saved else ""
 
 
 @dataclass(slots=True)

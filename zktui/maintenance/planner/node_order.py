@@ -79,7 +79,8 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
         reasons.append(f"Leader {pod_names} ({name}) first: {reason}")
     if len(order) > 1 and any(leader_counts[name] and name not in blocking_nodes for name in order):
         if sum(leader_counts.values()) == 1:
-            reasons.append("Leader last, so there is only one election")
+            leader_name = next(p.name for name in order for p in members[name] if p.uid in leaders)
+            reasons.append(f"Leader {leader_name} last, so there is only one election")
         else:
             reasons.append("Leaders as late as possible, to minimize elections")
     return NodeOrder(order, tuple(reasons))

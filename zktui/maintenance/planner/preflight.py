@@ -24,6 +24,7 @@ from zktui.util.text import format_count, format_duration, summarize_names
 
 SNAPSHOT_BYTES_PER_SECOND = 20_000_000
 """The assumed rate at which a member receives a snapshot from the leader, for a slow network and disk."""
+PROTECTION_CODE = "autoscaler-protection"
 _CONFIRM_REMEDY = "type the pod's name when the run asks for confirmation"
 
 
@@ -76,7 +77,7 @@ def check_autoscalers(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], 
     is_exposed = not options.protects_nodes and options.until is not Until.REPLACED
     remedy = "use --keep-node to protect drained nodes" if is_exposed else ""
     if notes:
-        code = "candidate" if candidates else "autoscaler-protection"
+        code = "candidate" if candidates else PROTECTION_CODE
         yield Finding(FindingLevel.INFO, ". ".join(notes), remedy, code, remedy_kind=RemedyKind.OPTION)
 
 

@@ -15,7 +15,7 @@ from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, OUTAGE_
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.report.quorum_section import build_quorum_section
 from zktui.maintenance.report.repeats import group_repeats, mask_durations
-from zktui.maintenance.state.journal_metadata import format_option_flags, parse_context, to_connection_flags
+from zktui.maintenance.state.journal_metadata import format_given_flags, parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
 from zktui.maintenance.state.next_steps import list_next_steps
 from zktui.util.document import (
@@ -163,8 +163,8 @@ def _iter_plan_paragraphs(report: RunReport) -> Iterator[Paragraph]:
     for text in filter(None, (*get_strings(plan, "reasons"), get_string(plan, "saves"))):
         yield Paragraph(text, BULLET)
     options = plan.get("options")
-    if isinstance(options, Mapping) and options:
-        yield Paragraph(f"Options: {' '.join(format_option_flags(options))}", BULLET)
+    if isinstance(options, Mapping) and (flags := format_given_flags(options)):
+        yield Paragraph(f"Options: {' '.join(flags)}", BULLET)
     for finding in get_objects(plan, "findings"):
         yield Paragraph(get_string(finding, "text"), BULLET if get_string(finding, "level") == "info" else WARNING)
 

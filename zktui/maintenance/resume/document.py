@@ -28,7 +28,7 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.redact import redact_secrets
+from zktui.util.redact import redact_command
 from zktui.util.text import format_age, format_datetime, format_duration, join_names, summarize_names
 
 SILENCE_SECONDS = 1.5 * RENEW_INTERVAL
@@ -253,7 +253,7 @@ def _iter_work_rows(options: Options) -> Iterator[tuple[str, Text]]:
     if options.exec is not None:
         yield (
             "Command",
-            redact_secrets(options.exec.template) or Styled("not stored on this machine", TextStyle.WARNING),
+            redact_command(options.exec.template) or Styled("not stored on this machine", TextStyle.WARNING),
         )
     if options.until is not None:
         yield "Wait until", options.until.value

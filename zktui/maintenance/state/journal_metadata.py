@@ -11,11 +11,14 @@ from urllib.parse import urlsplit
 
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
-from zktui.core.kube.unstructured import get_string
+from zktui.core.kube.unstructured import get_string, get_strings
 from zktui.maintenance.model.client_impact import ClientImpact
-from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD, ExecCommand, Until
+from zktui.maintenance.model.options import ELECTIONS_CODE, OPTION_SPECS_BY_FIELD, ExecCommand, HoldKind, Until
 from zktui.maintenance.model.run import Finding, Hold, JournalEvent, JsonValue, Options, Plan
+from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.run_state import MachineState
+
+_IMPLIED_BY_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE})
 
 
 def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
@@ -90,6 +93,21 @@ def format_option_flags(options: Mapping[str, JsonValue]) -> list[str]:
             texts = [text.replace(" ", "") if key == "hold" else text for text in texts]
             flags += [f"{flag}={shlex.quote(text)}" for text in texts]
     return flags
+
+
+def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
+    """Convert the result of `options_to_json` to flags, without the values that other flags imply.
+
+    A journal does not record --yes. Its two acknowledgments stand for it.
+    """
+    given, codes = dict(options), get_strings(options, "acknowledged")
+    is_yes = _IMPLIED_BY_YES.issubset(codes)
+    if is_yes:
+        given["acknowledged"] = [code for code in codes if code not in _IMPLIED_BY_YES]
+    if is_yes or "exec" in given or "until" in given:
+        hold = given.pop("hold", HoldKind.ASK.value)
+        given |= {} if hold == "0 s" else {"hold": hold}
+    return format_option_flags({"yes": True} | given if is_yes else given)
 
 
 def _list_unique_findings(plan: Plan) -> tuple[Finding, ...]:

@@ -254,8 +254,7 @@ def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
     yield "Duration", format_duration(result.seconds)
     if result.min_serving is not None and result.changed:
         yield "Elections", f"{result.elections}{' so far' if takeover is not None and not takeover.finished else ''}"
-        voters = format_count(result.min_serving, "voter")
-        yield "Minimum up", f"{voters} confirmed (some were unreachable)" if result.min_serving_uncertain else voters
+        yield "Minimum up", _describe_minimum(result.min_serving, result)
     if (sessions := result.sessions) is not None:
         yield "Sessions expired", sessions.describe_expired()
         yield "Ephemeral znodes", sessions.describe_ephemerals()
@@ -266,6 +265,13 @@ def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
         yield "Last seen", takeover.quorum
         if result.manager:
             yield "Managed by", result.manager
+
+
+def _describe_minimum(serving: int, result: RolloutResult) -> str:
+    voters = format_count(serving, "voter") if serving else "0 voters"
+    if result.min_serving_uncertain:
+        return f"{voters} confirmed (some were unreachable)"
+    return f"{voters} (none serves during an election)" if not serving and result.elections else voters
 
 
 def build_next_steps(steps: Iterable[tuple[str, str]]) -> Section:

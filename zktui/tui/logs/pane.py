@@ -18,6 +18,7 @@ from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.backfill_export import BackfillExportMixin, RunOpener
+from zktui.tui.logs.line_screen import LogLineScreen
 from zktui.tui.logs.markers import MarkerTracker
 from zktui.tui.logs.member_filter import MIN_LABEL_WIDTH, MemberBar
 from zktui.tui.logs.view import LogView
@@ -51,6 +52,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("space,f", "follow", "Follow", key_display="space"),
         Binding("slash", "filter", "Filter", key_display="/"),
         Binding("ctrl+f", "find", "Search"),
+        Binding("enter", "open_run", "Run report"),
+        Binding("enter", "show_line", "Whole line"),
         Binding("n", "go_to_match(1)", "Next match"),
         Binding("N", "go_to_match(-1)", "Previous match"),
         Binding("escape", "end_search", "End search"),
@@ -69,7 +72,6 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("i", "incident", "Incident", show=False),
         Binding("y", "copy", "Copy", show=False),
         Binding("w", "save", "Save", show=False),
-        Binding("enter", "open_run", "Run report"),
         Binding("tab", "toggle_save_all", "Filtered/all"),
     ]
     ERROR_SUBJECT = "The log"
@@ -244,8 +246,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
                 return self._log_view.follow
             case "follow":
                 return not self._log_view.follow
-            case "open_run":
-                return bool(self._run_id_at_cursor) and isinstance(self.screen, RunOpener)
+            case "open_run" | "show_line":
+                return self._can_open_run == (action == "open_run")
             case "go_to_match" | "end_search":
                 return self._log_view.search_query is not None
             case "clear_selection":
@@ -258,6 +260,20 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
                 )
             case _:
                 return True
+
+    @property
+    def _can_open_run(self) -> bool:
+        return bool(self._run_id_at_cursor) and isinstance(self.screen, RunOpener)
+
+    def action_show_line(self) -> None:
+        """Show the line under the cursor. Without a cursor, put one on the last visible line."""
+        view = self._log_view
+        lines = view.get_selected_lines()
+        if self._can_open_run:
+            self.action_open_run()
+        elif lines:
+            is_first = view.selected_range is not None and view.cursor == view.selected_range[0]
+            get_app(self).push_screen(LogLineScreen(lines[0 if is_first else -1]))
 
     def action_pause(self) -> None:
         self._log_view.set_follow(False)

@@ -89,7 +89,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
         for index, stage in enumerate(STAGES if self.STAGE is not None else ()):
             is_current = index == self.STAGE
             if is_current or not self.is_narrow:
-                stages.append(Span(f"{index + 1} {stage} ", Tone.STRONG if is_current else Tone.DIM))
+                stages.append(Span(f"{stage} ", Tone.STRONG if is_current else Tone.DIM))
                 stages.append(Span("› " if index < len(STAGES) - 1 and not self.is_narrow else "", Tone.DIM))
         if (title := (*stages, *spans)) != self._title_spans:
             self._title_spans = title

@@ -1,242 +1,31 @@
-"""The editor for a maintenance's options, which have the names of `kubectl drain` flags where those exist."""
+"""The form for a maintenance's options."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
-from msgspec import Struct
-from msgspec.structs import replace
+from textual import events
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Vertical
+from textual.containers import Horizontal, Vertical, VerticalScroll
+from textual.content import Content
 from textual.screen import ModalScreen
+from textual.strip import Strip
 from textual.widgets import Static
 
-from zktui.core.kube.labels import parse_selector
-from zktui.maintenance.model.options import (
-    NO_HOLD,
-    OPTION_SPECS_BY_FIELD,
-    ExecCommand,
-    Hold,
-    HoldKind,
-    NodeCheck,
-    Options,
-    Until,
-)
-from zktui.maintenance.planner.document.overview import format_hold
-from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
-from zktui.tui.support.text import Span, to_content
+from zktui.maintenance.model.options import ExecCommand, Options
+from zktui.tui.maintenance.option_editors import OPTION_EDITORS, OptionEditor, OptionsDraft, WorkPreset
+from zktui.tui.support.app_access import NO_NAMES, get_app
+from zktui.tui.support.text import Span, fit_spans, to_content, to_segments
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets import table
-from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
-from zktui.tui.widgets.prompt import Prompt, PromptInput
-from zktui.tui.widgets.table import Grid, TableCell, TableLayout
-from zktui.util.redact import redact_secrets
-from zktui.util.text import format_duration
+from zktui.tui.widgets.form import OneLineInput
+from zktui.tui.widgets.line_view import LineView
+from zktui.util.redact import redact_command
 
 MAX_DIGITS = 6
-FRAME_HEIGHT = 8
-"""The dialog's lines besides the options: border, padding, header, summary, prompt and keys."""
-
-
-class OptionsDraft(Struct, frozen=True):
-    """The options while they are being edited."""
-
-    options: Options = Options()
-    is_hold_chosen: bool = False
-    """Whether the user has set the hold. Otherwise it is zero with --exec or --until, and asks without them."""
-
-    def apply(self, options: Options) -> OptionsDraft:
-        """Return the draft after an edit of one option."""
-        if self.is_hold_chosen or options.hold != self.options.hold:
-            return OptionsDraft(options, is_hold_chosen=True)
-        return OptionsDraft(replace(options, hold=NO_HOLD if options.has_work else Hold()))
-
-
-class OptionEditor(Struct, frozen=True):
-    """Describes how one option is displayed and edited: by cycling through presets, or by typing seconds or text."""
-
-    field: str
-    format_value: Callable[[Options], str]
-    list_presets: Callable[[Options], Sequence[Options]]
-    """Lists the values that the arrow keys cycle through. The first also applies when all digits are erased."""
-    with_seconds: Callable[[Options, int], Options] | None = None
-    get_seconds: Callable[[Options], float] | None = None
-    get_text: Callable[[Options], str] = lambda _: ""
-    with_text: Callable[[Options, str], Options] | None = None
-    """For a text option, returns the options with that text. Raises ValueError if the text is invalid."""
-    placeholder: str = ""
-    danger: bool = False
-
-    @property
-    def name(self) -> str:
-        return OPTION_SPECS_BY_FIELD[self.field].name
-
-    @property
-    def summary(self) -> str:
-        return OPTION_SPECS_BY_FIELD[self.field].summary
-
-
-def _build_flag_editor(field: str, *, danger: bool = True) -> OptionEditor:
-    def format_value(options: Options) -> str:
-        return "yes" if getattr(options, field) else "no"
-
-    def list_presets(options: Options) -> Sequence[Options]:
-        return [replace(options, **{field: False}), replace(options, **{field: True})]
-
-    return OptionEditor(field, format_value, list_presets, danger=danger)
-
-
-def _list_hold_presets(options: Options) -> Sequence[Options]:
-    timed_holds = [Hold(HoldKind.SECONDS, seconds) for seconds in (60.0, 300.0, 900.0, 3600.0)]
-    first_holds = (NO_HOLD, Hold()) if options.has_work else (Hold(),)
-    return [replace(options, hold=hold) for hold in (*first_holds, *timed_holds, Hold(HoldKind.LEAVE))]
-
-
-def _list_timeout_presets(options: Options) -> Sequence[Options]:
-    return [replace(options, timeout=seconds) for seconds in (0.0, 60.0, 300.0, 900.0, 3600.0)]
-
-
-def _list_skip_wait_presets(options: Options) -> Sequence[Options]:
-    return [replace(options, skip_wait_for_delete_timeout=seconds) for seconds in (0, 60, 300, 900)]
-
-
-def _list_spare_presets(options: Options) -> Sequence[Options]:
-    return [replace(options, spare=voters) for voters in (None, 0, 1, 2)]
-
-
-def _list_dwell_presets(options: Options) -> Sequence[Options]:
-    return [replace(options, dwell=seconds) for seconds in (None, 5.0, 10.0, 30.0, 60.0)]
-
-
-def _format_grace_period(options: Options) -> str:
-    if options.grace_period is None:
-        return "pod default"
-    return format_duration(options.grace_period) if options.grace_period else "0s (not allowed for members)"
-
-
-def _list_grace_period_presets(options: Options) -> Sequence[Options]:
-    return [replace(options, grace_period=seconds) for seconds in (None, 0, 10, 30, 60, 300)]
-
-
-def _with_pod_selector(options: Options, text: str) -> Options:
-    parse_selector(text)
-    return replace(options, pod_selector=text.strip())
-
-
-def _with_command(options: Options, text: str) -> Options:
-    return replace(options, exec=ExecCommand(text) if text.strip() else None)
-
-
-def _format_checks(options: Options) -> str:
-    return ", ".join(check for check in NodeCheck if check in options.no_wait_for)
-
-
-def _with_checks(options: Options, text: str) -> Options:
-    names = text.replace(",", " ").split()
-    if unknown := [name for name in names if name not in tuple(NodeCheck)]:
-        raise ValueError(f"{unknown[0]} is not one of {', '.join(NodeCheck)}")
-    return replace(options, no_wait_for=frozenset(map(NodeCheck, names)))
-
-
-def _list_hold_timeout_presets(options: Options) -> Sequence[Options]:
-    return [replace(options, hold_timeout=limit) for limit in (Options().hold_timeout, 3600.0, 0.0, 300.0, 900.0)]
-
-
-OPTION_EDITORS = (
-    _build_flag_editor("ignore_daemonsets", danger=False),
-    _build_flag_editor("delete_emptydir_data"),
-    _build_flag_editor("force"),
-    _build_flag_editor("accept_outage"),
-    OptionEditor(
-        "hold",
-        lambda options: format_hold(options.hold),
-        _list_hold_presets,
-        lambda options, seconds: replace(options, hold=Hold(HoldKind.SECONDS, float(seconds))),
-        lambda options: options.hold.seconds,
-    ),
-    OptionEditor(
-        "timeout",
-        lambda options: format_duration(options.timeout) if options.timeout else "none",
-        _list_timeout_presets,
-        lambda options, seconds: replace(options, timeout=float(seconds)),
-        lambda options: options.timeout,
-    ),
-    OptionEditor(
-        "grace_period",
-        _format_grace_period,
-        _list_grace_period_presets,
-        lambda options, seconds: replace(options, grace_period=seconds),
-        lambda options: options.grace_period or 0,
-    ),
-    OptionEditor(
-        "skip_wait_for_delete_timeout",
-        lambda options: (
-            format_duration(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "none"
-        ),
-        _list_skip_wait_presets,
-        lambda options, seconds: replace(options, skip_wait_for_delete_timeout=seconds),
-        lambda options: options.skip_wait_for_delete_timeout,
-        danger=True,
-    ),
-    OptionEditor(
-        "pod_selector",
-        lambda options: options.pod_selector or "all pods",
-        lambda options: [options],
-        get_text=lambda options: options.pod_selector,
-        with_text=_with_pod_selector,
-        placeholder="for example: app=web,tier in (a,b)",
-    ),
-    OptionEditor(
-        "spare",
-        lambda options: "automatic" if options.spare is None else str(options.spare),
-        _list_spare_presets,
-        danger=True,
-    ),
-    OptionEditor(
-        "dwell",
-        lambda options: "syncLimit" if options.dwell is None else format_duration(options.dwell),
-        _list_dwell_presets,
-        lambda options, seconds: replace(options, dwell=float(seconds)),
-        lambda options: options.dwell or 0.0,
-        danger=True,
-    ),
-    _build_flag_editor("cordon_ahead", danger=False),
-    _build_flag_editor("keep_node", danger=False),
-    _build_flag_editor("probe", danger=False),
-    _build_flag_editor("probe_writes", danger=False),
-    OptionEditor(
-        "exec",
-        lambda options: redact_secrets(options.exec.template) if options.exec is not None else "none",
-        lambda options: [options],
-        get_text=lambda options: options.exec.template if options.exec is not None else "",
-        with_text=_with_command,
-        placeholder=COMMAND_EXAMPLE,
-    ),
-    OptionEditor(
-        "until",
-        lambda options: options.until or "none",
-        lambda options: [replace(options, until=until) for until in (None, *Until)],
-    ),
-    OptionEditor(
-        "hold_timeout",
-        lambda options: format_duration(options.hold_timeout) if options.hold_timeout else "none",
-        _list_hold_timeout_presets,
-        lambda options, seconds: replace(options, hold_timeout=float(seconds)),
-        lambda options: options.hold_timeout,
-    ),
-    OptionEditor(
-        "no_wait_for",
-        lambda options: _format_checks(options) or "none",
-        lambda options: [options],
-        get_text=_format_checks,
-        with_text=_with_checks,
-        placeholder=", ".join(NodeCheck),
-        danger=True,
-    ),
-)
+PAGE_ROWS = 10
 WORK_FIELDS = ("exec", "until", "hold_timeout", "hold", "no_wait_for")
 """The options for a drained node, in the order in which they apply."""
 
@@ -247,13 +36,19 @@ def list_editors(*, can_exec: bool, work_only: bool = False) -> list[OptionEdito
     return [editors[field] for field in (WORK_FIELDS if work_only else editors) if field in editors]
 
 
-class OptionGrid(Grid):
-    """The table of options.
+class OptionRow(LineView, inherit_bindings=False):
+    """The line of one option or preset.
 
     It binds all keys itself, because handlers and priority bindings would overtake the keys typed before them.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("up,k,shift+tab", "screen.move(-1)", "Up", show=False),
+        Binding("down,j,tab", "screen.move(1)", "Down", show=False),
+        Binding("pageup", f"screen.move({-PAGE_ROWS})", "Page up", show=False),
+        Binding("pagedown", f"screen.move({PAGE_ROWS})", "Page down", show=False),
+        Binding("home", f"screen.move({-len(OPTION_EDITORS)})", "First", show=False),
+        Binding("end,G", f"screen.move({len(OPTION_EDITORS)})", "Last", show=False),
         Binding("enter", "screen.done", "Apply", show=False),
         Binding("space,right", "screen.cycle_value(1)", "Next value", show=False),
         Binding("left", "screen.cycle_value(-1)", "Previous value", show=False),
@@ -261,95 +56,214 @@ class OptionGrid(Grid):
         *(Binding(digit, f"screen.digit('{digit}')", "Type seconds", show=False) for digit in "0123456789"),
     ]
 
-
-class OptionPrompt(Prompt):
-    """A prompt that hands over its text at once. A second Enter would overtake a message, and the text be lost."""
-
-    def __init__(self, apply_text: Callable[[str], None]) -> None:
+    def __init__(self, subject: OptionEditor | WorkPreset) -> None:
         super().__init__()
-        self._apply_text = apply_text
+        self.subject = subject
+        self._spans: Sequence[Span] = ()
 
-    def submit(self) -> None:
-        super().submit()
-        self._apply_text(self.query_one(PromptInput).value)
+    def show(self, *spans: Span) -> None:
+        if spans != self._spans:
+            self._spans = spans
+            self.refresh()
+
+    def paint_line(self, y: int) -> Strip:  # noqa: ARG002  overrides
+        width, tones = self.size.width, self.get_tone_styles(self.has_focus)
+        spans = fit_spans([Span("▸ " if self.has_focus else "  "), *self._spans], width, NO_NAMES)
+        return self.build_strip(to_segments(spans, width, tones), self.has_focus)
+
+
+class OptionInput(OneLineInput):
+    """The field of a text option, which is only there while it is being edited."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("enter", "screen.done", "Done", show=False),
+        Binding("up,shift+tab", "screen.move(-1)", "Up", show=False),
+        Binding("down,tab", "screen.move(1)", "Down", show=False),
+    ]
+
+
+class _TextEdit(NamedTuple):
+    row: OptionRow
+    editor: OptionEditor
+    field: OptionInput
+    origin: OptionRow
+    """The row on which the edit began: its own, or that of a preset."""
+    draft: OptionsDraft
+    """What Escape restores."""
 
 
 class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
-    """Edits the options and returns them, or None if the user presses Escape."""
+    """Edits the options and returns them, or None if the user presses Escape. The focused row is the cursor."""
 
+    AUTO_FOCUS = ""
     ERROR_SUBJECT = "The options dialog"
     ERROR_HINT = "Press esc to close it."
-    BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape", "cancel", "Cancel", show=False),
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "cancel", "Cancel", show=False)]
     DEFAULT_CSS = """
     OptionsScreen { align: center middle; background: $background 60%; }
     OptionsScreen > Vertical {
-        width: 78; max-width: 98%; max-height: 100%;
+        width: 100; max-width: 98%; height: auto; max-height: 100%;
         background: $background; border: round $primary; border-title-style: bold; padding: 1 1 0 1;
     }
-    OptionsScreen Grid { height: 1fr; }
+    OptionsScreen VerticalScroll { height: auto; scrollbar-size-vertical: 1; }
+    OptionsScreen Horizontal, OptionsScreen OptionRow { height: 1; overflow: hidden hidden; }
+    OptionsScreen OptionRow.-last-preset { margin-bottom: 1; }
+    OptionsScreen OptionInput { display: none; width: 1fr; background: $panel; }
+    OptionsScreen #preview { height: auto; min-height: 4; padding: 1 2 0 2; }
     OptionsScreen #summary { height: 1; margin: 1 0 0 0; padding: 0 2; color: $text-muted; }
-    OptionsScreen #keys { padding: 0 2; height: auto; }
+    OptionsScreen #keys { padding: 0 2; height: 1; }
     """
 
-    def __init__(self, draft: OptionsDraft, editors: Sequence[OptionEditor], title: str = "Options") -> None:
+    def __init__(
+        self,
+        draft: OptionsDraft,
+        editors: Sequence[OptionEditor],
+        title: str,
+        get_first_node: Callable[[], str],
+        presets: Sequence[WorkPreset] = (),
+    ) -> None:
+        """`get_first_node` returns the node for which the command is shown. The plan may still be loading."""
         super().__init__()
-        self._draft = draft
-        self._editors = editors
-        self._title = title
-        self._prompt = OptionPrompt(self._apply_text)
+        self._draft, self._title, self._get_first_node = draft, title, get_first_node
+        self._rows = [OptionRow(subject) for subject in (*presets, *editors)]
+        self._cursor = self._rows[0]
+        self._label_width = max(len(editor.name) for editor in editors) + 2
+        self._edit: _TextEdit | None = None
+        self._error = ""
+        """Why the last key was refused. It is shown until the cursor moves."""
         self._typing = False
         """Whether the next digit continues the current number rather than starting a new one."""
 
     def compose(self) -> ComposeResult:
+        presets = [row for row in self._rows if isinstance(row.subject, WorkPreset)]
         with Vertical() as box:
             box.border_title = self._title
-            box.styles.height = len(self._editors) + FRAME_HEIGHT
-            yield OptionGrid(OPTIONS_TABLE.columns, id="options")
+            with VerticalScroll(id="options", can_focus=False):
+                for row in presets:
+                    yield row.set_class(row is presets[-1], "-last-preset")
+                for row in self._rows[len(presets) :]:
+                    yield Horizontal(row, OptionInput(compact=True, select_on_focus=False))
+                yield Static(id="preview")
             yield Static(id="summary")
-            yield self._prompt
-            keys = (("space", "change"), ("0-9", "type seconds"), ("enter", "apply"), ("esc", "cancel"))
-            hints = [
-                span for key, description in keys for span in (Span(f"{key} ", Tone.KEY), Span(f"{description}   "))
-            ]
-            yield Static(to_content(*hints), id="keys")
+            yield Static(id="keys")
 
-    @property
-    def options(self) -> Options:
-        return self._draft.options
+    def on_mount(self) -> None:
+        self.on_resize()
+        self._move_to(next(r for r in self._rows if isinstance(r.subject, OptionEditor) or self._is_chosen(r.subject)))
+
+    def on_resize(self) -> None:
+        self.query_one("#options").styles.max_height = max(1, get_app(self).size.height - 6)
+
+    # -- painting
+
+    def _parse_edit(self) -> tuple[Options, str]:
+        """Return the options with the text that is being typed or, if that is invalid, without it and the error."""
+        options, edit = self._draft.options, self._edit
+        if edit is None or edit.editor.with_text is None:
+            return options, ""
+        try:
+            return edit.editor.with_text(options, edit.field.value), ""
+        except ValueError as error:
+            return options, str(error)
+
+    def _is_chosen(self, preset: WorkPreset) -> bool:
+        options, edit = self._draft.options, self._edit
+        is_entering = edit is not None and edit.origin is not edit.row
+        return preset.matches(options.until, has_command=options.exec is not None or is_entering)
+
+    def _paint(self) -> None:
+        options, error = self._parse_edit()
+        for row in self._rows:
+            row.show(*self._format_row(row))
+        self._paint_preview(options.exec)
+        error = error or self._error
+        summary = Span(f"! {error}", Tone.BLOCKED) if error else Span(self._describe_cursor())
+        self.query_one("#summary", Static).update(to_content(summary))
+        hints = (span for key, text in self._list_keys() for span in (Span(f"{key} ", Tone.KEY), Span(f"{text}   ")))
+        self.query_one("#keys", Static).update(to_content(*hints))
+
+    def _paint_preview(self, command: ExecCommand | None) -> None:
+        preview, lines = self.query_one("#preview", Static), list[Content]()
+        if command is not None:
+            line = Span(redact_command(command.render(self._get_first_node())), Tone.STRONG)
+            lines = [to_content(Span("For the first node:", Tone.DIM)), to_content(Span("$ ", Tone.DIM), line)]
+        if command is not None and not preview.display:
+            self.query_one(VerticalScroll).scroll_end(animate=False)
+        preview.display = command is not None or isinstance(self._rows[0].subject, WorkPreset)
+        preview.update(Content("\n").join(lines))
+
+    def _format_row(self, row: OptionRow) -> tuple[Span, ...]:
+        subject = row.subject
+        if isinstance(subject, WorkPreset):
+            is_chosen = self._is_chosen(subject)
+            return (Span(f"({'●' if is_chosen else ' '}) {subject.label}", Tone.SAFE if is_chosen else Tone.PLAIN),)
+        if self._edit is not None and self._edit.row is row:
+            return (Span(subject.name, Tone.KEY),)
+        value = subject.format_value(self._draft.options)
+        changed_tone = Tone.WAITING if subject.danger else Tone.SAFE
+        tone = changed_tone if value != subject.format_value(Options()) else Tone.PLAIN
+        return Span(subject.name.ljust(self._label_width)), Span(value, tone)
+
+    def _describe_cursor(self) -> str:
+        if self._edit is not None and self._edit.editor.field == "exec":
+            return "runs on this machine; {node} is replaced by the node's name"
+        return self._cursor.subject.summary
+
+    def _list_keys(self) -> Sequence[tuple[str, str]]:
+        subject, closing = self._cursor.subject, (("enter", "apply"), ("esc", "cancel"))
+        if (edit := self._edit) is not None:
+            return ("enter", "done" if edit.origin is edit.row else "apply"), ("↑↓", "other options"), ("esc", "undo")
+        if isinstance(subject, WorkPreset):
+            return ("↑↓", "move"), ("space", "choose"), *closing[0 if self._is_chosen(subject) else 1 :]
+        seconds = [("0-9", "type seconds")] if subject.with_seconds is not None else []
+        return ("↑↓", "move"), ("space", "change" if subject.with_text is None else "edit"), *seconds, *closing
+
+    # -- the cursor
+
+    def _move_to(self, row: OptionRow) -> None:
+        self._cursor, self._typing, self._error = row, False, ""
+        self.set_focus(row, scroll_visible=False)  # Widget.focus is deferred, so the next key would miss the row.
+        row.scroll_visible(animate=False)
+        self._paint()
+
+    def action_move(self, step: int) -> None:
+        if self._finish_edit():
+            self._move_to(self._rows[max(0, min(self._rows.index(self._cursor) + step, len(self._rows) - 1))])
+
+    def on_descendant_focus(self) -> None:
+        """Follow a click."""
+        row = self.focused
+        if isinstance(row, OptionRow) and (row is not self._cursor or self._edit is not None) and self._finish_edit():
+            self._move_to(row)
+
+    def on_click(self, event: events.Click) -> None:
+        if event.widget is self._cursor and (isinstance(self._cursor.subject, WorkPreset) or event.chain > 1):
+            self.action_cycle_value(1)
+
+    # -- values
 
     def _apply(self, options: Options) -> None:
         self._draft = self._draft.apply(options)
         self._paint()
 
-    def on_mount(self) -> None:
-        self._paint()
-        self.query_one(Grid).focus()
-
-    def _paint(self) -> None:
-        self.query_one(Grid).set_rows(
-            [OPTIONS_TABLE.build_row(editor.name, editor, self.options) for editor in self._editors]
-        )
-        self.query_one("#summary", Static).update(to_content(self._current_editor.summary))
-
-    def on_grid_cursor_moved(self) -> None:
-        self._typing = False
-        self._paint()
-
-    @property
-    def _current_editor(self) -> OptionEditor:
-        return self._editors[self.query_one(Grid).cursor_line]
-
     def action_cycle_value(self, step: int) -> None:
         self._typing = False
-        editor = self._current_editor
-        if editor.with_text is not None:
-            self._prompt.ask(editor.name, editor.name, editor.placeholder, editor.get_text(self.options))
-            return
-        presets = list(editor.list_presets(self.options))
-        index = presets.index(self.options) if self.options in presets else 0 if step < 0 else -1
-        self._apply(presets[(index + step) % len(presets)])
+        subject, options = self._cursor.subject, self._draft.options
+        if isinstance(subject, WorkPreset):
+            if step > 0:
+                self._choose(subject)
+        elif subject.with_text is not None:
+            self._begin_edit(subject.field, self._draft)
+        else:
+            presets = list(subject.list_presets(options))
+            index = presets.index(options) if options in presets else 0 if step < 0 else -1
+            self._apply(presets[(index + step) % len(presets)])
+
+    def _choose(self, preset: WorkPreset) -> None:
+        before, self._draft = self._draft, preset.apply(self._draft)
+        if preset.until is not None:
+            self._begin_edit("exec", before, preset.placeholder)
+        self._paint()
 
     def action_digit(self, digit: str) -> None:
         was_typing, self._typing = self._typing, True
@@ -360,54 +274,74 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
         self._edit_seconds(lambda seconds: str(seconds)[:-1])
 
     def _edit_seconds(self, edit: Callable[[int], str]) -> None:
-        editor = self._current_editor
-        if editor.with_seconds is None or editor.get_seconds is None:
+        editor, options = self._cursor.subject, self._draft.options
+        if isinstance(editor, WorkPreset) or editor.with_seconds is None or editor.get_seconds is None:
             return
-        digits = edit(int(editor.get_seconds(self.options)))[:MAX_DIGITS]
-        self._apply(editor.with_seconds(self.options, int(digits)) if digits else editor.list_presets(self.options)[0])
+        digits = edit(int(editor.get_seconds(options)))[:MAX_DIGITS]
+        self._apply(editor.with_seconds(options, int(digits)) if digits else editor.list_presets(options)[0])
 
-    def on_prompt_changed(self, event: Prompt.Changed) -> None:
-        self._parse_text(event.text)
+    # -- text
 
-    def _apply_text(self, text: str) -> None:
-        """Apply the text. If it is invalid, keep the option, and show the error until the cursor moves."""
-        if (options := self._parse_text(text)) is not None:
-            self._apply(options)
-
-    def on_prompt_cancelled(self) -> None:
+    def _begin_edit(self, name: str, before: OptionsDraft, placeholder: str = "") -> None:
+        row, editor = next((r, e) for r in self._rows if isinstance(e := r.subject, OptionEditor) and e.field == name)
+        field = row.query_ancestor(Horizontal).query_one(OptionInput)
+        self._edit = _TextEdit(row, editor, field, self._cursor, before)
+        self._cursor, self._error = row, ""
+        field.value, field.placeholder = editor.get_text(self._draft.options), placeholder or editor.placeholder
+        field.cursor_position, field.display = len(field.value), True
+        row.styles.width = self._label_width + 2
+        if name == "exec":  # to bring the preview into view
+            self.query_one(VerticalScroll).scroll_end(animate=False, immediate=True)
+        self.set_focus(field, scroll_visible=False)
+        row.scroll_visible(animate=False)
         self._paint()
 
-    def on_prompt_blurred(self) -> None:
+    def _close_field(self, edit: _TextEdit, cursor: OptionRow) -> None:
+        self._edit = None
+        self._move_to(cursor)
+        edit.field.display = False
+        edit.row.styles.clear_rule("width")
+
+    def _finish_edit(self) -> bool:
+        """Take the typed text, if any. If it is invalid, keep the option, show the error and return False."""
+        if self._edit is None:
+            return True
+        options, error = self._parse_edit()
+        self._close_field(self._edit, self._edit.row)
+        self._error = error
+        self._apply(options)
+        return not error
+
+    def on_input_changed(self) -> None:
+        self._error = "" if self._edit is not None else self._error
         self._paint()
 
-    def _parse_text(self, text: str) -> Options | None:
-        """Return the options with this text applied. If it is invalid, show the error and return None."""
-        editor = next(editor for editor in self._editors if editor.name == self._prompt.purpose)
-        assert editor.with_text is not None, "only text options open the prompt"
-        help_line = self.query_one("#summary", Static)
-        try:
-            options = editor.with_text(self.options, text)
-        except ValueError as error:
-            help_line.update(to_content(Span(f"! {error}", Tone.BLOCKED)))
-            return None
-        help_line.update(to_content(editor.summary))
-        return options
+    def on_key(self, event: events.Key) -> None:
+        """Explain why a letter was not taken. Keys that are bound do not get here."""
+        if event.is_printable:
+            self.on_paste()
+
+    def on_paste(self) -> None:
+        subject = self._cursor.subject
+        if self._edit is None and (isinstance(subject, WorkPreset) or subject.with_text is not None):
+            action = "choose a command" if isinstance(subject, WorkPreset) else "enter the field"
+            self._error = f"To type, first {action} with space."
+            self._paint()
 
     def action_cancel(self) -> None:
-        self.dismiss(None)
+        if (edit := self._edit) is None:
+            self.dismiss(None)
+        else:
+            self._draft = edit.draft
+            self._close_field(edit, edit.origin)
 
     def action_done(self) -> None:
-        self.dismiss(self._draft)
-
-
-def _build_value_cell(editor: OptionEditor, options: Options) -> TableCell:
-    value = editor.format_value(options)
-    changed = value != editor.format_value(Options())
-    tone = (Tone.WAITING if editor.danger else Tone.SAFE) if changed else Tone.PLAIN
-    return table.build_cell(value, tone)
-
-
-OPTIONS_TABLE = TableLayout[OptionEditor, Options](
-    (Column("OPTION", 28), lambda editor, _: table.build_cell(editor.name)),
-    (Column("VALUE", 16, 44), _build_value_cell),
-)
+        """Choose the preset or finish the text under the cursor, or else apply. A preset's command does both."""
+        subject, edit = self._cursor.subject, self._edit
+        if isinstance(subject, WorkPreset) and not self._is_chosen(subject):
+            self._choose(subject)
+        elif edit is not None and edit.origin is not edit.row and not edit.field.value.strip():
+            self._error = "Type a command, or press ↓ to wait for the node without one."
+            self._paint()
+        elif self._finish_edit() and (edit is None or edit.origin is not edit.row):
+            self.dismiss(self._draft)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import ClassVar
 
@@ -14,6 +14,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Action, FindingLevel, Options, Plan
@@ -28,8 +29,10 @@ from zktui.maintenance.planner.document.overview import CORDON_AHEAD_KEY, DETAIL
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs, plan_view
 from zktui.tui.maintenance.base_screen import WizardScreen
+from zktui.tui.maintenance.command_line import format_command_line, has_command_line
 from zktui.tui.maintenance.dialogs import NoteScreen
-from zktui.tui.maintenance.options import OptionsDraft, OptionsScreen, list_editors
+from zktui.tui.maintenance.option_editors import WORK_PRESETS, OptionsDraft
+from zktui.tui.maintenance.options import OptionsScreen, list_editors
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.support.app_access import get_app, get_short_names
@@ -37,10 +40,12 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.page import Page, PageRow, build_row, wrap_row
-from zktui.util.document import Block, Hint, Paragraph, Section, Styled, TextStyle, build_section
+from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
+from zktui.util.document import Block, Command, Hint, Paragraph, Section, Styled, TextStyle, build_section
+from zktui.util.redact import redact_command
 from zktui.util.text import format_count
 
-WORK_KEY = "x"
+WORK_KEY, COPY_KEY = "x", "y"
 ENTER_DELAY = 0.7
 """The seconds without Enter before that key acts here. It also closes the previous screen, and may be held down."""
 
@@ -55,27 +60,35 @@ class ReviewDraft(Struct, frozen=True):
     """See `OptionsDraft`."""
 
 
-class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
+class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None]):
     """Shows the plan. It returns the engine if the user starts the run, and otherwise the draft for the next review."""
 
     STAGE = 1
+    GUARDED_KEYS = frozenset({COPY_KEY})
+    """The `y` that confirmed a dialog may still be repeating."""
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "start_after_pause", "Start"),
         Binding("s", "start", "Start", show=False),
         Binding(ACKNOWLEDGE_KEY, "acknowledge", "Acknowledge"),
         Binding(FIX_KEY, "remediate", "Fix"),
+        Binding(WORK_KEY, "work", "Reboot/replace"),
         Binding(DETAILS_KEY, "toggle_details", "Details"),
         Binding(OPTIONS_KEY, "options", "Options"),
         Binding("escape", "back", "Back"),
         Binding("r", "reload", "Refresh"),
         Binding("n", "note", "Note"),
-        Binding(WORK_KEY, "work", "Exec/until"),
+        Binding(COPY_KEY, "copy", "Copy command"),
         Binding(CORDON_AHEAD_KEY, "cordon_ahead", "Cordon ahead"),
     ]
 
-    def __init__(self, session: Session, nodes: Sequence[str], draft: ReviewDraft) -> None:
+    def __init__(
+        self, session: Session, nodes: Sequence[str], draft: ReviewDraft, ensemble_key: EnsembleKey | None = None
+    ) -> None:
         super().__init__(session)
         self._node_names = tuple(nodes)
+        self._ensemble_key = ensemble_key
+        self._first_node = nodes[0]
+        """The node that the last plan drains first."""
         self._options = draft.options
         self._is_hold_chosen = draft.is_hold_chosen
         self._note = draft.note
@@ -120,6 +133,7 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         self._paint()
         self.refresh_bindings()
         self.plan = await self.session.maintenance.review(self._node_names, self._options)
+        self._first_node = next((node.name for node in self.plan.nodes), self._first_node)
         self._delay_enter()  # An Enter that is held down while the plan loads must not skip it.
         self._paint()
         self.refresh_bindings()
@@ -141,10 +155,26 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         note = Paragraph(Styled(self._note, TextStyle.STRONG), Styled("Note:", TextStyle.MUTED)) if self._note else None
         result = Paragraph(self._remediation_result) if self._remediation_result is not None else None
         can_exec = self.session.maintenance.can_exec
-        offer = "run a command on each node, or wait for its reboot" if can_exec else "wait for each node's reboot"
+        offer = "reboot or replace each node with a command" if can_exec else "wait for each node's reboot"
         hint = None if plan.options.has_work else Hint(offer, WORK_KEY)
-        document = (build_section("", result, note), *build_overview(plan, explain=self._shows_details, offer=hint))
+        overview = build_overview(plan, explain=self._shows_details, offer=hint)
+        document = (build_section("", result, note), *overview, self._build_command_section())
         return build_document_rows(tuple(Section(s.title, tuple(filter(self._is_offered, s.blocks))) for s in document))
+
+    def _build_command_section(self) -> Section:
+        if not has_command_line(self._node_names, self._options):
+            return build_section("Command line", Paragraph("None: --hold leave supports only one node."))
+        command = Command(self._format_command_line(redact_command))
+        return build_section("Command line", command, Hint("copy it", COPY_KEY))
+
+    def _format_command_line(self, redact: Callable[[str], str] = str) -> str:
+        nodes, options = self._node_names, self._options
+        return format_command_line(self.session, self._ensemble_key, nodes, options, self._note, redact)
+
+    def action_copy(self) -> None:
+        get_app(self).copy_to_clipboard(command := self._format_command_line())
+        has_secrets = command != self._format_command_line(redact_command)
+        self.notify(f"Copied the command line{', including its secrets' if has_secrets else ''}.", timeout=3)
 
     def _is_offered(self, block: Block) -> bool:
         return not (isinstance(block, Hint) and block.key == FIX_KEY and self.session.maintenance.read_only)
@@ -157,6 +187,8 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
             return plan is not None and find_finding_to_acknowledge(plan) is not None
         if action == "remediate":
             return plan is not None and find_remediation(plan) is not None and can_change
+        if action == "copy":
+            return has_command_line(self._node_names, self._options)
         if action == "cordon_ahead":
             return bool(self._node_names[1:])
         return super().check_action(action, parameters)
@@ -227,9 +259,12 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         self._edit_options("After each drain", work_only=True)
 
     def _edit_options(self, title: str, *, work_only: bool) -> None:
-        editors = list_editors(can_exec=self.session.maintenance.can_exec, work_only=work_only)
+        can_exec = self.session.maintenance.can_exec
+        editors = list_editors(can_exec=can_exec, work_only=work_only)
+        presets = WORK_PRESETS if work_only and can_exec else ()
         draft = OptionsDraft(self._options, self._is_hold_chosen)
-        get_app(self).push_screen(OptionsScreen(draft, editors, title), self._apply_options)
+        form = OptionsScreen(draft, editors, title, lambda: self._first_node, presets)
+        get_app(self).push_screen(form, self._apply_options)
 
     def _apply_options(self, draft: OptionsDraft | None) -> None:
         if draft is None:

@@ -50,7 +50,7 @@ ACTIVITY_INTERVAL = 2.0
 """The seconds between two reads of the moving pod's Events and log."""
 PANE_KEYS = Binding.Group("Panes")
 PANE_LABELS = ("Overview", "Nodes", "PDB", "Journal", "Output")
-RUN_ACTIONS = ("pause", "resume", "uncordon", "remediate", "override", "skip", "note", "abort", "back", "close")
+RUN_ACTIONS = ("pause", "resume", "uncordon", "remediate", "skip", "note", "abort", "back", "close")
 
 
 class RunHandle(Protocol):
@@ -84,6 +84,11 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         Binding("f", "remediate", "Fix"),
         Binding("o", "override", "Override"),
         *(Binding(key, f"choose('{choice}')", label.capitalize()) for choice, (key, label) in CHOICE_KEYS.items()),
+        Binding("o", "unlisted('override')", "Override", show=False),
+        *(
+            Binding(key, f"unlisted('{choice}')", label.capitalize(), show=False)
+            for choice, (key, label) in CHOICE_KEYS.items()
+        ),
         Binding("space", "pause", "Pause"),
         Binding("space", "resume", "Resume"),
         Binding("a", "abort", "Abort"),
@@ -213,16 +218,17 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         if _identify_followed_pod(view) != _identify_followed_pod(self.view):
             self._pod_changed.set()
         self.view = view
-        if (keys := (view.offers.actions, view.offers.choices, _has_output(view))) != self._shown_keys:
+        if (
+            keys := (view.offers.actions, view.offers.choices, view.offers.is_routine, _has_output(view))
+        ) != self._shown_keys:
             self._shown_keys = keys
             self.refresh_bindings()
 
     def _update_title(self, view: RunView) -> None:
-        if (started_at := view.run.started_at) is None:
+        if view.run.started_at is None:
             self.set_title()
         else:
-            started = format_time(view.timestamp - (view.now - started_at), seconds=False)
-            self.set_title(Span(f" started {started}", Tone.DIM))
+            self.set_title(Span(f" started {format_time(view.start_timestamp, seconds=False)}", Tone.DIM))
 
     def _show_notice(self, text: str) -> None:
         self._notice = Notice(text, self.session.clock.now(), identify_step(self._engine.run))
@@ -231,10 +237,11 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action in ("override", "choose", "unlisted"):
+            offers, name = self._find_offers(), parameters[0] if parameters else action
+            return name in (*offers.actions, *offers.choices) and offers.is_routine == (action == "unlisted")
         if action in RUN_ACTIONS:
             return action in self._find_offers().actions
-        if action == "choose":
-            return parameters[0] in self._find_offers().choices
         if action == "tab" and parameters[0] == "output":
             return self.view is not None and _has_output(self.view)
         return super().check_action(action, parameters)
@@ -250,6 +257,13 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             return False
         self._notice = None
         return True
+
+    def action_unlisted(self, name: str) -> None:
+        """Override a routine wait. The key works from the start, but the footer does not invite it."""
+        if name == "override":
+            self.action_override()
+        else:
+            self.action_choose(name)
 
     def action_pause(self) -> None:
         self._send(RunCommand(CommandKind.PAUSE))
@@ -404,9 +418,10 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         """Focus a pane. On a small screen, also zoom it, or return to the overview if it is zoomed already."""
         if self.is_narrow:
             self._body.toggle_zoom(name)
-            self.paint()
-        pane = self.query_one(f"#{name}")
-        self.set_focus(pane if pane.display and pane.parent is not None and pane.parent.display else self._body.table)
+        else:
+            self._body.reveal(name)
+        self.paint()
+        self._body.focus_pane(name)
 
 
 def _has_output(view: RunView) -> bool:

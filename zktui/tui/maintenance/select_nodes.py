@@ -279,7 +279,8 @@ class SelectNodesScreen(WizardScreen[None]):
             self._review_requested = True
             self._update_summary(self.session.store.get_view())
         elif names := self.get_selected_names():
-            get_app(self).push_screen(ReviewScreen(self.session, names, self._draft), self._finish_review)
+            review = ReviewScreen(self.session, names, self._draft, self._ensemble_key)
+            get_app(self).push_screen(review, self._finish_review)
 
     def _finish_review(self, outcome: Engine | ReviewDraft | None) -> None:
         """Keep the review's draft, or switch to the run screen if the review started a run."""

@@ -13,7 +13,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 from zktui.tui.widgets.page import build_row
-from zktui.util.redact import redact_secrets
+from zktui.util.redact import redact_command
 
 COMMAND_EXAMPLE = "ssh {node} sudo reboot"
 UNVERIFIED_WARNING = "The maintenance is not verified. The node may still go down after it is uncordoned."
@@ -38,7 +38,7 @@ def build_choice_dialog(choice: WorkChoice, run: Run, node: NodeRun, work: NodeW
 def _build_retry_dialog(name: str, work: NodeWork, options: Options) -> ConfirmScreen:
     lines = [build_line(f"Run the command for {name} again.", Tone.STRONG)]
     if options.exec is not None:
-        lines.append(build_row("  ", [Span(redact_secrets(options.exec.render(name)), Tone.KEY)]))
+        lines.append(build_row("  ", [Span(redact_command(options.exec.render(name)), Tone.KEY)]))
     lines.append(build_line(describe_wait(name, work)))
     was_cut_off = work.result.exit_code == SSH_DISCONNECT_CODE
     may_have_run = was_cut_off or work.result.status is ExecStatus.UNKNOWN

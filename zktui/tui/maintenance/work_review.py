@@ -20,9 +20,11 @@ def build_dialog_rows(options: Options, nodes: Sequence[str]) -> list[PageRow]:
     """Build the rows that a confirmation adds for the work on these nodes."""
     command = options.exec
     is_short = command is None or all(len(command.render(name)) <= DIALOG_LINE_WIDTH for name in nodes)
-    return [
+    rows = [
         build_row(Span("  $ ", Tone.DIM), Span(block.line, Tone.STRONG))
         if isinstance(block, Command)
         else build_row("  " * block.indent, to_styled_spans(block.text))
         for block in build_work_blocks(options, nodes, DIALOG_COMMAND_LINES if is_short else 1)
     ]
+    has_commands = command is not None and bool(command.template and nodes)
+    return [build_row("", "Run on this machine, for each drained node:"), *rows] if has_commands else rows

@@ -59,6 +59,8 @@ MIN_SPLIT_SIZE = (100, 30)
 """The columns and lines needed to show all panes at once. A smaller terminal shows them as tabs."""
 TALL_HEIGHT = 50
 """The height from which the log pane gets twice as many lines as a znode pane that is in use."""
+WIDE_WIDTH = 160
+"""The width from which the members' table has all of its columns, and leaves more room for the names of the nodes."""
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
 
@@ -100,6 +102,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         #top { height: 9; }
         #ensemble { width: 13fr; }
         #nodes { width: 7fr; }
+        &.-wide #ensemble { width: 12.8fr; }
         #panes { height: 1fr; }
         #logs { height: 3fr; }
         #znodes { min-height: 6; }
@@ -359,6 +362,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _set_size_classes(self, size: Size) -> None:
         self.set_class(size.width < MIN_SPLIT_SIZE[0] or size.height < MIN_SPLIT_SIZE[1], "-tabbed")
+        self.set_class(size.width >= WIDE_WIDTH, "-wide")
         self.set_class(size.height >= TALL_HEIGHT, "-tall")
 
     def on_resize(self, event: events.Resize) -> None:

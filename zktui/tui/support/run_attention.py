@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice
 from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.run import HoldKind, Run, RunStatus
 
@@ -15,6 +15,8 @@ def describe_work(work: NodeWork, options: Options) -> str:
         return "decision needed"
     if work.is_running:
         return "running --exec"
+    if work.wait_kind is WaitKind.NOT_REBOOTING:
+        return "node is not rebooting"
     if options.exec is not None and work.is_start_due:
         return "starting --exec"
     waits = {
@@ -46,6 +48,8 @@ def _iter_needs(run: Run) -> Iterator[Hashable]:
         return
     if work.problem:
         yield "problem", node.name, work.attempts, work.problem
+    elif work.wait_kind is WaitKind.NOT_REBOOTING:
+        yield "not rebooting", node.name, work.attempts
     elif WorkChoice.RETRY in work.choices and work.result.status is ExecStatus.UNKNOWN:
         yield "retry", node.name, work.attempts  # not for exit code 255, which every reboot over ssh can cause
 

@@ -10,7 +10,7 @@ from zktui.tui.support.text import Align
 
 
 class Column(Struct, frozen=True):
-    """A table column, which is at least `min_width` cells wide and grows with its content."""
+    """A table column, which reserves `min_width` cells and grows with its content."""
 
     title: str
     min_width: int
@@ -37,7 +37,7 @@ def layout_columns(
 
     `content_widths` holds the widest content of each column so far, in cells. Columns are dropped by `drop_priority`,
     from the right among equals. Any remaining excess is taken from the widest column that is above its `min_width` and
-    not protected. Any spare cells go to the columns whose content is wider than their `max_width`.
+    not protected. Any spare cells go to the columns whose content is cut: see `_widen_cut_columns`.
     """
     widths = [
         max(c.min_width, min(w, c.max_width) if c.max_width else 0)
@@ -45,15 +45,13 @@ def layout_columns(
     ]
     visible = list(range(len(columns)))
     while True:
-        for gap in (2, 1):
-            if (spare := available - _sum_widths(visible, widths, gap)) >= 0:
-                # The column that lacks the least is completed first, and the others share the rest.
-                lacking = sorted((content_widths[i] - widths[i], i) for i in visible if columns[i].max_width)
-                for position, (missing, index) in enumerate(lacking):
-                    share = max(0, min(missing, spare // (len(lacking) - position)))
-                    widths[index] += share
-                    spare -= share
-                return tuple(PlacedColumn(i, widths[i]) for i in visible), gap
+        if gaps := [gap for gap in (2, 1) if _sum_widths(visible, widths, gap) <= available]:
+            base = [PlacedColumn(i, widths[i]) for i in visible]
+            layouts = (
+                (_widen_cut_columns(columns, content_widths, base, available - _sum_widths(visible, widths, gap)), gap)
+                for gap in gaps
+            )
+            return min(layouts, key=lambda layout: sum(p.width < content_widths[p.index] for p in layout[0]))
         droppable = [i for i in visible if columns[i].drop_priority > 0]
         if not droppable:
             break
@@ -67,6 +65,32 @@ def layout_columns(
         widths[widest] -= 1
         excess -= 1
     return tuple(PlacedColumn(i, widths[i]) for i in visible), 1
+
+
+def _widen_cut_columns(
+    columns: Sequence[Column], content_widths: Sequence[int], placed: Sequence[PlacedColumn], spare: int
+) -> tuple[PlacedColumn, ...]:
+    """Give the cut columns the `spare` cells, and then the empty cells of the other columns that can grow.
+
+    Columns are completed by `drop_priority`, and the one that lacks the least first. The others share what is left.
+    """
+    widths = {p.index: p.width for p in placed}
+    missing = {i: content_widths[i] - width for i, width in widths.items() if columns[i].max_width}
+    cut = sorted((i for i in missing if missing[i] > 0), key=lambda i: (columns[i].drop_priority, missing[i]))
+    for index in sorted(missing, key=missing.__getitem__):
+        taken = max(0, min(-missing[index], sum(missing[i] for i in cut) - spare))
+        widths[index] -= taken
+        spare += taken
+    for index in tuple(cut):
+        if missing[index] <= spare:
+            widths[index] += missing[index]
+            spare -= missing[index]
+            cut.remove(index)
+    for position, index in enumerate(cut):
+        share = spare // (len(cut) - position)
+        widths[index] += share
+        spare -= share
+    return tuple(PlacedColumn(index, width) for index, width in widths.items())
 
 
 def fill_width(

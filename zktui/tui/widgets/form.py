@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar, Generic, NamedTuple, TypeVar
 
@@ -28,6 +29,18 @@ class FormField(NamedTuple):
     secret: bool = False
     keep_whitespace: bool = False
     """Whether surrounding whitespace is preserved. It always is for a secret."""
+
+
+class OneLineInput(Input):
+    """An input that refuses several pasted lines. Textual would keep the first, which for a command is dangerous."""
+
+    def paste(self, text: str) -> None:
+        """Insert the text. Lines that end with a backslash are joined, as in a shell."""
+        lines = re.sub(r"(?<!\\)\\(\r\n?|\n)", "", text).strip("\r\n").splitlines()
+        if lines[1:]:
+            self.notify("Nothing was pasted: this field takes only one line.", severity="warning")
+        elif lines:
+            self.replace(lines[0], *self.selection)
 
 
 class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
@@ -68,7 +81,7 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
             for field in self._fields:
                 with Horizontal():
                     yield Static(to_content(Span(field.label.ljust(label_width), Tone.STRONG)))
-                    yield Input(
+                    yield OneLineInput(
                         field.value,
                         field.placeholder,
                         password=field.secret,

@@ -11,6 +11,7 @@ from textual.binding import Binding
 from textual.widgets import Input
 
 from zktui.tui.support.textual_internals import HookedApp, type_into
+from zktui.tui.widgets.form import OneLineInput
 from zktui.tui.widgets.line_view import LineView
 from zktui.tui.widgets.type_ahead import KeyRepeatTracker, TypeAheadGuardMixin
 
@@ -54,6 +55,9 @@ class OrderedKeysApp(HookedApp):
         if self.aliases and isinstance(event, events.Key) and not event.is_forwarded:
             event = self._resolve_alias(event)
         if isinstance(event, events.Key) and self._is_for_previous_screen(event):
+            return
+        if isinstance(event, events.Paste) and isinstance(self.focused, OneLineInput):
+            self.focused.paste(event.text)  # at once, so that an Enter cannot overtake it
             return
         self._pending_key = event if isinstance(event, events.Key) and not event.is_forwarded else None
         await super().on_event(event)

@@ -55,6 +55,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     ERROR_SUBJECT = "The znode browser"
     ERROR_HINT = "Press r to refresh."
     BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("E", "tool('edit')", "Edit"),
         Binding("slash", "filter", "Filter siblings", key_display="/"),
         Binding("escape", "clear_filter", "Clear filter"),
         Binding("g", "go", "Go to"),
@@ -65,7 +66,6 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         Binding("y", "copy", "Copy path"),
         Binding("Y", "copy_value", "Copy value"),
         Binding("F", "tool('find')", "Search subtree"),
-        Binding("E", "tool('edit')", "Edit"),
         Binding("C", "tool('create')", "Create"),
         Binding("D,delete", "tool('delete')", "Delete", key_display="D"),
         Binding("U", "tool('undo')", "Undo"),

@@ -5,7 +5,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from tests.real_names import GKE
+from tests.real_names import EKS, GKE
 from tests.unit.maintenance.plan_helpers import (
     ALL_NODES,
     PLAN_OPTIONS,
@@ -17,6 +17,7 @@ from tests.unit.maintenance.plan_helpers import (
 from zktui.cli.handlers.maintain import get_plan_exit_code
 from zktui.cli.handlers.plan_format import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
+from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Until
 from zktui.maintenance.model.run import (
     DrainAction,
     Finding,
@@ -164,6 +165,20 @@ def test_findings_name_their_member_with_its_namespace_if_there_are_several():
     other = replace(node.members[0], pod=node.members[0].pod._replace(namespace="other"), findings=())
     text = format_plan(replace(plan, nodes=(replace(node, members=(*node.members, other)),)))
     assert "! default/zk-1: see zk-10." in text and "other/zk-1 " in text
+
+
+@pytest.mark.parametrize("names", [EKS, GKE], ids=["eks", "gke"])
+def test_plan_of_a_reboot_fits_a_small_terminal(names):
+    options = replace(PLAN_OPTIONS, exec=ExecCommand("ssh {node} reboot"), until=Until.REBOOTED, hold=NO_HOLD)
+    plan = make_drain_plan(make_named_world(names.nodes[:4]), names.nodes[:4], options)
+    healthy = replace(
+        plan, findings=tuple(f for f in plan.findings if f.level is FindingLevel.INFO), client_impact=None
+    )
+    lines = format_plan(healthy, width=80).splitlines()
+    assert len(lines) < 23 and max(map(len, lines)) <= 80
+    assert all(f"$ ssh {name} reboot" in "".join(lines) for name in names.nodes[:4])
+    assert "autoscalers" in format_plan(healthy, explain=True) and "autoscalers" not in "".join(lines)
+    assert "…" not in format_plan(healthy) + format_plan(healthy, explain=True, width=80).split("Eviction of")[0]
 
 
 def test_every_changed_option_is_shown():

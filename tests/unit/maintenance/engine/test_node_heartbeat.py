@@ -72,6 +72,17 @@ async def test_heartbeat_override_requires_node_name(tmp_path):
     assert [event.kind for event in engine.journal.events].count("override") == 1
 
 
+@pytest.mark.parametrize(("waited", "is_offered"), [(1, False), (12, False), (18, True)])
+async def test_override_is_offered_once_the_heartbeat_is_overdue_but_always_works(tmp_path, waited, is_offered):
+    harness, engine = await power_off_during_hold(tmp_path)
+    await harness.clock.advance_until(lambda: bool(engine.run.awaiting_node))
+    await advance_time(harness, waited)
+    prompt = find_prompt(engine.run)
+    assert bool(prompt.text) is is_offered
+    engine.send_command(prompt.answers["node-4"])
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
 @pytest.mark.parametrize("command", [CommandKind.UNCORDON, CommandKind.SKIP])
 async def test_heartbeat_is_checked_when_user_ends_hold(tmp_path, command):
     harness, engine = await power_off_during_hold(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))

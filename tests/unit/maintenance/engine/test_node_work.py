@@ -23,8 +23,9 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import get_exit_code
+from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import Rejection
-from zktui.maintenance.model.node_work import WorkChoice, WorkOutcome
+from zktui.maintenance.model.node_work import WaitKind, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
@@ -225,6 +226,14 @@ async def test_command_runs_during_an_accepted_outage(tmp_path, replicas):
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
+async def test_leader_that_returns_under_its_name_is_not_said_to_have_changed(tmp_path):
+    harness = make_work_harness(tmp_path, spare_nodes=0, replicas=1)
+    engine = await start_run(harness, ("node-1",), replace(REBOOT, accept_outage=True))
+    await wait_for_run_end(harness)
+    (text,) = (event.text for event in engine.journal.events if event.code == "leader-changed")
+    assert text.count("zk-0") == 1
+
+
 async def test_accept_outage_does_not_cover_another_members_failure(tmp_path):
     harness = make_work_harness(tmp_path, spare_nodes=0)
     engine = await start_run(harness, ("node-2",), replace(REBOOT, accept_outage=True, hold_timeout=20.0))
@@ -270,6 +279,50 @@ async def test_retry_after_255_is_dropped_if_the_node_has_rebooted(tmp_path):
     harness.world.boot_node("node-4")
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
     assert len(harness.launcher.processes) == 1
+
+
+async def test_node_that_stays_up_after_255_is_reported_after_a_minute_of_each_attempt(tmp_path):
+    harness = make_work_harness(tmp_path, code=255, reboots=False)
+    engine = await start_run(harness, ("node-4",), REBOOT)
+    for attempt in (1, 2):
+        await wait_for_choices(harness, engine)
+        first_prompt = find_prompt(engine.run)
+        await advance_time(harness, 55)
+        assert (engine.run.node.work.attempts, engine.run.node.work.wait_kind) == (attempt, WaitKind.STILL_UP)
+        await advance_time(harness, 10)
+        assert engine.run.node.work.wait_kind is WaitKind.NOT_REBOOTING
+        assert find_prompt(engine.run).text != first_prompt.text
+        choose(engine, WorkChoice.RETRY)
+    set_script(harness)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+@pytest.mark.parametrize(("code", "is_off"), [(255, True), (0, False)])
+async def test_node_that_is_down_or_whose_command_succeeded_is_an_ordinary_wait(tmp_path, code, is_off):
+    harness = make_work_harness(tmp_path, code=code, reboots=False)
+    engine = await start_run(harness, ("node-4",), REBOOT)
+    await wait_for_choices(harness, engine)
+    if is_off:
+        harness.world.nodes["node-4"].powered_off_at = harness.clock.now()
+    await advance_time(harness, 90)
+    assert engine.run.node.work.wait_kind is WaitKind.ORDINARY
+    harness.world.boot_node("node-4")
+    await harness.clock.advance_until(lambda: engine.run.node.work.wait_kind is WaitKind.HEARTBEAT)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+@pytest.mark.parametrize("options", [EXEC, REBOOT], ids=["two heartbeats", "one heartbeat"])
+async def test_healthy_run_never_asks_anything(tmp_path, options):
+    harness = make_work_harness(tmp_path, reboots=options.until is not None)
+    engine = await start_run(harness, ("node-4",), options)
+    prompts = set()
+
+    def has_ended():
+        prompts.add(prompt.text if (prompt := find_prompt(engine.run)) else "")
+        return engine.run.status.has_ended
+
+    await harness.clock.advance_until(has_ended)
+    assert (engine.run.status, prompts) == (RunStatus.DONE, {""})
 
 
 async def test_continue_after_a_failure_still_waits_for_the_reboot(tmp_path):

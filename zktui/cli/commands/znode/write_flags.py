@@ -25,7 +25,7 @@ def add_operations(add: Callable[..., Parser]) -> None:
     write.add_argument(
         "--if-version", type=parse_non_negative_int, metavar="N", help="write only if the znode has this version"
     )
-    add_confirmation_flags(write, prompts=False)
+    add_confirmation_flags(write)
 
     create = add("create", "create a znode", "/flag on", "/locks/l- --ephemeral --sequential")
     _add_value_arguments(create)
@@ -41,7 +41,7 @@ def add_operations(add: Callable[..., Parser]) -> None:
         "--acl", action="append", default=[], metavar="ENTRY", help=f"{_ACL_ENTRY_SYNTAX}; may be repeated"
     )
     create.add_argument("-p", "--parents", action="store_true", help="create missing parents")
-    _add_plan_flag(create)
+    _add_plan_and_yes(create)
 
     remove = add("rm", "delete a znode", "/flag", "-r /old --plan")
     remove.add_argument("-r", "--recursive", action="store_true", help="delete the whole subtree")
@@ -79,16 +79,15 @@ def add_acl_flag(parser: Parser) -> None:
     parser.add_argument("--acl", action="append", default=[], metavar="ACL", help=acl_help)
 
 
-def add_confirmation_flags(parser: Parser, *, prompts: bool = True) -> None:
-    _add_plan_flag(parser)
+def add_confirmation_flags(parser: Parser) -> None:
+    _add_plan_and_yes(parser)
     unprotect_help = "allow changing this protected znode; may be repeated"
     parser.add_argument("--unprotect", action="append", default=[], metavar="PATH", help=unprotect_help)
-    if prompts:
-        parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
 
 
-def _add_plan_flag(parser: Parser) -> None:
+def _add_plan_and_yes(parser: Parser) -> None:
     parser.add_argument("--plan", action="store_true", help="dry run: show the changes without applying them")
+    parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
 
 
 def _add_value_arguments(parser: Parser) -> None:
@@ -114,7 +113,7 @@ def build_handler(args: argparse.Namespace) -> ZnodeHandler:
     from zktui.znodes.edit.import_tree import ImportOptions
     from zktui.znodes.edit.operations import CreateZnode
 
-    confirmation = Confirmation(getattr(args, "yes", False), tuple(getattr(args, "unprotect", ())), args.plan)
+    confirmation = Confirmation(args.yes, tuple(getattr(args, "unprotect", ())), args.plan)
     match args.operation:
         case "set":
             data = _read_value(args)

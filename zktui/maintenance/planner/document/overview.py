@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core import command_hints
-from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
 from zktui.maintenance.model.run import FindingLevel, Plan, RemedyKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import build_details
@@ -18,6 +18,7 @@ from zktui.maintenance.planner.document.findings import (
 from zktui.maintenance.planner.document.order_table import build_order_table
 from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
 from zktui.maintenance.planner.document.work import build_work_blocks, describe_node_checks
+from zktui.maintenance.planner.preflight import PROTECTION_CODE
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 from zktui.util.document import (
     BULLET,
@@ -28,7 +29,6 @@ from zktui.util.document import (
     Paragraph,
     Section,
     Styled,
-    Text,
     TextStyle,
     build_section,
 )
@@ -42,30 +42,35 @@ _DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec",
 
 def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
     """Build the whole document. `explain` lists all nodes and repeated findings, and adds the simulation."""
-    verdict = build_section(
-        "", Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG)), Paragraph(describe_cost(plan))
-    )
-    return (verdict, *build_overview(plan, explain=explain), *(build_details(plan) if explain else ()))
+    *overview, options = build_overview(plan, explain=explain)
+    summary = Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG))
+    verdict = build_section("", summary, Paragraph(describe_cost(plan)), options.blocks)  # saves two lines
+    return (verdict, *overview, *(build_details(plan) if explain else ()))
 
 
 def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> Document:
-    """Build the sections between the verdict and the details. `offer` is a further hint below the table."""
+    """Build the sections between the verdict and the details. `offer` is a further hint below the table.
+
+    What would read the same for every cluster is left to `explain`.
+    """
     names = [node.name for node in plan.nodes]
     # The notes on nodes and other pods repeat the table, and the details have them.
     notes = [item for item in list_findings(plan, FindingLevel.INFO) if item.noun in ("", "member")]
+    notes = [item for item in notes if explain or item.finding.code != PROTECTION_CODE]
     unfold = (
         None if explain or not plan.steps else Hint("show the simulation and all details", DETAILS_KEY, "--explain")
     )
     work = build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS)
+    work_title = "After each drain" + (" (the command runs on this machine)" if plan.options.exec is not None else "")
     checks = describe_node_checks(plan)
     return (
         _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
         _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
         build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
-        build_section("After each drain", work, checks if plan.options.has_work else None),
+        build_section(work_title, work, checks if plan.options.has_work else None),
         build_section("Client impact", _describe_clients(plan)),
         build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
-        build_section("Options", Paragraph(_describe_options(plan.options)), None if plan.options.has_work else checks),
+        build_section("Options", _describe_options(plan.options), None if plan.options.has_work else checks),
     )
 
 
@@ -108,11 +113,12 @@ def format_hold(hold: Hold) -> str:
             return "leave cordoned"
 
 
-def _describe_options(options: Options) -> Text:
+def _describe_options(options: Options) -> Paragraph | None:
+    """List the hold and the options that differ from their defaults, unless they are described elsewhere."""
     values = {name: value for name, value in options_to_json(options).items() if name not in _DESCRIBED_OPTIONS}
-    timeout = format_duration(options.timeout) if options.timeout else "none"
-    grace = "pod default" if options.grace_period is None else format_duration(options.grace_period)
+    parts = [f"Timeout: {format_duration(options.timeout)}"] if options.timeout else []
+    parts += [] if options.grace_period is None else [f"Grace period: {format_duration(options.grace_period)}"]
+    if options.has_work and options.hold == NO_HOLD and not parts and not values:
+        return None
     flags = "".join(f" · {flag}" for flag in format_option_flags(values))
-    return f"Hold: {format_hold(options.hold)} · Timeout: {timeout} · Grace period: {grace}", Styled(
-        flags, TextStyle.WARNING
-    )
+    return Paragraph((" · ".join((f"Hold: {format_hold(options.hold)}", *parts)), Styled(flags, TextStyle.WARNING)))

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from zktui.maintenance.model.options import NodeCheck, Options, Until
 from zktui.maintenance.model.plan import Plan
 from zktui.util.document import Command, Paragraph, Styled, TextStyle
-from zktui.util.redact import redact_secrets
+from zktui.util.redact import redact_command
 from zktui.util.text import format_age, format_count
 
 _CONDITIONS = {
@@ -17,20 +17,18 @@ _CONDITIONS = {
 
 
 def build_work_blocks(options: Options, nodes: Sequence[str], limit: int | None) -> Iterator[Paragraph | Command]:
-    """Yield the commands for the first `limit` nodes, or for all, and what the run then waits for."""
+    """Yield the distinct commands, and what the run then waits for. Without a `limit`, nothing is left out."""
     if not options.has_work:
         return
     if options.exec is not None and options.exec.template and nodes:
-        shown = nodes[:limit]
-        yield Paragraph("Run on this machine, for each drained node:")
-        yield from (Command(redact_secrets(options.exec.render(name)), indent=1) for name in shown)
-        if hidden := len(nodes) - len(shown):
+        commands = list(dict.fromkeys(map(options.exec.render, nodes)))
+        yield from (Command(redact_command(command)) for command in commands[:limit])
+        if hidden := len(commands) - len(commands[:limit]):
             yield Paragraph(Styled(f"and likewise for {format_count(hidden, 'more node')}", TextStyle.MUTED), indent=1)
-    until = options.until
-    yield Paragraph(f"Wait until {until}: {_CONDITIONS[until]}." if until else "zktui will not wait for a reboot.")
-    yield Paragraph(
-        f"Time limit: {format_age(options.hold_timeout)} per node." if options.hold_timeout else "No time limit."
-    )
+    until, timeout = options.until, options.hold_timeout
+    meaning = f": {_CONDITIONS[until]}" if until and limit is None else ""
+    wait = f"Wait until {until}{meaning}." if until else "zktui will not wait for a reboot."
+    yield Paragraph(f"{wait} Time limit: {format_age(timeout)} per node." if timeout else f"{wait} No time limit.")
 
 
 def describe_node_checks(plan: Plan) -> Iterator[Paragraph]:

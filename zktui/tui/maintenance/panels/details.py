@@ -71,9 +71,9 @@ def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Ite
     elif node.is_held:
         yield from _iter_hold_rows(view, node)
     elif run.awaiting_node:
-        if "override" in view.offers.actions:
+        if "override" in view.offers.actions and not view.offers.is_routine:
             yield gates.build_key_row("o", "Uncordon without waiting")
-        yield from node_health.build_rows(node, view.now)
+        yield from node_health.build_rows(node, view.now, awaits_heartbeat=True)
     for move in state.moves:
         if not (compact and view.shows_output and move.status is MoveStatus.REJOINED):  # the output needs the line
             yield from _iter_move_rows(move, node, view.headline, view.now)

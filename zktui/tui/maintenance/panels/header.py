@@ -110,8 +110,8 @@ def _format_chip(chip: Chip, name_width: int, names: ShortNames) -> Line:
     return [Span(f"{mark} ", tone), Span(names.shorten(chip.name, name_width), Tone.STRONG), *label]
 
 
-def build_progress_line(view: RunView, width: int) -> Line:
-    """Build the progress bar, the count of nodes and the elapsed time, and the client impact if there is room."""
+def build_progress_line(view: RunView, width: int, budget: Sequence[Span] = ()) -> Line:
+    """Build the progress bar, the count of nodes, the elapsed time and `budget`, and the client impact if it fits."""
     run, total = view.run, len(view.nodes)
     counts = [
         Span(f"  {count_done_nodes(run)}/{total} {'node' if total == 1 else 'nodes'}", Tone.STRONG),
@@ -120,6 +120,9 @@ def build_progress_line(view: RunView, width: int) -> Line:
     ]
     # The counts get a fixed share, so that the bar keeps its width as they grow.
     room = width - max(24, measure_cell(counts) + 1)
+    if budget:
+        counts += [SEPARATOR, *budget]
+        room -= measure_cell([SEPARATOR, *budget])
     expired, probe = format_expired_sessions(run.sessions), format_probe(view.probe)
     has_lost_writes = view.probe is not None and any(session.lost_writes for session in view.probe.sessions)
     both = [*expired, *([SEPARATOR] if expired and probe else []), *probe]

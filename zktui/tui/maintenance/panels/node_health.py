@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from zktui.maintenance.model.node_work import NodeHealth
+from zktui.maintenance.model.node_work import LATE_HEARTBEAT_AGE, NodeHealth
 from zktui.maintenance.model.run import NodeRun
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_duration
 
-LATE_HEARTBEAT_AGE = 20.0
-"""The age in seconds from which a heartbeat is highlighted. A kubelet sends one every 10 s."""
 FIRST_READ_SECONDS = 10.0
 """The seconds at the start of a step in which an unread heartbeat is omitted, because its read is still to come."""
 SEPARATOR = Span(" · ", Tone.DIM)
@@ -20,10 +18,11 @@ def build_field(name: str, *body: Span) -> PageRow:
     return build_row([Span(f" {name:<10}", Tone.DIM)], body, shorten=True)
 
 
-def build_rows(node: NodeRun, now: float, *, compact: bool = False) -> list[PageRow]:
+def build_rows(node: NodeRun, now: float, *, compact: bool = False, awaits_heartbeat: bool = False) -> list[PageRow]:
     """Build the rows for the node. Values that can no longer be read are not presented as current.
 
-    With `compact`, the versions are shown only once they have changed.
+    With `compact`, the versions are shown only once they have changed. With `awaits_heartbeat`, the last heartbeat is
+    shown only if it is late, because a recent one does not count and would contradict the wait.
     """
     health = node.health
     if health is None:
@@ -31,7 +30,9 @@ def build_rows(node: NodeRun, now: float, *, compact: bool = False) -> list[Page
     if health.gone:
         return [build_field("Node", Span("deleted", Tone.WAITING))]
     is_new = node.since is not None and now - node.since < FIRST_READ_SECONDS
-    heartbeat = [] if is_new and health.heartbeat_at is None else [SEPARATOR, _format_heartbeat(health, now)]
+    last = health.heartbeat_at
+    is_omitted = is_new if last is None else awaits_heartbeat and now - last < LATE_HEARTBEAT_AGE
+    heartbeat = [] if is_omitted else [SEPARATOR, _format_heartbeat(health, now)]
     state = [_format_ready(health), *heartbeat, SEPARATOR, _format_boot_id(health)]
     versions = format_versions(health)
     if not health.read_error and compact and not has_new_versions(health):

@@ -7,8 +7,9 @@ from collections.abc import Collection, Iterator, Sequence
 
 from msgspec import Struct
 
-from zktui.maintenance.model.node_work import WorkOutcome
-from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.node_checks import CheckStatus
+from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
+from zktui.maintenance.model.options import NodeCheck, Options, Until
 from zktui.maintenance.model.run import DrainAction, HoldKind, NodePlan, NodeRun, NodeStep, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.safety import is_unverified
@@ -37,7 +38,7 @@ class StepKind(enum.Enum):
 
 
 class Step(Struct, frozen=True):
-    kind: StepKind
+    kind: StepKind | NodeCheck
     label: str
     status: Status
     seconds: float | None
@@ -110,6 +111,7 @@ def build_node_states(
         total = sum(seconds for _, seconds in node.durations) + running
         stays_cordoned = index == len(nodes) - 1 and run.plan.options.hold.kind is HoldKind.LEAVE
         builder = _StepBuilder(node, plan, run.plan.options, own_moves, running, is_current, is_cordoned)
+        steps = list(builder.iter_steps(has_members=bool(members), stays_cordoned=stays_cordoned))
         moved = {move.name for move in own_moves}
         states.append(
             NodeState(
@@ -118,11 +120,65 @@ def build_node_states(
                 tuple(members),
                 own_moves,
                 total if node.step is not NodeStep.PENDING and (total or is_current) else None,
-                tuple(builder.iter_steps(has_members=bool(members), stays_cordoned=stays_cordoned)),
+                _add_node_checks(steps, run, node),
                 not node.step.is_finished and any(name in leaders and name not in moved for name in members),
             )
         )
     return tuple(states)
+
+
+def _add_node_checks(steps: list[Step], run: Run, node: NodeRun) -> tuple[Step, ...]:
+    """Put the node checks between the steps. While the run waits for one, the step that it holds up has yet to come."""
+    wait, positions = run.check_wait, {step.kind: index for index, step in enumerate(steps)}
+    is_waiting = wait is not None and node is run.node
+    uncordon, end = positions.get(StepKind.UNCORDON), len(steps)
+    work = positions.get(StepKind.WORK, 0)
+    is_deferred = uncordon is None or (node.baseline is not None and node.baseline.agents_deferred)
+    is_before_command = is_waiting and node.step is NodeStep.HOLD
+    is_counting = is_waiting and node.step is NodeStep.DRAIN  # the workloads' Ready pods are counted before the drain
+    places = {
+        NodeCheck.CONTROL_PLANE: work if is_before_command else 0,
+        NodeCheck.VOLUMES: work,
+        NodeCheck.AGENTS: end if is_deferred or uncordon is None else uncordon,
+        NodeCheck.CAPACITY: end,
+        NodeCheck.WORKLOADS: positions.get(StepKind.DRAIN, 0) if is_counting else end,
+    }
+    returns_to_service = uncordon is not None and run.plan.options.until is not Until.REPLACED
+    merged: list[Step] = []
+    if is_waiting and wait is not None and wait.node != node.name:  # the previous node's check holds this one up
+        merged.append(_build_check_step(wait.check, _get_wait_status(run)))
+    for index in range(end + 1):
+        for check in (check for check, place in places.items() if place == index):
+            is_ahead = all(step.status is not Status.DONE for step in steps[index:])
+            # A plan does not say which nodes belong to the control plane, or will still have agents.
+            may_skip = check is NodeCheck.CONTROL_PLANE or (check is NodeCheck.AGENTS and not returns_to_service)
+            if (status := _get_check_status(check, run, node, is_expected=is_ahead and not may_skip)) is not None:
+                merged.append(_build_check_step(check, status))
+        merged += [
+            Step(step.kind, step.label, Status.PENDING, None) if is_waiting and step.status is Status.ACTIVE else step
+            for step in steps[index : index + 1]
+        ]
+    return tuple(merged)
+
+
+def _build_check_step(check: NodeCheck, status: Status) -> Step:
+    return Step(check, check.replace("-", " ").capitalize(), status, None)
+
+
+def _get_wait_status(run: Run) -> Status:
+    return Status.STOPPED if run.status.has_ended else Status.ACTIVE
+
+
+def _get_check_status(check: NodeCheck, run: Run, node: NodeRun, *, is_expected: bool) -> Status | None:
+    """Return None for a check that does not apply, or whose result is unknown because the run was resumed."""
+    result, wait = node.get_check(check), run.check_wait
+    if wait is not None and (wait.node, wait.check) == (node.name, check):
+        return _get_wait_status(run)
+    if result is not None:
+        statuses = {CheckStatus.PASSED: Status.DONE, CheckStatus.DEFERRED: Status.PENDING}
+        return statuses.get(result.status, Status.WARNING)
+    is_open = not node.step.is_finished or node.baseline is not None
+    return Status.PENDING if check in run.plan.node_checks and is_expected and is_open else None
 
 
 def _is_held_by_checks(node: NodeRun) -> bool:
@@ -141,6 +197,8 @@ def _describe_current(run: Run, node: NodeRun) -> tuple[Status, str]:
         return Status.STOPPED, "blocked"
     if work is not None and work.problem:
         return Status.STOPPED, "needs input"
+    if work is not None and work.wait_kind is WaitKind.NOT_REBOOTING:
+        return Status.WARNING, "still up"
     if work is not None:
         waits = {None: "--exec", Until.REBOOTED: "rebooting", Until.REPLACED: "replacing"}
         return Status.ACTIVE, "--exec" if work.is_running else waits[run.plan.options.until]

@@ -78,18 +78,29 @@ class NodeTable(Grid, inherit_bindings=False):
 def format_steps(steps: Sequence[Step], width: int) -> list[Span]:
     """Format a node's steps as one line, with durations and then full labels if they fit into `width` cells.
 
-    If even the short form does not fit, the first steps are dropped once they are done.
+    If even the short form does not fit, an ellipsis replaces the first steps that are done, and then the last steps.
     """
-    line: list[Span] = []
-    for has_times, is_short in ((True, False), (False, False), (False, True)):
-        line = []
-        for step in steps:
-            mark, tone = STATUS_MARKS[step.status]
-            label = "In sync" if is_short and step.kind is StepKind.SYNC else step.label
-            line += [Span("   " if has_times else "  ")] if line else []
-            line += [Span(f"{mark} ", tone), Span(label, Tone.PLAIN if step.status is Status.DONE else tone)]
-            if has_times and step.seconds is not None and step.seconds >= 1:
-                line.append(Span(f" {format_elapsed(step.seconds)}", Tone.DIM))
+    for has_times in (True, False):
+        line = _join_steps(steps, has_times=has_times, is_short=False)
         if measure_cell(line) <= width:
             return line
-    return format_steps(steps[1:], width) if steps[1:] and steps[0].status is Status.DONE else line
+    start, end = 0, len(steps)
+    while True:
+        line = _join_steps(steps[start:end], has_times=False, is_short=True)
+        line = [Span("…  " if start else "", Tone.DIM), *line, Span("  …" if steps[end:] else "", Tone.DIM)]
+        if measure_cell(line) <= width or end - start <= 1:
+            return line
+        is_first_over = steps[start].status is Status.DONE or steps[end - 1].status is Status.ACTIVE
+        start, end = (start + 1, end) if is_first_over else (start, end - 1)
+
+
+def _join_steps(steps: Sequence[Step], *, has_times: bool, is_short: bool) -> list[Span]:
+    line: list[Span] = []
+    for step in steps:
+        mark, tone = STATUS_MARKS[step.status]
+        label = "In sync" if is_short and step.kind is StepKind.SYNC else step.label
+        line += [Span("   " if has_times else "  ")] if line else []
+        line += [Span(f"{mark} ", tone), Span(label, Tone.PLAIN if step.status is Status.DONE else tone)]
+        if has_times and step.seconds is not None and step.seconds >= 1:
+            line.append(Span(f" {format_elapsed(step.seconds)}", Tone.DIM))
+    return line

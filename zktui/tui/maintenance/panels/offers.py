@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.maintenance.model.node_work import WorkChoice
+from zktui.maintenance.model.node_work import WaitKind, WorkChoice
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeStep, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.safety import find_gated_pod
 
@@ -32,6 +32,8 @@ class Offers(Struct, frozen=True):
     """A blocked gate's offer to uncordon another node."""
     remediation: Action | None = None
     choices: tuple[WorkChoice, ...] = ()
+    is_routine: bool = False
+    """Whether the run is in a wait that usually ends within seconds. Its override then works, but is not shown."""
 
 
 def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
@@ -55,7 +57,16 @@ def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
     }
     actions = frozenset({"back", "note", "abort", *(name for name, is_available in available.items() if is_available)})
     choices = (WorkChoice.CONTINUE,) if run.check_wait is not None else work.choices if work is not None else ()
-    return Offers(actions, gate, uncordon, remediation, () if is_halted else choices)
+    return Offers(actions, gate, uncordon, remediation, () if is_halted else choices, _is_routine_wait(run))
+
+
+def _is_routine_wait(run: Run) -> bool:
+    if run.check_wait is not None:
+        return not run.check_wait.is_overdue
+    if run.awaiting_node:
+        return run.is_wait_routine
+    work = run.node.active_work if run.node is not None else None
+    return work is not None and work.wait_kind is WaitKind.HEARTBEAT
 
 
 def _find_overridable_gate(run: Run) -> Gate | None:

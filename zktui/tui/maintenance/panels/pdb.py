@@ -131,6 +131,14 @@ def format_title(view: RunView, width: int) -> str:
     return title if len(title) <= width else "PDB"
 
 
+def format_summary(view: RunView) -> list[Span]:
+    """Format the allowed disruptions in a few cells, for when the pane is hidden."""
+    status = view.budget.status
+    if status is None:
+        return [Span("No PDB" if view.budget.is_known else "PDB unknown", Tone.WAITING)] if view.ensembles else []
+    return [Span(f"PDB allows {status.allowed}", Tone.SAFE if status.allowed else Tone.WAITING)]
+
+
 def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
     """Build the pane in at most `height` lines. The time axis is dropped first, and then the marks."""
     status = view.budget.status
@@ -152,7 +160,7 @@ def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
             list_chart_marks(view),
             start=start,
             end=start + view.elapsed,
-            start_timestamp=view.timestamp - (view.now - start),
+            start_timestamp=view.start_timestamp,
             width=width,
             levels=max(1, min(MAX_CHART_LEVELS, height - 3)),
         )

@@ -110,30 +110,32 @@ def _convert_line(line: LogLine) -> Entry:
     return Entry(parse_timestamp(line.stamp), parsed.level.value, parsed.message, tone)
 
 
-def build_rows(activity: PodActivity | None, width: int, height: int, names: ShortNames) -> list[PageRow]:
-    """Build at most `height` lines: the latest Events, and below them the end of the log."""
+def build_rows(activity: PodActivity | None, since: float, width: int, height: int, names: ShortNames) -> list[PageRow]:
+    """Build at most `height` lines from the timestamp `since` on, in time order. Events keep half of them."""
     if activity is None:
         return [build_row(" ", [Span("Loading…", Tone.DIM)])]
-    events, log = _format_feed(activity.events, "Events"), _format_feed(activity.log, "Log")
-    event_count = min(len(events), max(height - len(log), (height + 1) // 2))
-    lines = [*_take_last(events, event_count), *_take_last(log, height - event_count)]
+    feeds = {"Events": activity.events, "Log": activity.log}
+    errors = [[Span(f" {name} unavailable: {feed.error}", Tone.STALE)] for name, feed in feeds.items() if feed.error]
+    # An Event's time is cut to whole seconds.
+    events, log = ([e for e in f.entries if e.timestamp is None or e.timestamp >= int(since)] for f in feeds.values())
+    room = max(0, height - len(errors))
+    event_count = min(len(events), max(room - len(log), (room + 1) // 2))
+    entries = [*_take_last(events, event_count), *_take_last(log, room - event_count)]
+    entries.sort(key=lambda entry: entry.timestamp or 0.0)
+    label_width = max((len(entry.label) for entry in entries), default=0)
+    lines = [*(_format_entry(entry, label_width) for entry in entries), *errors][:height]
     if not lines:
         return [build_row(" ", [Span("No events or log lines yet.", Tone.DIM)])]
     return [build_row(fit_spans(line, width, names)) for line in lines]
 
 
-def _take_last(lines: Sequence[list[Span]], count: int) -> Sequence[list[Span]]:
-    return lines[-count:] if count > 0 else ()
+def _take_last(entries: Sequence[Entry], count: int) -> Sequence[Entry]:
+    return entries[-count:] if count > 0 else ()
 
 
-def _format_feed(feed: Feed, name: str) -> list[list[Span]]:
-    label_width = max((len(entry.label) for entry in feed.entries), default=0)
-    lines = [
-        [
-            Span(f" {format_time(entry.timestamp) if entry.timestamp is not None else '':<8} ", Tone.DIM),
-            Span(f"{entry.label:<{label_width}} ", entry.tone),
-            Span(entry.text),
-        ]
-        for entry in feed.entries
+def _format_entry(entry: Entry, label_width: int) -> list[Span]:
+    return [
+        Span(f" {format_time(entry.timestamp) if entry.timestamp is not None else '':<8} ", Tone.DIM),
+        Span(f"{entry.label:<{label_width}} ", entry.tone),
+        Span(entry.text),
     ]
-    return [*lines, [Span(f" {name} unavailable: {feed.error}", Tone.STALE)]] if feed.error else lines

@@ -109,6 +109,10 @@ class RunView(Struct, frozen=True):
         return sum(node.fraction for node in self.nodes) / len(self.nodes) if self.nodes else 0.0
 
     @property
+    def start_timestamp(self) -> float:
+        return self.timestamp - (self.now - self.run.started_at) if self.run.started_at is not None else self.timestamp
+
+    @property
     def elapsed(self) -> float:
         started, ended = self.run.started_at, self.run.ended_at
         return 0.0 if started is None else (self.now if ended is None else ended) - started

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
@@ -164,6 +164,8 @@ def _build_step_headline(run: Run, moves: Sequence[Move]) -> Headline:
         message = describe_wait(node.name, work)
         if work.problem:
             return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
+        if work.wait_kind is WaitKind.NOT_REBOOTING:
+            return Headline(Severity.BLOCKED, "!", "NO REBOOT", message)
         return Headline(Severity.SAFE, "▸", "RUNNING", message) if work.is_running else _build_waiting_headline(message)
     if node.is_held:
         return _build_hold_headline(run, node)

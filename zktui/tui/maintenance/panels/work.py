@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import accumulate
 
 from zktui.maintenance.model.node_checks import CheckWait
-from zktui.maintenance.model.node_work import ExecOutput, ExecStatus, NodeWork, WorkChoice, WorkOutcome
+from zktui.maintenance.model.node_work import ExecOutput, ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.run import NodeRun, RunStatus
 from zktui.tui.maintenance.panels import node_health
@@ -22,6 +22,7 @@ from zktui.util.text import format_age, format_count
 MAX_OUTPUT_LINES = 200
 MAX_OUTPUT_CHARACTERS = 20_000
 """Bounds the time that it takes to wrap the output again for each new line."""
+MAX_LAST_LINE_LENGTH = 190
 _COMPLETIONS = {None: "command succeeded", Until.REBOOTED: "rebooted", Until.REPLACED: "deleted"}
 
 
@@ -29,13 +30,26 @@ def build_rows(view: RunView, node: NodeRun, work: NodeWork, *, compact: bool) -
     """Build the rows for the work in progress, with what the user has to decide at the top."""
     offered = [(key, label) for choice, (key, label) in CHOICE_KEYS.items() if choice in view.offers.choices]
     hints = [span for key, label in offered for span in (Span(f"{key} ", Tone.KEY), Span(f"{label}   ", Tone.STRONG))]
-    rows = [build_row(" ", hints)] if hints else []
+    rows = _build_last_line_rows(view.output, node, work)
+    rows += [build_row(" ", hints)] if hints and not view.offers.is_routine else []
     timeout = _format_timeout(view, work)
     if view.run.plan.options.exec is not None:
         rows.append(build_field("Command", *_format_command_state(work), node_health.SEPARATOR, timeout))
     else:
         rows.append(build_field("Waiting", timeout))
-    return [*rows, *node_health.build_rows(node, view.now, compact=compact)]
+    is_back = node.health is not None and node.health.has_rebooted and bool(node.health.ready) and not work.is_running
+    return [*rows, *node_health.build_rows(node, view.now, compact=compact, awaits_heartbeat=is_back)]
+
+
+def _build_last_line_rows(output: ExecOutput, node: NodeRun, work: NodeWork) -> list[PageRow]:
+    """Show why the command ended while its node is still up. Only that tells a failed ssh from a slow shutdown."""
+    is_current = (output.node, output.attempt) == (node.name, work.attempts)
+    if work.wait_kind not in (WaitKind.STILL_UP, WaitKind.NOT_REBOOTING) or not is_current:
+        return []
+    line = next((line for line in reversed(output.lines) if line.strip()), "")
+    text = line if len(line) <= MAX_LAST_LINE_LENGTH else f"{line[:MAX_LAST_LINE_LENGTH]}…"
+    tone = Tone.BLOCKED if work.wait_kind is WaitKind.NOT_REBOOTING else Tone.WAITING
+    return [build_row([Span(f" {'Last line':<10}", Tone.STRONG)], [Span(text, tone)])] if line else []
 
 
 def build_check_rows(view: RunView, wait: CheckWait) -> list[PageRow]:
