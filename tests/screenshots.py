@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import io
 import os
 import re
@@ -144,14 +145,16 @@ async def run_app(
     connection = connect(str(cluster.kubeconfig))
     connection.prepare()
     async with open_session(settings, connection) as session:
-        app = ZktuiApp(session)
+        # Keep the temporary folder out of the review's command line.
+        context = dataclasses.replace(session.context, kubeconfig="/home/ann/.kube/config")
+        app = ZktuiApp(dataclasses.replace(session, context=context))
         async with app.run_test(size=size) as pilot:
             driver = ScreenshotDriver(pilot)
             await driver.wait_for_text(*initial_texts)
             await capture(driver, connection)
             if detach:
-                await session.maintenance.detach()
-            engine = session.maintenance.engine
+                await app.session.maintenance.detach()
+            engine = app.session.maintenance.engine
             assert detach or engine is None or engine.run.status.has_ended, "a run was left unfinished"
 
 
