@@ -19,7 +19,7 @@ ENTITIES = "".join(f'<!ENTITY e{n} "{f"&e{n - 1};" * 10}">' for n in range(1, 12
         (b"[1]", None, ("JSON",)),
         (b"[1]", b"\x00\xff\x01", ("JSON",)),
         (b'\xef\xbb\xbf{"a": 1}', b'\xef\xbb\xbf{"a": }', ("JSON",)),
-        (gzip.compress(b"[1]"), gzip.compress(b"[1"), ("JSON",)),
+        (gzip.compress(b"[1]", mtime=0), gzip.compress(b"[1", mtime=0), ("JSON",)),
         (b"<a><b/></a>", b"<a>\n<b></a>", ("XML", "line 2")),
         (b'<?xml version="1.0"?>\r\n<!DOCTYPE a>\r\n<a/>', b"<a>&</a>", ("XML",)),
         (b"a: 1", b"a: 1\n b: 2", ("YAML", "line 2")),
