@@ -123,7 +123,7 @@ async def test_selected_node_is_shown_and_copied_in_full_and_the_cursor_follows_
         nodes = tuple(replace(n, step=NodeStep.ACQUIRE) if i == 15 else n for i, n in enumerate(run.nodes))
         await show_run(wizard, replace(run, nodes=nodes, current=15))
         table = wizard.app.screen.query_one(Grid)
-        assert table.cursor_line == 15
+        assert table.cursor_uid == table.rows[15].uid
         assert table.scroll_offset.y <= 15 < table.scroll_offset.y + table.size.height - 1
 
 

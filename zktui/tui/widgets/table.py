@@ -196,10 +196,6 @@ class Grid(LineView, inherit_bindings=False):
         return self._rows[self._cursor].uid if self._rows else ""
 
     @property
-    def cursor_line(self) -> int:
-        return self._cursor
-
-    @property
     def cursor_name(self) -> str:
         """The full name of the row at the cursor, or "" if there is no row or no `name_column`."""
         return (
