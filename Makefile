@@ -12,7 +12,7 @@ PYTEST := $(PY) -m pytest -n auto --dist loadfile
 FAST := (not (cluster or slow) or smoke) and not explore
 ALL := not (e2e or tour or bench)
 
-.PHONY: help demo test-tools test test-all test-sample coverage quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist lint format screenshots bench lock clean need-python need-java zookeeper
+.PHONY: help demo test-tools test test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist lint format screenshots bench lock clean need-python need-java zookeeper
 .DEFAULT_GOAL := help
 
 help: ## list the targets
@@ -41,6 +41,9 @@ coverage: $(VENV)/.dev need-java zookeeper ## line and branch coverage of `make 
 	@$(PY) -m coverage combine --quiet
 	@$(PY) -m coverage html --quiet
 	@$(PY) -m coverage report
+
+mutants: $(VENV)/.dev ## change the safety code in 300 places, one at a time, and list what no unit test catches (ARGS=--help)
+	@$(PY) -m tests.mutants $(ARGS)
 
 quick: $(VENV)/.dev need-java zookeeper ## two minutes of the tests that your change can affect (ARGS=HEAD~3: changes since that commit)
 	@$(PY) -m tests.quick $(ARGS)

@@ -130,11 +130,10 @@ def evaluate_shared_gates(snapshot: ClusterSnapshot, request: GateInput, pod: Po
 
     A command without options takes no acknowledgment here, so it checks the disk space among its findings instead.
     """
-    quorum = evaluate_quorum_gate(snapshot, request, pod, now)
-    if quorum.status is GateStatus.OK and request.has_options:
-        quorum = find_shortage_gate(snapshot, request.ensemble, request.options.acknowledged) or quorum
+    # A shortage comes first, because the rest of the quorum gate can be overridden.
+    shortage = find_shortage_gate(snapshot, request.ensemble, request.options.acknowledged)
     gates = (
-        quorum,
+        shortage if shortage is not None and request.has_options else evaluate_quorum_gate(snapshot, request, pod, now),
         evaluate_settled_gate(snapshot, request, pod, now),
         evaluate_alone_gate(snapshot, request, now),
     )

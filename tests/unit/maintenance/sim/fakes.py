@@ -46,6 +46,16 @@ from zktui.core.zookeeper.types import (
 from zktui.maintenance.service import MaintenanceService
 
 T = TypeVar("T")
+MAX_LOOP_ITERATIONS = 60
+"""A task that never waits must not stop the clock."""
+
+
+async def _wait_until_idle() -> None:
+    ready = asyncio.get_running_loop()._ready  # asyncio has no public way to tell that no callback is due
+    for _ in range(MAX_LOOP_ITERATIONS):
+        await asyncio.sleep(0)
+        if not ready:
+            return
 
 
 class VirtualClock:
@@ -79,8 +89,7 @@ class VirtualClock:
         """Advance virtual time until `condition` holds. Raise AssertionError after `timeout` virtual seconds."""
         deadline = self._now + timeout
         while not condition():
-            for _ in range(60):
-                await asyncio.sleep(0)
+            await _wait_until_idle()
             if condition():
                 return
             assert self._sleepers, "deadlock: all tasks are waiting and none is sleeping"

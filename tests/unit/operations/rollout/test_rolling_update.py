@@ -532,3 +532,18 @@ async def test_rollout_counts_expired_sessions_across_the_restart_of_the_leader(
         12,
     )
     assert {step.describe() for step in count.steps} <= {event.text for event in events}
+
+
+@pytest.mark.parametrize("strategy", ["RollingUpdate", "OnDelete"])
+async def test_no_member_is_stopped_while_the_lease_cannot_be_renewed(strategy) -> None:
+    """The Lease still names the rollout, so only the failed renewal can hold the next member."""
+    sim = RolloutSimulator(strategy=strategy)
+
+    def reject_renewals(sim: RolloutSimulator) -> None:
+        if sim.recreated:
+            sim.lease_rejection = Rejection(500, "InternalError", "etcd is down", sim.time)
+
+    sim.hooks.append(reject_renewals)
+    result, _ = await run_rollout(sim, dwell=2.0)
+    assert (result.cause, len(sim.recreated)) == (AbortCause.LEASE, 1)
+    assert [name for name, server in sim.servers.items() if server.deleted_at is not None] == []

@@ -1,0 +1,326 @@
+"""The guards of `execute_edit`, and what the writer concludes from a lost reply, on an in-memory tree."""
+
+import json
+import os
+
+import pytest
+
+from tests.tables import for_each
+from tests.unit.znodes.editing import ConfirmingUser, apply_edit, undo_last
+from tests.unit.znodes.fake_client import FakeZnodeClient
+from zktui.core.interfaces.znodes import (
+    AclEntry,
+    ConnectionLostError,
+    CreateMode,
+    CreateOp,
+    DeleteOp,
+    SetDataOp,
+    ZnodeError,
+    ZnodeErrorReason,
+)
+from zktui.znodes.acl import OPEN_ACL, parse_acl
+from zktui.znodes.edit.backup import find_last_change, list_backups
+from zktui.znodes.edit.copy_move import build_copy_edit
+from zktui.znodes.edit.delete import build_delete_edit
+from zktui.znodes.edit.execute import WriteAccess, execute_edit
+from zktui.znodes.edit.operations import CreateZnode, Edit, EditKind, PlanBlocker, PredictedFailure, UpdateZnode
+from zktui.znodes.edit.single_znode import build_acl_edit, build_create_edit, build_set_edit
+from zktui.znodes.edit.undo import build_undo_edit
+from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
+from zktui.znodes.fetch import fetch_znode
+from zktui.znodes.progress import StoppedError
+
+NO_CREATE_ACL, UNREADABLE_ACL = parse_acl(["world:anyone:dra"]), parse_acl(["world:anyone:w"])
+MASKED_ACL = (AclEntry(31, "digest", "ann:x"),)
+SET, DELETE, SET_ACL = build_set_edit("/a", b"new"), build_delete_edit("/a"), build_acl_edit("/a", NO_CREATE_ACL)
+NO_NODE = ZnodeError("/x", ZnodeErrorReason.NO_NODE)
+
+
+class User(ConfirmingUser):
+    def __init__(self, *unprotected, confirms=True):
+        super().__init__()
+        self.unprotected, self.confirms, self.was_asked, self.plan = unprotected, confirms, False, None
+
+    def get_unprotected_paths(self, plan):
+        return self.unprotected
+
+    def confirm(self, plan):
+        self.was_asked = True
+        return self.confirms
+
+
+def create(path, mode=CreateMode.PERSISTENT, acl=OPEN_ACL):
+    return build_create_edit(CreateZnode(path, b"new", acl, mode))
+
+
+def yielding(*items):
+    return Edit("edit", lambda *_: items, EditKind.IMPORT)
+
+
+def make_tree(chroot=""):
+    client = FakeZnodeClient().populate(a=b"old", cluster__id=b"1", id=b"1", zookeeper__quota=b"")
+    client.chroot = chroot
+    return client
+
+
+def get_outcome(client, state_dir, edit, user):
+    """Return "changed" or "unchanged", or else the class of the refusal, which must have changed nothing."""
+    before = client.dump()
+    try:
+        apply_edit(client, state_dir, edit, user)
+    except (ChangeRefusedError, ZnodeError) as error:
+        assert (client.dump(), user.was_asked) == (before, False)
+        return type(error)
+    return "unchanged" if client.dump() == before else "changed"
+
+
+@for_each(
+    {
+        "write": (("", build_set_edit("/cluster/id", b"2")), ProtectedZnodesError),
+        "ACL": (("", build_acl_edit("/cluster/id", NO_CREATE_ACL)), ProtectedZnodesError),
+        "delete": (("", build_delete_edit("/cluster", recursive=True)), ProtectedZnodesError),
+        "named": (("", build_set_edit("/cluster/id", b"2"), "/cluster/id"), "changed"),
+        "another is named": (("", build_set_edit("/cluster/id", b"2"), "/cluster"), ProtectedZnodesError),
+        "create": (("", create("/live_nodes")), "changed"),
+        "read but not changed": (
+            ("", Edit("", lambda client, _: [UpdateZnode(fetch_znode(client, "/cluster/id"))], EditKind.SET)),
+            "unchanged",
+        ),
+        "same name elsewhere": (("", build_set_edit("/id", b"2")), "changed"),
+        "under a chroot": (("/cluster", build_set_edit("/id", b"2")), ProtectedZnodesError),
+        "named as the client sees it": (("/cluster", build_set_edit("/id", b"2"), "/id"), "changed"),
+        "named as the server does": (("/cluster", build_set_edit("/id", b"2"), "/cluster/id"), "changed"),
+        "reserved": (("", build_set_edit("/zookeeper/quota", b"2"), "/zookeeper/quota"), ChangeRefusedError),
+        "reserved root": (("", build_set_edit("/zookeeper", b"2")), ChangeRefusedError),
+        "reserved by the chroot": (("/zookeeper", SET), ChangeRefusedError),
+        "not reserved under a chroot": (("/kafka", build_set_edit("/zookeeper/quota", b"2")), "changed"),
+        "prefix of a sequential name": (("", create("/zookeeper", CreateMode.SEQUENTIAL)), "changed"),
+        "masked ACL of a new znode": (("", create("/b", acl=MASKED_ACL)), ChangeRefusedError),
+        "masked ACL": (("", build_acl_edit("/a", MASKED_ACL)), ChangeRefusedError),
+        "first blocker": (
+            (
+                "",
+                yielding(PlanBlocker(NO_NODE), PlanBlocker(ChangeRefusedError("no")), CreateZnode("/b", b"", OPEN_ACL)),
+            ),
+            ZnodeError,
+        ),
+        "blocker beside a failure": (
+            ("", yielding(PredictedFailure(NO_NODE), PlanBlocker(ChangeRefusedError("no")))),
+            ChangeRefusedError,
+        ),
+        "predicted failure": (("", yielding(PredictedFailure(NO_NODE), CreateZnode("/b", b"", OPEN_ACL))), "unchanged"),
+    }
+)
+def test_guards(tmp_path, case, expected):
+    chroot, edit, *unprotected = case
+    assert get_outcome(make_tree(chroot), tmp_path, edit, User(*unprotected)) == expected
+
+
+@pytest.mark.parametrize(
+    ("edit", "deletes"), [(build_set_edit("/cluster/id", b"2"), False), (build_delete_edit("/cluster/id"), True)]
+)
+def test_plan_tells_whether_it_deletes_a_protected_znode(edit, deletes):
+    assert execute_edit(edit, make_tree(), User(), None).plan.deletes_protected is deletes
+
+
+def test_declined_change_is_not_sent(tmp_path):
+    client = make_tree()
+    assert apply_edit(client, tmp_path, SET, User(confirms=False)) is None
+    assert not client.commits
+
+
+def test_empty_plan_needs_no_confirmation_and_no_session(tmp_path):
+    user, access = User(), WriteAccess(lambda: pytest.fail("a session was opened"), tmp_path)
+    assert execute_edit(build_set_edit("/a", b"old"), make_tree(), user, access).outcome.applied == 0
+    assert not user.was_asked
+
+
+@pytest.mark.parametrize("confirms", [False, True])
+def test_undo_with_nothing_left_to_restore_is_marked_only_if_confirmed(tmp_path, confirms):
+    client = make_tree()
+    apply_edit(client, tmp_path, create("/b"))
+    client.reopen().commit([DeleteOp("/b", 0)])
+    apply_edit(client, tmp_path, build_undo_edit(list_backups(tmp_path)[0]), User(confirms=confirms))
+    assert list_backups(tmp_path)[0].undone is confirms
+
+
+def test_undo_that_is_stopped_can_be_repeated(tmp_path):
+    client, user = make_tree().populate(b__c=b"", b__d=b""), User()
+    apply_edit(client, tmp_path, build_delete_edit("/b", recursive=True))
+
+    def stop_and_reject(_):
+        user.progress.stop.set()
+        raise NO_NODE
+
+    client.before_commit = stop_and_reject
+    outcome = apply_edit(client, tmp_path, build_undo_edit(find_last_change(tmp_path, "memory")), user)
+    assert (type(outcome.error), outcome.skipped.count) == (StoppedError, 0)
+    client.before_commit = lambda _: None
+    assert undo_last(client, tmp_path) == {} and "/b/d" in client.nodes
+
+
+def test_stop_before_the_first_transaction_changes_nothing(tmp_path):
+    client, user = make_tree(), User()
+    user.progress.stop.set()
+    assert isinstance(apply_edit(client, tmp_path, SET, user).error, StoppedError)
+    assert not client.commits
+
+
+@pytest.mark.parametrize("is_read_only", [False, True])
+def test_plan_syncs_first_unless_the_member_has_no_quorum(is_read_only):
+    client, requests_at_sync = make_tree(), []
+    client.is_read_only, client.sync = is_read_only, lambda: requests_at_sync.append(client.requests)
+    assert execute_edit(SET, client, User(), None).plan.total == 1
+    assert requests_at_sync == ([] if is_read_only else [0])
+
+
+def test_each_new_session_syncs_before_it_reads(tmp_path):
+    """A session may be on a member that lags behind the one that the previous session used."""
+    client, first_requests = make_tree(), []
+
+    def open_client():
+        first_requests.append(client.requests)
+        return client.reopen()
+
+    syncs = []
+    client.lose_reply, client.sync = True, lambda: syncs.append(client.requests)
+    execute_edit(SET, client, User(), WriteAccess(open_client, tmp_path))
+    assert syncs[1:] == first_requests and len(first_requests) == 2
+
+
+@pytest.mark.parametrize(("path", "is_kept"), [("/b", True), ("/missing/b", False)])
+def test_session_of_an_ephemeral_znode_is_kept_only_if_it_was_created(tmp_path, path, is_kept):
+    client, kept = make_tree().populate(missing=b""), []
+    user = ConfirmingUser(lambda: client.reopen().commit([DeleteOp("/missing", 0)]))
+    execute_edit(create(path, CreateMode.EPHEMERAL), client, user, WriteAccess(client.reopen, tmp_path, kept.append))
+    assert (bool(kept), client.is_alive) == (is_kept, is_kept)
+
+
+def recreate(client):
+    client.commit([DeleteOp("/a", -1), CreateOp("/a", b"old", OPEN_ACL)])
+
+
+def write(client):
+    client.commit([SetDataOp("/a", b"theirs", -1)])
+
+
+def change_acl(client):
+    client.set_acl("/a", parse_acl(["world:anyone:rwa"]), -1)
+
+
+def delete(client):
+    client.commit([DeleteOp("/a", -1)])
+
+
+@pytest.mark.parametrize("moment", ["confirmation", "backup"])
+@pytest.mark.parametrize("interfere", [recreate, write, change_acl, delete])
+@pytest.mark.parametrize("edit", [SET, DELETE, SET_ACL], ids=["set", "rm", "acl"])
+def test_znode_that_has_changed_since_the_plan_is_left_alone(tmp_path, monkeypatch, edit, interfere, moment):
+    client, trees = make_tree(), []
+
+    def interfere_once(*_):
+        if not trees:
+            interfere(client.reopen())
+            trees.append(client.dump())
+
+    if moment == "backup":
+        monkeypatch.setattr(os, "fsync", interfere_once)
+    outcome = apply_edit(client, tmp_path, edit, ConfirmingUser(interfere_once) if moment == "confirmation" else None)
+    if edit is SET_ACL and interfere is write:
+        assert (outcome.error, client.nodes["/a"].acl) == (None, NO_CREATE_ACL)
+    else:
+        assert outcome.error.code is (ZnodeErrorReason.NO_NODE if interfere is delete else ZnodeErrorReason.BAD_VERSION)
+        assert (client.dump(), outcome.applied, outcome.unknown, list_backups(tmp_path)) == (trees[0], 0, 0, [])
+
+
+def test_znode_that_cannot_be_backed_up_is_not_deleted(tmp_path):
+    client = make_tree()
+    user = ConfirmingUser(lambda: setattr(client.nodes["/a"], "acl", UNREADABLE_ACL))
+    assert apply_edit(client, tmp_path, DELETE, user).error.code is ZnodeErrorReason.NO_AUTH
+    assert not client.commits
+
+
+def lose_connection(client, *, applied, then=lambda _: None, sent=True):
+    """Let the next change get no reply. `then` acts as another client before the writer looks for the result."""
+
+    def intercept(name):
+        def send(*args):
+            del client.commit, client.set_acl
+            if applied:
+                getattr(client, name)(*args)
+            then(client)
+            raise ConnectionLostError("the connection was lost", sent=sent)
+
+        return send
+
+    client.commit, client.set_acl = intercept("commit"), intercept("set_acl")
+
+
+def write_same(client):
+    client.commit([SetDataOp("/a", b"new", -1)])
+
+
+def hide(client):
+    client.nodes["/a"].acl = UNREADABLE_ACL
+
+
+@for_each(
+    {
+        "write": ((SET, True), (1, 0)),
+        "write did not arrive": ((SET, False), (0, 1)),
+        "another wrote instead": ((SET, False, write), (0, 1)),
+        "another wrote the same since": ((SET, True, write_same), (0, 1)),
+        "deleted since": ((SET, True, delete), (0, 1)),
+        "unreadable since": ((build_set_edit("/a", None), True, hide), (0, 1)),
+        "delete": ((DELETE, True), (1, 0)),
+        "delete did not arrive": ((DELETE, False), (0, 1)),
+        "create": ((create("/b"), True), (1, 0)),
+        "create did not arrive": ((create("/b"), False), (0, 1)),
+        "sequential create": ((create("/b", CreateMode.SEQUENTIAL), False, lambda c: c.put("/b", b"new")), (0, 1)),
+        "ephemeral create": ((create("/b", CreateMode.EPHEMERAL), True), (0, 1)),
+        "ACL": ((SET_ACL, True), (1, 0)),
+        "ACL did not arrive": ((SET_ACL, False), (0, 1)),
+        "another set an ACL instead": ((SET_ACL, False, change_acl), (0, 1)),
+        "another set the same since": ((SET_ACL, True, lambda c: c.set_acl("/a", NO_CREATE_ACL, -1)), (0, 1)),
+        "move onto an equal znode": ((build_copy_edit("/id", "/same", move=True, overwrite=True), True), (1, 0)),
+    }
+)
+def test_change_with_a_lost_reply_counts_only_if_it_is_found(tmp_path, case, expected):
+    client = make_tree().populate(same=b"1")
+    edit, applied, *then = case
+    lose_connection(client, applied=applied, **dict(zip(["then"], then, strict=False)))
+    outcome = apply_edit(client, tmp_path, edit)
+    assert (outcome.applied, outcome.unknown) == expected
+    assert (outcome.error is None, outcome.temporary_acls.count) == (not outcome.unknown, 0)
+    assert len(list_backups(tmp_path)) == 1
+
+
+def test_change_that_was_not_sent_is_not_in_doubt(tmp_path):
+    client = make_tree()
+    lose_connection(client, applied=False, sent=False)
+    outcome = apply_edit(client, tmp_path, SET)
+    assert (outcome.applied, outcome.unknown, list_backups(tmp_path)) == (0, 0, [])
+
+
+def test_temporary_acl_that_may_remain_is_reported(tmp_path):
+    client = make_tree().populate(a__b=b"")
+    client.nodes["/a"].acl = NO_CREATE_ACL
+    lose_connection(client, applied=False)
+    assert list(apply_edit(client, tmp_path, build_copy_edit("/a", "/z")).temporary_acls.listed) == ["/z"]
+
+
+@for_each({"changed": (lambda c: c.set_acl("/z", OPEN_ACL, -1), ["/z"]), "deleted": (lambda c: c.nodes.pop("/z"), [])})
+def test_temporary_acl_that_another_client_has_touched_is_not_replaced(tmp_path, case, expected):
+    client, user = make_tree().populate(a__b=b""), User()
+    client.nodes["/a"].acl = NO_CREATE_ACL
+    user.progress.advance = lambda *_: case(client)
+    outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
+    assert (list(outcome.temporary_acls.listed), outcome.error is not None) == (expected, bool(expected))
+
+
+@pytest.mark.parametrize("edit", [SET, SET_ACL], ids=["set", "acl"])
+def test_backup_records_the_revision_that_the_change_made(tmp_path, edit):
+    client = make_tree()
+    apply_edit(client, tmp_path, edit)
+    stat, last_line = client.nodes["/a"].stat, list_backups(tmp_path)[0].file.read_text().splitlines()[-1]
+    assert json.loads(last_line) == {"made": [["/a", stat.mzxid if edit is SET else stat.aversion]]}
