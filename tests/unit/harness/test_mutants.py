@@ -60,10 +60,9 @@ from tests.mutants import population, runner
 
 package, results = Path.cwd() / "product", {}
 mutants = population.list_mutants(package, "rules.py", "")
-plugin = runner.MutantRunner(
-    package, ["rules.py"], mutants, Path("cache"), 60, lambda result: results.update({result.mutant.name: result.outcome.name})
-)
-code = pytest.main(["-qq", "--capture=sys", "-p", "no:xdist", "-p", "no:hypothesispytest", "test_rules.py"], plugins=[plugin])
+record = lambda result: results.update({result.mutant.name: result.outcome.name})
+plugin = runner.MutantRunner(package, ["rules.py"], mutants, Path("cache"), 60, record)
+code = pytest.main(["-qq", "--capture=sys", "test_rules.py"], plugins=[plugin])
 Path("results.json").write_text(json.dumps(results))
 sys.exit(code)
 """

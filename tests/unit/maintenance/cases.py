@@ -13,8 +13,18 @@ from msgspec.structs import replace
 from tests.unit.core.builders import make_budget, make_config, make_pod, make_report, make_statefulset
 from zktui.core.interfaces import Success
 from zktui.core.kube.labels import Requirement, Selector
-from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Lease, Node, NodeInfo, OwnerReference, PodSpec
-from zktui.core.zookeeper.types import Ensemble, ServerMode
+from zktui.core.kube.objects import (
+    HOSTNAME_TOPOLOGY,
+    AffinityTerm,
+    Lease,
+    Node,
+    NodeInfo,
+    OwnerReference,
+    PersistentVolume,
+    PodSpec,
+    VolumeClaim,
+)
+from zktui.core.zookeeper.types import DataDirs, Ensemble, ServerMode
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.options import NO_HOLD, Options
 from zktui.maintenance.model.run import (
@@ -39,6 +49,8 @@ NOW, TIMESTAMP = 1000.0, 1_700_000_000.0
 RUN_ID, HOLDER = "run-1", "ann@laptop/7 (run-1)"
 LEASE = Lease("default", LEASE_NAME, "lease", "7", HOLDER, 40, TIMESTAMP, TIMESTAMP)
 MEMBER_SPEC = PodSpec(anti_affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels({"app": "zk"})),))
+OPTIONS = Options(ignore_daemonsets=True, hold=NO_HOLD, dwell=10.0)
+FULL_SCOPE = SnapshotScope((), for_gates=True, for_drain_filters=True, uncached_node_pods=True)
 
 # The ways in which a read can turn out, for `Case.read`.
 STALE = {"at": NOW - 2.5}
@@ -85,8 +97,8 @@ class Case:
     ensemble: Ensemble
     budgets: tuple = (make_budget(resource_version="1"),)
     lease: Lease = LEASE
-    options: Options = Options(ignore_daemonsets=True, hold=NO_HOLD, dwell=10.0)
-    scope: SnapshotScope | None = SnapshotScope((), for_gates=True, for_drain_filters=True, uncached_node_pods=True)
+    options: Options = OPTIONS
+    scope: SnapshotScope | None = FULL_SCOPE
     node_runs: tuple = (NodeRun("node-1", "uid-node-1", since=NOW),)
     planned: PlannedMember | None = None
     run_fields: Mapping = dataclasses.field(default_factory=dict)
@@ -270,6 +282,28 @@ def make_case(voters=3, observers=0):
 
 
 ONE, TWO, THREE, FIVE = (make_case(voters) for voters in (1, 2, 3, 5))
+
+
+def with_revision(case, name, revision):
+    return case.pod(name, labels={"app": "zk", "controller-revision-hash": revision})
+
+
+def under_controller(case, kind="Deployment"):
+    """Let a controller other than a StatefulSet own the members."""
+    controller = OwnerReference(kind, "zk", "sts-zk")
+    return case.change(ensemble=replace(case.ensemble, controller=controller)).members(owner=controller)
+
+
+def with_data_on(case, **spec):
+    dirs = {pod.uid: DataDirs("/data", "/data") for pod in case.pods}
+    spec = replace(MEMBER_SPEC, mounts=(("data", "/data"),), **spec)
+    return case.members(spec=spec).also_read(data_dirs=dirs)
+
+
+def with_claim(case, node_affinity=None):
+    claims = {"default": seen((VolumeClaim("default", "data", "claim", "Bound", "pv"),))}
+    case = with_data_on(case, claims=("data",), claim_volumes=(("data", "data"),), durable_volumes=("data",))
+    return case.also_read(claims=claims, volumes=seen((PersistentVolume("pv", "pv", node_affinity),)))
 
 
 def list_events(ctx):

@@ -12,7 +12,6 @@ from tests.unit.maintenance.cases import (
     FIVE,
     HOLDER,
     LEASE,
-    MEMBER_SPEC,
     NOW,
     ONE,
     STALE,
@@ -23,9 +22,13 @@ from tests.unit.maintenance.cases import (
     bind_to,
     make_case,
     seen,
+    under_controller,
+    with_claim,
+    with_data_on,
+    with_revision,
 )
-from zktui.core.kube.objects import OwnerReference, PersistentVolume, Taint, VolumeClaim
-from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, VoterView
+from zktui.core.kube.objects import OwnerReference, Taint
+from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, PodStep
@@ -54,28 +57,6 @@ def summarize(gate):
 
 def moved(name, step, ensemble="sts-zk"):
     return {"moved": (MovedMember(name, ensemble, step, f"uid-{name}"),)}
-
-
-def with_revision(case, name, revision):
-    return case.pod(name, labels={"app": "zk", "controller-revision-hash": revision})
-
-
-def under_controller(case, kind="Deployment"):
-    """Let a controller other than a StatefulSet own the members."""
-    controller = OwnerReference(kind, "zk", "sts-zk")
-    return case.change(ensemble=replace(case.ensemble, controller=controller)).members(owner=controller)
-
-
-def with_data_on(case, **spec):
-    dirs = {pod.uid: DataDirs("/data", "/data") for pod in case.pods}
-    spec = replace(MEMBER_SPEC, mounts=(("data", "/data"),), **spec)
-    return case.members(spec=spec).also_read(data_dirs=dirs)
-
-
-def with_claim(case, node_affinity=None):
-    claims = {"default": seen((VolumeClaim("default", "data", "claim", "Bound", "pv"),))}
-    case = with_data_on(case, claims=("data",), claim_volumes=(("data", "data"),), durable_volumes=("data",))
-    return case.also_read(claims=claims, volumes=seen((PersistentVolume("pv", "pv", node_affinity),)))
 
 
 # zk-2 is Pending, and fits only on node-3, which is cordoned.
