@@ -12,6 +12,8 @@ from cosmic_ray.operators.provider import OperatorProvider
 from parso.tree import NodeOrLeaf
 
 Span = tuple[tuple[int, int], tuple[int, int]]
+EMPTY_DEFAULT = re.compile(r'0|0\.0|b?""|\(\)|\{\}')
+"""The last operand of `value or DEFAULT`, where it only stands in for None."""
 GUARD_CALL = re.compile(
     r"(await )?([\w.]+\.)?_?(acquire|announce|check|fail|hold|on_|pause|raise|release|renew|require|sleep_or_stop"
     r"|stop|sync|verify|wait|watch|begin_batch|end_batch|defer)\w*\("
@@ -24,9 +26,14 @@ def get_text(node: NodeOrLeaf) -> str:
 
 
 def _is_type_error(condition: NodeOrLeaf, value: bool) -> bool:
-    """Return whether fixing the condition at this value uses an attribute of None. `make lint` rejects that."""
+    """Return whether fixing the condition at this value lets None be used as a value. `make lint` rejects that."""
+    if EMPTY_DEFAULT.fullmatch(get_text(condition)):
+        return True
     optional = re.fullmatch(rf"([\w.]+) is {'not ' * value}None", get_text(condition))
-    return optional is not None and f"{optional[1]}." in condition.get_root_node().get_code()
+    if optional is None:
+        return False
+    rest = get_text(condition.parent).replace(get_text(condition), "") if condition.parent.type.endswith("test") else ""
+    return f"{optional[1]}." in condition.get_root_node().get_code() or optional[1] in re.findall(r"[\w.]+", rest)
 
 
 class _Replacement(Operator):

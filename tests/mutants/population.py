@@ -45,11 +45,11 @@ class Mutant:
     """How many places in the function the operator could change before this one."""
     name: str
     """Identifies the mutant in its file, even after other lines have changed."""
-    line: int
+    lines: range
     statement_line: int
 
     def __str__(self) -> str:
-        return f"zktui/{self.function.file}:{self.line}: {self.name}"
+        return f"zktui/{self.function.file}:{self.lines.start}: {self.name}"
 
     def apply(self, source: str) -> str:
         """Return the file's source with this change."""
@@ -68,7 +68,7 @@ def list_mutants(package: Path, file: str, functions: str) -> list[Mutant]:
         for function in _iter_functions(file, ast.parse(source).body)
         if re.match(functions, function.name)
         and (function.name in DECIDING_DESCRIPTIONS or not _WORDING_FUNCTION.match(function.name))
-        for mutant in sorted(_iter_mutants(function, _extract(lines, function.lines)[1]), key=lambda m: m.line)
+        for mutant in sorted(_iter_mutants(function, _extract(lines, function.lines)[1]), key=lambda m: m.lines.start)
     ]
 
 
@@ -101,7 +101,8 @@ def _iter_mutants(function: Function, code: str) -> Iterator[Mutant]:
             names[name] += 1
             statement = next(n for n in _iter_ancestors(target) if n.type.endswith(("_stmt", "error_node", "input")))
             unique_name = name if names[name] == 1 else f"{name} #{names[name]}"
-            yield Mutant(function, label, occurrence, unique_name, offset + span[0][0], offset + statement.start_pos[0])
+            lines = range(offset + span[0][0], offset + span[1][0] + 1)
+            yield Mutant(function, label, occurrence, unique_name, lines, offset + statement.start_pos[0])
 
 
 def _find_target(node: NodeOrLeaf, span: Span) -> NodeOrLeaf:

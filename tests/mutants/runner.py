@@ -222,14 +222,15 @@ class MutantRunner:
     def _select_tests(self, mutant: Mutant) -> list[str]:
         """Return the tests that cover the mutated line, those most likely to fail soon first."""
         file = mutant.function.file
-        tests = self._covering.get((file, mutant.line)) or self._covering.get((file, mutant.statement_line), [])
+        covering = (self._covering.get((file, line)) for line in (*mutant.lines, mutant.statement_line))
+        tests = next(filter(None, covering), [])
         catches, cases = self._catches[mutant.function], Counter[str]()
 
         def get_rank(test: str) -> tuple[bool, float]:
             cases[test.partition("[")[0]] += 1
-            distance = 1 if Path(file).stem in test.partition("::")[0] else 10
+            distance = 1 if Path(file).stem in test.partition("::")[0] else 3
             distance *= 1 if f"/{Path(file).parent}/" in test else 3
-            return not catches[test], distance * (self._seconds[test] + 0.01) * cases[test.partition("[")[0]] ** 0.5
+            return not catches[test], distance * self._seconds[test] * cases[test.partition("[")[0]] ** 0.5
 
         return sorted(tests, key=get_rank)
 

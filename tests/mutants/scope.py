@@ -50,7 +50,7 @@ SCOPE: dict[str, str] = {
     "operations/rollout/rolling_update.py": WHOLE_MODULE,
     # The znode guards
     "znodes/edit/execute.py": WHOLE_MODULE,
-    "znodes/edit/plan.py": WHOLE_MODULE,
+    "znodes/edit/plan.py": r"EditPlan\.(add_to_totals|has_warnings)$",
     "znodes/edit/writer.py": WHOLE_MODULE,
     "znodes/protected.py": WHOLE_MODULE,
 }

@@ -219,6 +219,11 @@ class Case:
         old = runs.get(name, NodeRun(name, f"uid-{name}"))
         return self.change(node_runs=tuple({**runs, name: replace(old, step=step or old.step, **fields)}.values()))
 
+    @property
+    def second(self):
+        """The case in which node-1 comes after the run's other node, and is the current one."""
+        return self.change(node_runs=self.node_runs[::-1]).run(current=1)
+
     def own_cordon(self, step):
         return self.cordoned_by(RUN_ID).at(step, cordoned_by_us=True).state(pods_listed=True)
 
@@ -292,6 +297,19 @@ def under_controller(case, kind="Deployment"):
     """Let a controller other than a StatefulSet own the members."""
     controller = OwnerReference(kind, "zk", "sts-zk")
     return case.change(ensemble=replace(case.ensemble, controller=controller)).members(owner=controller)
+
+
+def with_weights(case, *weights):
+    servers = zip(case.config.servers, weights, strict=True)
+    return case.change(config=replace(case.config, servers=tuple(replace(s, group=1, weight=w) for s, w in servers)))
+
+
+def with_second_statefulset(case, **fields):
+    """Let the ensemble also have a StatefulSet zk-b, which is like the first but for these fields, and has no pod."""
+    second = replace(case.ensemble.statefulset, name="zk-b", uid="sts-b", **fields)
+    groups = (case.ensemble, replace(case.ensemble, statefulset=second))
+    case = case.change(ensemble=replace(case.ensemble, owner_groups=groups))
+    return case.also_read(statefulsets={"default": seen((case.ensemble.statefulset, second))})
 
 
 def with_data_on(case, **spec):

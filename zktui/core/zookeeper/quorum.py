@@ -298,7 +298,8 @@ def _evaluate_weighted(
 ) -> WeightedQuorum:
     serving = [m for m in members if _is_serving_voter(m, config, now)]
     view = _resolve_leader_view(next((m for m in serving if m.pod.name == status.leader), None), config)
-    removable = [m.myid for m in serving if m.myid and _check_remaining([o for o in serving if o is not m], config).ok]
+    dispensable = (m for m in serving if _check_remaining([o for o in serving if o is not m], config).ok)
+    removable = [m.myid for m in dispensable if m.myid is not None]
     ids = {m.myid for m in serving if m.myid is not None}
     return WeightedQuorum(
         min_quorum_size(view),

@@ -356,6 +356,7 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
         return
     budgets = ctx.snapshot.get_budgets(pod.pod.namespace)
     if not budgets.is_fresh(ctx.now):
+        _fail_on_timeout(ctx, pod, f"for the outcome of the eviction of {ctx.name_pod(pod.pod)}", budgets.reason)
         return
     granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
     if granting:

@@ -188,6 +188,10 @@ def test_fully_serving_and_enough_voters(case, expected):
         "other is replaced": (("follower, leader, follower terminating, looking zk-2", THREE), -1),
         "none remains": (("leader, looking, looking", THREE), -1),
         "unlisted server's list is ignored": (("follower, leader, follower, follower", with_views(THREE, 3, 3, 3)), 0),
+        "unknown list hides no larger shortfall": (
+            ("follower, leader, follower", with_views(make_config(7), 7, 0, 7)),
+            -2,
+        ),
     }
 )
 def test_margin_after_removing_the_first_member(case, expected):
@@ -215,6 +219,10 @@ def test_member_that_is_leaving_does_not_count():
         ),
         "it cannot be removed either": (("follower, leader, looking", THREE), None),
         "no list": (("follower, leader, follower", None), None),
+        "its list needs every other voter": (
+            ("follower, leader, follower, looking, looking", with_views(FIVE, 3, 5, 3, 5, 5)),
+            "zk-1",
+        ),
     }
 )
 def test_blocking_leader(case, expected):
@@ -344,3 +352,31 @@ def test_watermark_keeps_what_the_report_lacks(case, expected):
 def test_new_epoch_without_both_counts_is_only_a_warning(before, after):
     check = compare_watermarks(Watermark(0x100000005, before), Watermark(0x200000000, after))
     assert check.warning and not check.loss
+
+
+def test_server_with_id_zero_can_be_removable():
+    config = with_weights(1, 1, 1)
+    config = replace(config, servers=tuple(replace(server, myid=server.myid - 1) for server in config.servers))
+    status = quorum.evaluate_quorum(assemble("leader, follower, follower", config), config, NOW)
+    assert status.weighted.removable_ids == (0, 1, 2)
+
+
+@for_each({"agrees": ((3, 3), 3), "contradicts": ((3, 5), 0), "stands in": ((0, 5), 5), "has no ids": ((0, 3), 0)})
+def test_voter_list_is_compared_with_the_quorum_size_of_mntr(case, expected):
+    config = with_views(FIVE, case[0])
+    (member,) = assemble("leader", config)
+    member = replace(member, report=replace(member.report, detail=MemberDetail(quorum_size=case[1])))
+    assert len(quorum.resolve_voter_view(member, config).voters) == expected
+
+
+@for_each(
+    {
+        "its lightest group": (((1, 1), (1, 1), (2, 1), (3, 1), (3, 1), (3, 1)), ({1, 2}, -1)),
+        "not a group that it has": (((1, 1), (2, 1), (2, 1), (2, 1), (3, 1), (3, 1), (3, 1)), ({1}, -2)),
+        "not a voter that it has": (((1, 3), (1, 1), (1, 1), (1, 1), (1, 1), (1, 1)), ({1}, -2)),
+    }
+)
+def test_missing_voters_are_counted_by_group_and_weight(case, expected):
+    servers = zip(make_config(len(case)).servers, case, strict=True)
+    view = VoterView(tuple(replace(server, group=group, weight=weight) for server, (group, weight) in servers))
+    assert compute_margin(view, expected[0]) == expected[1]

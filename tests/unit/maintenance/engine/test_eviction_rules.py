@@ -25,6 +25,7 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import evict
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, NodeStep, PodStep
+from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
@@ -60,8 +61,11 @@ def sharing_a_node(case, *names):
 
 PAIR = sharing_a_node(FIVE, "zk-0", "zk-2")
 SPARE_CORDONED = MEMBER.cordoned_by("", "node-4").at(NodeStep.LEFT_CORDONED, "node-4")
-SPARE_LEFT_EARLIER = SPARE_CORDONED.change(node_runs=SPARE_CORDONED.node_runs[::-1]).run(current=1)
+SPARE_LEFT_EARLIER = SPARE_CORDONED.second
 LEAVE = Hold(HoldKind.LEAVE)
+# An unknown server on node-1, and a bare one that the run has evicted from another node.
+SERVER = WEB.track("web-1", unknown_server=ReplacementTracker("uid-web", siblings=frozenset({"uid-web-1"})))
+AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_server=ReplacementTracker())
 
 
 @for_each(
@@ -121,6 +125,27 @@ LEAVE = Hold(HoldKind.LEAVE)
         "termination past it ends the drain": (
             WEB.track("job-1", PodStep.TERMINATING).given(timeout=9).waited("uid-job-1", 10),
             "fail timeout",
+        ),
+        "pod that stays has no timeout": (
+            MEMBER.track("web-1", PodStep.IGNORED).given(timeout=9).waited("uid-web-1", 10),
+            "evict zk-0",
+        ),
+        "unknown server after a bare one": (AFTER_BARE_SERVER, "drain"),
+        "which is overridden": (
+            AFTER_BARE_SERVER.state(overrides={("uid-web-1", name) for name in GateName}),
+            "evict web-1",
+        ),
+        "other pod without the gates' reads": (WEB.scoped(for_gates=False, uncached=False), "evict web-1"),
+        "in doubt, PDB unreadable": (
+            MEMBER.track("zk-0", PodStep.EVICT).read("budgets", FAILED).given(timeout=9).waited("uid-zk-0", 10),
+            "fail timeout",
+        ),
+        "in doubt, but listed in the PDB": (
+            WEB.change(budgets=(replace(WEB_BUDGET, disrupted_pods={"web-1": TIMESTAMP}),))
+            .track("web-1", PodStep.EVICT)
+            .given(timeout=9)
+            .waited("uid-web-1", 10),
+            "drain",
         ),
     }
 )
@@ -246,7 +271,13 @@ def test_gate_of_another_pod(case, expected):
     assert [gate.status for gate in case.apply(evict.advance_drain).node.pods[0].gates] == expected
 
 
-@for_each({"member": (MEMBER, None), "other pod": (WEB, 0)})
+@for_each(
+    {
+        "member": (MEMBER, None),
+        "other pod": (WEB, 0),
+        "unknown server": (AFTER_BARE_SERVER.state(overrides={("uid-web-1", name) for name in GateName}), None),
+    }
+)
 def test_server_never_gets_a_grace_period_of_zero(case, expected):
     assert case.given(grace_period=0).apply(evict.advance_drain).state.pending_effect.grace == expected
 
@@ -316,3 +347,35 @@ def test_overdue_termination_keeps_the_time_at_which_it_became_overdue():
     for ctx.now in (NOW, NOW + 1):
         evict.track_sent_evictions(ctx)
     assert ctx.run.gates[0].closed_since == NOW
+
+
+def test_drain_that_fails_is_not_complete():
+    assert not evict.advance_drain(terminating("zk-0", 10).given(timeout=9).context)
+
+
+@for_each({"unknown server": (SERVER, True), "after a bare one": (AFTER_BARE_SERVER, False)})
+def test_node_is_not_cordoned_if_its_drain_could_never_end(case, expected):
+    assert evict.can_start_drain(case.at(NodeStep.ACQUIRE).context) is expected
+
+
+def test_gate_follows_the_successor_of_the_member_that_was_moved():
+    case = MEMBER.track("zk-2", PodStep.UNSCHEDULABLE, on="node-4", successor=MEMBER.get_pod("zk-2").key)
+    gates = case.pending("zk-2").apply(evict.advance_drain).run.gates
+    assert next(gate.status for gate in gates if gate.name is GateName.SETTLED) is GateStatus.BLOCKED
+
+
+def test_gate_is_journaled_when_it_turns_from_waiting_to_blocked():
+    case = MEMBER.track("zk-0", PodStep.GATE, gates=(replace(CLOSED, status=GateStatus.WAITING),))
+    assert list_events(case.report("zk-2", ServerMode.STANDALONE).apply(evict.advance_drain)) == ["gate"]
+
+
+def test_evidence_of_the_first_closed_gate_is_shown_and_not_the_last_reply():
+    ctx = PAIR.down("zk-3").down("zk-4").track("zk-0", last_reply="stale reply").apply(evict.advance_drain)
+    evidence = next(gate.evidence for gate in ctx.run.gates if not gate.is_open)
+    assert ctx.node.pods[0].note == evidence and evidence in ctx.run.message
+
+
+def test_first_pod_that_is_not_yet_evicted_is_shown():
+    case = MEMBER.track("job-1", PodStep.DELETED).track("web-1", PodStep.TERMINATING).node(ready=False)
+    ctx = case.apply(evict.advance_drain)
+    assert "web-1" in ctx.run.message and ctx.node.pods[-1].note in ctx.run.message

@@ -118,6 +118,12 @@ def observe(step, case):
         "forbidden, still held": (THREE.read("leases", DENIED).state(lease_forbidden={"default": (NOW, NOW)}), "wait"),
         "readable again": (FORGOTTEN.state(lease_forbidden={"default": (NOW - 40, NOW - 1)}), "wait update default"),
         "second Lease is due": (in_two_namespaces(THREE).state(renewed_at={"default": NOW}), "wait update other"),
+        "record unchanged during a resume": (
+            FREE.lease_is(annotations={RUN_ANNOTATION: RUN_ID, STATE_ANNOTATION: "old"}).state(
+                expected_records={"default": "old"}
+            ),
+            "wait update default",
+        ),
     }
 )
 def test_ensure_leases(case, expected):
@@ -244,3 +250,17 @@ IN_DOUBT = NEW.state(unconfirmed_leases=frozenset({"default"}))
 def test_closing_run_releases_only_a_lease_that_it_reads_as_its_own(case, expected):
     state = case.apply(lease_renewal.resolve_unconfirmed_leases).state
     assert (bool(state.leases), bool(state.unconfirmed_leases)) == expected
+
+
+def test_progress_is_not_written_to_a_lease_that_holds_no_record():
+    ctx = in_two_namespaces(THREE).state(renewed_at={"default": NOW, "other": NOW - 1}).context
+    lease_renewal.save_progress(ctx)
+    assert ctx.state.pending_effect is None
+
+
+def test_unreadable_lease_does_not_keep_the_next_one_from_being_released():
+    case = in_two_namespaces(THREE).state(leases={}, unconfirmed_leases=frozenset({"default", "other"}))
+    for unreadable, other in (("default", "other"), ("other", "default")):
+        ctx = case.read("leases", FAILED, unreadable).context
+        lease_renewal.resolve_unconfirmed_leases(ctx)
+        assert set(ctx.state.leases) == {other}

@@ -14,10 +14,12 @@ from tests.unit.maintenance.cases import (
     THREE,
     TIMESTAMP,
     UNREAD,
+    bind_to,
     list_events,
     make_other_pod,
     seen,
     summarize,
+    with_claim,
 )
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference
@@ -45,12 +47,6 @@ def advance(case):
     """Take the current node's step. The case may be paired with False, if the run does not hold its Lease."""
     case, has_leases = case if isinstance(case, tuple) else (case, True)
     return case.apply(node_steps.advance_node, has_leases=has_leases)
-
-
-def after(case, name, **fields):
-    """Return the case in which the run has finished another node before node-1."""
-    case = case.at(NodeStep.VERIFIED, name, **fields)
-    return case.change(node_runs=case.node_runs[::-1]).run(current=1)
 
 
 @for_each(
@@ -103,15 +99,21 @@ def after(case, name, **fields):
         ),
         "without a limit": (FOREIGN.given(exec=COMMAND, hold_timeout=0).waited("node-1 cordoned", 9), "claim"),
         "control plane not ready": (
-            NEXT.given(exec=COMMAND).node(labels=ROLE).node("node-4", labels=ROLE, ready=False),
+            NEXT.given(exec=COMMAND).node(labels=ROLE).node("node-3", labels=ROLE, ready=False),
             "claim",
         ),
         "previous node not recovered": (
-            after(NEXT.given(exec=COMMAND), "node-4", baseline=Baseline(workloads=(replace(WEB, ready=1),))),
+            NEXT.given(exec=COMMAND)
+            .at(NodeStep.VERIFIED, "node-4", baseline=Baseline(workloads=(replace(WEB, ready=1),)))
+            .second,
             "claim",
         ),
         "more elections than planned": (NEXT.state(elections=99), "pause elections"),
         "accepted in advance": (NEXT.state(elections=99).given(acknowledged=frozenset({"elections"})), "cordon node-1"),
+        "pods unreadable, command due": (
+            FOREIGN.given(exec=COMMAND).read("target_nodes", FAILED).waited("node-1 cordoned", 1800),
+            "claim",
+        ),
     }
 )
 def test_cordon(case, expected):
@@ -140,7 +142,9 @@ def test_wait_before_the_cordon_starts_over_once_its_cause_is_gone(key):
 
 
 def test_run_pauses_once_for_the_same_excess_of_elections():
-    reported = advance(NEXT.state(elections=99)).state.reported_reasons
+    paused = advance(NEXT.state(elections=99))
+    assert paused.state.intent is None
+    reported = paused.state.reported_reasons
     assert summarize(advance(NEXT.state(elections=99, reported_reasons=reported))) == "cordon node-1"
 
 
@@ -289,6 +293,12 @@ def test_first_eviction_is_announced_after_the_cordon(case, expected):
             .also_read(replica_counts={WEB.key: replace(seen(None), reason="timed out")}),
             "drain",
         ),
+        "command follows at once": (
+            MOVED.pod("zk-0", node="node-4")
+            .given(exec=COMMAND)
+            .state(quorum_observations={THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "", (NOW, NOW))}),
+            "exec node-1",
+        ),
     }
 )
 def test_drain(case, expected):
@@ -345,6 +355,7 @@ SUCCEEDED = NodeWork("a", 1, ExecResult(ExecStatus.SUCCEEDED, 0), outcome=WorkOu
         "after it": (HELD.given(hold=LEAVE, exec=COMMAND).at(work=SUCCEEDED), "left-cordoned"),
         "by the user's choice": (HELD.at(work=replace(SUCCEEDED, outcome=WorkOutcome.LEFT_CORDONED)), "left-cordoned"),
         "work added by a resume": (HELD.given(until=Until.REPLACED), "hold"),
+        "completed work": (HELD.at(work=SUCCEEDED), "uncordon"),
     }
 )
 def test_hold(case, expected):
@@ -358,6 +369,7 @@ def test_hold(case, expected):
         "hold only just shown": (HELD.state(released_at=NOW - 9), 2),
         "both have passed": (HELD.state(released_at=NOW - 9).at(since=NOW - 3), 0),
         "not held": (DRAINED.state(released_at=NOW), 0),
+        "start unknown": (HELD.state(released_at=NOW).at(since=None), 0),
     }
 )
 def test_delay_before_the_user_can_release_a_node(case, expected):
@@ -435,6 +447,7 @@ def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
         "but needed for quorum": (needed(renewed(RETURNING, 1)).at(baseline=NO_AGENT), "uncordon node-1"),
         "on another's cordon after work": (AFTER_COMMAND.cordoned_by("").at(baseline=NO_AGENT), "rejoin"),
         "on another's cordon without work": (RETURNING.cordoned_by("").at(baseline=NO_AGENT), "verified"),
+        "start unknown": (renewed(RETURNING, 1).at(since=None), "uncordon node-1"),
     }
 )
 def test_uncordon(case, expected):
@@ -571,3 +584,44 @@ KARPENTER = "karpenter.sh/do-not-disrupt"
 def test_uncordon_restores_only_the_annotations_that_the_run_changed(case, expected):
     removal = {SAVED_AUTOSCALER_ANNOTATION: None} if SAVED_AUTOSCALER_ANNOTATION in case else {}
     assert node_annotations.build_uncordon_annotations(replace(THREE.nodes[0], annotations=case)) == expected | removal
+
+
+def test_new_order_keeps_the_progress_of_a_node_that_stays_current():
+    ctx = advance(NEXT.at(name="node-2").at(name="node-3").at(since=NOW - 5).unannounced)
+    assert (ctx.node.step, ctx.node.since, "claim" in list_events(ctx)) == (NodeStep.ACQUIRE, NOW - 5, False)
+
+
+def test_pods_are_listed_once_after_the_cordon():
+    assert advance(UNLISTED).state.pods_listed
+
+
+def test_last_node_that_stays_cordoned_is_not_announced_as_held():
+    assert list_events(advance(DRAINED.given(hold=LEAVE))) == ["drained"]
+
+
+@for_each({"held": (renewed(RETURNING, 1), ["node"]), "never held": (UNHELD, [])})
+def test_state_of_the_node_is_journaled_after_a_hold(case, expected):
+    ctx = advance(case.cordoned_by("").at(health=NodeHealth(INFO, INFO)))
+    assert list_events(ctx) == ["cordon-kept", *expected, "verified"]
+
+
+def test_agents_are_not_awaited_twice_on_a_node_that_someone_else_uncordoned():
+    case = renewed(AFTER_COMMAND, 2).node(unschedulable=False).at(baseline=Baseline())
+    assert not advance(case).node.baseline.agents_deferred
+
+
+def test_member_whose_volume_is_lost_with_its_node_can_be_discarded_while_that_lasts():
+    case = with_claim(REJOINING, bind_to("node-9")).pending("zk-0")
+    ctx = advance(case.track("zk-0", PodStep.UNSCHEDULABLE, successor=case.get_pod("zk-0").key))
+    ctx.now += 1
+    node_steps.advance_node(ctx, has_leases=True)
+    assert [(gate.action.kind, gate.closed_since) for gate in ctx.run.gates] == [("discard-member", NOW)]
+    ctx.update(snapshot=THREE.snapshot)
+    node_steps.advance_node(ctx, has_leases=True)
+    assert ctx.run.gates == ()
+
+
+def test_reply_about_another_node_can_follow_the_last_node():
+    case, node = UNCORDONING.run(current=2), THREE.nodes[1]
+    assert case.apply(node_steps.on_cordon_reply, CordonNode(node, False), DONE).run.cordoned == ("node-1",)
+    assert case.apply(node_steps.on_annotate_reply, AnnotateNode(node, {}), DONE).run.current == 2

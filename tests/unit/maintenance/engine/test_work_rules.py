@@ -159,6 +159,10 @@ def with_successor(case, step=PodStep.REJOINED):
             DELETED.add(make_other_pod("web-1", node="")).track("web-1", PodStep.DELETED),
             "completed",
         ),
+        "one of two successors is on a Ready node": (
+            with_successor(DELETED).add(replace(DELETED.get_pod("zk-0"), uid="uid-zk-2", node="node-9")),
+            "completed",
+        ),
     }
 )
 def test_work(case, expected):
@@ -271,6 +275,7 @@ def with_health(case, **fields):
         "replacing": ((CUT_OFF.given(until=Until.REPLACED), 5), WaitKind.ORDINARY),
         "back": ((rebooted(CUT_OFF), 5), WaitKind.HEARTBEAT),
         "heartbeat overdue": ((rebooted(CUT_OFF).state(reboot_seen=("b", NOW - 15)), 5), WaitKind.ORDINARY),
+        "heartbeats not yet counted": ((rebooted(CUT_OFF).state(reboot_seen=None), 5), WaitKind.ORDINARY),
     }
 )
 def test_kind_of_wait(case, expected):
@@ -401,6 +406,13 @@ def observe_wait(wait, case):
         "already deferred": (RETURNED.at(baseline=replace(NO_AGENT, agents_deferred=True)), "go"),
         "the cordon holds a pod": (RETURNED.add(PENDING_WEB), "go deferred"),
         "but the agent is back": (RETURNED.add(PENDING_WEB, make_other_pod("cni-1", "DaemonSet")), "go passed"),
+        "on a later node": (
+            RETURNED.at(
+                NodeStep.VERIFIED, "node-4", checks=(CheckResult(NodeCheck.AGENTS, CheckStatus.PASSED, ""),)
+            ).second,
+            "wait unmet",
+        ),
+        "the held pod is terminating": (RETURNED.add(replace(PENDING_WEB, deleting_since=1.0)), "wait unmet"),
     }
 )
 def test_wait_for_agents(case, expected):
@@ -466,6 +478,10 @@ def test_workload_is_counted_only_before_its_first_eviction():
         "during a wait": (waiting_for(DUE, NodeCheck.VOLUMES).read("target_nodes", FAILED), "wait unmet"),
         "control plane": (CONTROL_PLANE, "go passed passed"),
         "its pods not requested": (CONTROL_PLANE.read("pods_by_node", UNREAD, "node-2"), "wait passed"),
+        "until --hold-timeout": (
+            waiting_for(DUE, NodeCheck.VOLUMES).read("target_nodes", FAILED).waited("node-1 volumes", 1800),
+            "wait unmet block check-timeout",
+        ),
     }
 )
 def test_wait_before_the_command(case, expected):
@@ -493,7 +509,12 @@ LEFT_CORDONED = counts(RECOVERING.at(cordoned_by_us=True).add(PENDING_WEB), 2)
         "after the last node": (counts(FINISHED, 2).run(current=1), "go unmet"),
         "which is read first": (FINISHED.run(current=1), "wait"),
         "whose cordon exempts nothing": (
-            counts(FINISHED.at(cordoned_by_us=True).add(PENDING_WEB), 2).run(current=1),
+            counts(
+                FINISHED.at(cordoned_by_us=True).add(
+                    replace(PENDING_WEB, spec=PodSpec(node_affinity=bind_to("node-1")))
+                ),
+                2,
+            ).run(current=1),
             "go unmet",
         ),
         "scheduler may not have retried": (LEFT_CORDONED.waited("node-1 workloads", 14), "wait unmet"),
@@ -530,6 +551,7 @@ AWAITED = waiting_for(RETURNED, NodeCheck.AGENTS)
         "aborting": ((AWAITED.run(aborting=True), "node-1", NodeCheck.AGENTS), UNMET),
         "paused": ((AWAITED.run(status=RunStatus.PAUSED), "node-1", NodeCheck.AGENTS), UNMET),
         "turned off": ((AWAITED.given(no_wait_for={NodeCheck.AGENTS}), "node-1", NodeCheck.AGENTS), UNMET),
+        "never recorded": ((AWAITED.given(exec=None).at(baseline=None), "node-1", NodeCheck.AGENTS), UNMET),
     }
 )
 def test_override_ends_only_the_wait_that_it_names(case, expected):
@@ -541,8 +563,8 @@ def test_override_ends_only_the_wait_that_it_names(case, expected):
 
 
 def test_missing_replacement_is_overridden_once():
-    ctx = RECOVERING.state(pools=POOLS).apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY)
-    assert ctx.state.pools.deleted == {"": 0}
+    case = RECOVERING.state(pools=replace(POOLS, deleted={"": 2})).change(nodes=(*THREE.nodes, make_node("new")))
+    assert case.apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY).state.pools.deleted == {"": 1}
 
 
 OTHER = replace(WEB, name="other")
@@ -592,3 +614,31 @@ def test_next_snapshot_reads_only_what_the_next_check_needs(case, expected):
 def test_scope_covers_another_only_in_every_part():
     assert scope(pods_on="ab", claims="c").covers(scope(pods_on="ab"))
     assert not scope(pods_on="ab").covers(scope(pods_on="a", claims="c"))
+
+
+def test_failed_read_does_not_restart_the_count_of_heartbeats():
+    assert advance(rebooted(REBOOTING).read("target_nodes", FAILED)).state.reboot_seen is not None
+
+
+def test_wait_for_a_reboot_counts_from_the_end_of_the_command():
+    ctx = advance(CUT_OFF)
+    ctx.now += 60
+    node_work.advance_work(ctx, has_leases=False)
+    assert ctx.work.wait_kind is WaitKind.NOT_REBOOTING
+
+
+def test_retry_is_dropped_once_the_node_has_rebooted():
+    case = rebooted(ended(REBOOTING, ExecStatus.FAILED, 255, retry_requested=True), 0)
+    assert not advance(case).work.is_start_due
+
+
+@for_each(
+    {
+        "started": (DUE, True),
+        "uncordoned": (DUE.node(unschedulable=False), False),
+        "drained again": (LANDED, False),
+    }
+)
+def test_work_is_awaited_only_while_the_node_is_held(case, expected):
+    ctx = advance(case)
+    assert (bool(ctx.work.waiting_for), ctx.work.outcome) == (expected, None)

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each
-from tests.unit.core.builders import make_storage
+from tests.unit.core.builders import make_pod, make_storage
 from tests.unit.maintenance.cases import (
     FAILED,
     MEMBER_SPEC,
@@ -21,8 +21,9 @@ from tests.unit.maintenance.cases import (
     with_claim,
     with_data_on,
     with_revision,
+    with_second_statefulset,
 )
-from zktui.core.kube.objects import OwnerReference, Taint
+from zktui.core.kube.objects import Container, OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import DataDirs, ServerMode, Zxid
 from zktui.maintenance.gates import data_loss, foreign_disruptions, rejoin, restart_checks, rollout_in_progress
 from zktui.maintenance.gates.disk_space import check_disk_space
@@ -178,6 +179,10 @@ LOSS, UNKNOWN_DIRS = "stop data-loss:default/zk-0", "warn data-dirs-unknown"
         "directories unknown": ((ONE, True), [UNKNOWN_DIRS]),
         "log directory unknown": ((ONE.also_read(data_dirs={"uid-zk-0": DataDirs("/data")}), True), [UNKNOWN_DIRS]),
         "unknown, but replicated": ((THREE, True), []),
+        "data directory unknown": (
+            (ONE.members(spec=PodSpec((Container("zookeeper", env=(("ZOO_DATA_LOG_DIR", "/log"),)),))), True),
+            [UNKNOWN_DIRS],
+        ),
     }
 )
 def test_findings_on_a_restart(case, expected):
@@ -271,3 +276,46 @@ SPARE_CORDONED = STARTED.cordoned_by("", "node-4")
 def test_cordon_that_may_begin_another_drain(case, expected):
     ctx = case.apply(foreign_disruptions.track_foreign_cordons)
     assert [reason.subject for reason in foreign_disruptions.find_foreign_drains(ctx)] == expected
+
+
+def test_update_of_a_statefulset_concerns_only_its_own_pods():
+    case = with_second_statefulset(THREE, current_revision="two", update_revision="two")
+    group = case.ensemble.owner_groups[1]
+    assert rollout_in_progress.find_outdated_pods(case.snapshot, case.ensemble, group, was_updating=False) is None
+    assert rollout_in_progress.check_update(case.snapshot, case.ensemble, group) is None
+
+
+@for_each({"all up": (lambda case: case, False), "one down": (lambda case: case.down("zk-0"), True)})
+def test_command_that_resumes_a_paused_update_overrides_only_what_it_must(case, expected):
+    case = case(with_second_statefulset(UPDATE.statefulset(partition=3)))
+    case = case.add(make_pod("zk-b-0", owner_uid="sts-b"))
+    case = case.change(reports={**case.reports, "uid-zk-b-0": case.reports["uid-zk-2"]})
+    finding = rollout_in_progress.check_update(case.snapshot, case.ensemble, case.ensemble.owner_groups[0])
+    assert ("--override" in finding.command.split()) is expected
+
+
+def test_update_in_progress_is_not_paused():
+    assert not rollout_in_progress.describe_paused_update(UPDATE.ensemble.statefulset, UPDATE.pods)
+
+
+@for_each(
+    {
+        "on its volume": ((on_empty_dir(ONE), True), "would lose its data: "),
+        "on its node": ((HOST_PATH, True), "would lose its data when node-1 is deleted"),
+        "on both": (
+            (
+                ONE.members(
+                    spec=PodSpec(mounts=(("a", "/a"), ("b", "/b")), empty_dirs=("a",), host_paths=("b",))
+                ).also_read(data_dirs={"uid-zk-0": DataDirs("/a", "/b")}),
+                True,
+            ),
+            "when node-1 is deleted",
+        ),
+        "node stays": ((HOST_PATH, False), "would lose its data: "),
+        "another is unknown": ((on_empty_dir(TWO).report("zk-1", ServerMode.UNKNOWN), False), "would lose"),
+        "itself is unknown": ((on_empty_dir(TWO).down("zk-1").report("zk-0", ServerMode.UNKNOWN), False), "could lose"),
+    }
+)
+def test_data_loss_is_stated_no_more_certainly_than_it_is_known(case, expected):
+    case, loses_node = case
+    assert expected in data_loss.data_loss_reason(case.snapshot, case.ensemble, case.pods[0], loses_node=loses_node)

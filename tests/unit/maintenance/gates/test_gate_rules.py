@@ -26,12 +26,14 @@ from tests.unit.maintenance.cases import (
     with_claim,
     with_data_on,
     with_revision,
+    with_second_statefulset,
+    with_weights,
 )
-from zktui.core.kube.objects import OwnerReference, Taint
+from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, PodStep
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, PodStep, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
 
 ANOTHER_HOLDER = "bob@desk/1 (run-2)"
@@ -225,6 +227,15 @@ SINGLE = ONE.change(config=None)
             "blocked final",
         ),
         "full disk and a member down": (FULL_DISK.down("zk-2"), "blocked final"),
+        "no spare below five voters": (with_weights(make_case(4), 0, 1, 1, 1).down("zk-2"), "ok"),
+        "full disk of an observer that is down": (
+            make_case(3, 1).down("zk-3").also_read(storage={"uid-zk-3": make_storage(1)}),
+            "ok",
+        ),
+        "another needs only the current node": (
+            THREE.pending("zk-2").cordoned_by("").members(spec=PodSpec(node_affinity=bind_to("node-1"))),
+            "blocked",
+        ),
     }
 )
 def test_quorum_gate(case, expected):
@@ -298,6 +309,7 @@ SLOW_START = THREE.statefulset(min_ready_seconds=10, available_replicas=2)
             "waiting",
         ),
         "bare pod": (under_controller(THREE, "Pod"), "blocked override zk-0"),
+        "terminating pod is not awaited": (SLOW_START.pod("zk-1", ready_since=TIMESTAMP).terminating("zk-1"), "ok"),
     }
 )
 def test_recovery_gate(case, expected):
@@ -305,11 +317,7 @@ def test_recovery_gate(case, expected):
 
 
 def test_update_of_another_statefulset_of_the_ensemble_closes_the_recovery_gate():
-    other = replace(UPDATE.ensemble, statefulset=replace(UPDATE.ensemble.statefulset, name="zk-b", uid="sts-b"))
-    ensemble = replace(THREE.ensemble, owner_groups=(THREE.ensemble, other))
-    case = THREE.change(ensemble=ensemble).also_read(
-        statefulsets={"default": seen((THREE.ensemble.statefulset, other.statefulset))}
-    )
+    case = with_second_statefulset(THREE, update_revision="two")
     assert summarize(evaluate(GateName.RECOVERY, case)) == "ok"
     pod = make_pod("zk-b-0", owner_uid="sts-b", labels={"controller-revision-hash": "one"})
     assert summarize(evaluate(GateName.RECOVERY, case.add(pod))) == "waiting"
@@ -477,3 +485,27 @@ def test_accepted_disruption_opens_the_alone_gate_only_for_itself():
 
 def test_alone_gate_is_as_old_as_its_lease():
     assert evaluate(GateName.ALONE, THREE.read("leases", {"at": NOW - 1})).at == NOW - 1
+
+
+@for_each(
+    {
+        "direct read": (THREE.read("nodes", STALE), NOW),
+        "list": (THREE.read("target_nodes", FAILED).read("nodes", STALE), STALE["at"]),
+    }
+)
+def test_gate_of_a_not_ready_node_is_as_old_as_the_read_that_shows_it(case, expected):
+    assert evaluate(GateName.RECOVERY, case.node(ready=False)).at == expected
+
+
+@for_each(
+    {
+        "uncordon": (STRANDED, ("blocked uncordon node-3", RemedyKind.CLUSTER_CHANGE)),
+        "discard": (
+            with_claim(THREE, bind_to("node-9")).pending("zk-2"),
+            ("blocked discard-member default/zk-2", RemedyKind.CONFIRMATION),
+        ),
+    }
+)
+def test_remedy_for_a_moved_member_that_is_pending(case, expected):
+    gate = evaluate(GateName.SETTLED, (case, MOVED))
+    assert (summarize(gate), gate.remedy_kind) == expected

@@ -18,6 +18,7 @@ from tests.unit.maintenance.cases import (
     make_node,
     make_other_pod,
     seen,
+    with_second_statefulset,
 )
 from zktui.core.kube.objects import (
     Container,
@@ -34,7 +35,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.gates import node_checks, workload_check
 from zktui.maintenance.gates.exec_checks import check_exec, list_landed_pods
 from zktui.maintenance.gates.workload_check import Cordons
-from zktui.maintenance.model.node_checks import Agent, Baseline, Census, CheckStatus, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import Agent, Baseline, Census, CheckResult, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Until
 from zktui.maintenance.model.run import NodeStep, PodStep
@@ -326,7 +327,9 @@ def test_workloads(case, expected):
 
 
 def test_workloads_are_not_checked_without_a_baseline():
-    assert workload_check.check_workloads(THREE.snapshot, Baseline(is_missing=True), NO_CORDONS).status is NOT_CHECKED
+    assert workload_check.check_workloads(THREE.snapshot, Baseline(is_missing=True), NO_CORDONS) == CheckResult(
+        "workloads", NOT_CHECKED, node_checks.NOT_RECORDED
+    )
 
 
 UNSETTLED = replace(CORDONS, is_settled=False)
@@ -351,6 +354,15 @@ UNSETTLED = replace(CORDONS, is_settled=False)
         "verdict may be old": ((counts(3, 3, 2, with_pending("node-1", "node-2")), UNSETTLED), UNMET),
         "verdict is current": ((counts(3, 3, 2, with_pending("node-1", "node-2")), CORDONS), PASSED),
         "verdict cannot change": ((counts(3, 3, 2, with_pending("node-1")), UNSETTLED), PASSED),
+        "bound since": (
+            (
+                counts(3, 3, 2, with_pending("node-1")).also_read(
+                    workload_pods={WEB.key: seen((replace(with_pending("node-1").pods[-1], node="node-2"),))}
+                ),
+                CORDONS,
+            ),
+            UNMET,
+        ),
     }
 )
 def test_pod_that_only_the_runs_cordon_keeps_pending_is_not_awaited(case, expected):
@@ -423,6 +435,8 @@ def after_eviction(step=PodStep.DELETED, name="web-1", **fields):
             LOST.add(make_other_pod("x-1", node="")).track("x-1", PodStep.UNSCHEDULABLE, outage_accepted=True),
             "wait",
         ),
+        "deleted node": (DRAINED.read("target_nodes", ABSENT), "wait"),
+        "pods not found": (DRAINED.read("pods_by_node", ABSENT), "wait"),
     }
 )
 def test_checks_before_the_command(case, expected):
@@ -458,3 +472,30 @@ def test_landed_pods(case, expected):
 @pytest.mark.parametrize(("count", "shown"), [(3, 3), (5, 4)])
 def test_result_names_only_the_first_problems(count, shown):
     assert len(node_checks.build_result("agents", ["x"] * count, "").detail.split(";")) == shown
+
+
+def test_member_of_any_ensemble_holds_the_command():
+    ensembles = with_second_statefulset(THREE).ensemble.owner_groups
+    quorum = QuorumObservation(QuorumHealth.QUORUM, 3, "", (NOW, NOW))
+    case = DRAINED.given(pod_selector="app=web").state(
+        ensembles=ensembles, quorum_observations={e.key: quorum for e in ensembles}
+    )
+    assert not check_exec(case.context).blocker
+    assert check_exec(case.pod("zk-0", node="node-1").context).blocker
+
+
+@for_each({"node": ("target_nodes", "forbidden"), "pods": ("pods_by_node", "forbidden")})
+def test_failed_read_is_the_blocker_of_the_command(case, expected):
+    assert check_exec(DRAINED.read(case, DENIED).context).blocker == expected
+
+
+def test_newest_pod_that_the_cordon_does_not_explain_is_named():
+    pods = (make_other_pod(f"web-{n}", node="", ready=False, created_at=float(n)) for n in (1, 3, 2))
+    case = counts(5, 5, 1, with_pending("node-1", created_at=9.0).add(*pods))
+    result = workload_check.check_workloads(case.snapshot, Baseline(workloads=(WEB,)), CORDONS)
+    assert "default/web-3" in result.detail
+
+
+def test_workload_that_could_not_be_counted_is_named_with_the_cause():
+    baseline = Baseline(workloads=(replace(WEB, ready=None, error="forbidden"),))
+    assert workload_check.check_workloads(THREE.snapshot, baseline, NO_CORDONS).detail == f"{WEB.label}: forbidden"

@@ -9,7 +9,7 @@ from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.state.lease import unfinished_run_reason
+from zktui.maintenance.state.lease import parse_holder, unfinished_run_reason
 from zktui.maintenance.state.lease_lock import LeaseLock, wait_until_free
 
 LEASE = Lease("default", LEASE_NAME, "uid", "1", duration=40)
@@ -96,12 +96,13 @@ async def test_renew(case, expected):
         await lock.release()  # the server has no reply left
 
 
-async def test_lease_is_watched_once_for_its_own_duration():
+@pytest.mark.parametrize(("duration", "seconds"), [(10, 10), (0, 40)])
+async def test_lease_is_watched_once_for_its_duration(duration, seconds):
     clock, messages, observations = FakeClock(0.0), [], {}
-    server = ScriptedServer(*[Success(replace(OTHER.value, duration=10), 0.0)] * 7)
+    server = ScriptedServer(*[Success(replace(OTHER.value, duration=duration), 0.0)] * 30)
     for _ in range(2):
         await wait_until_free(server, clock, "default", "ann", messages.append, observations)
-    assert (clock.time, len(messages), server.replies) == (10, 1, [])
+    assert clock.time == seconds and [f"{seconds}s" in message for message in messages] == [True]
 
 
 UNREADABLE_RECORD = {RUN_ANNOTATION: "run-2", STATE_ANNOTATION: "{"}
@@ -130,3 +131,8 @@ async def test_unfinished_run_keeps_out_everyone_but_the_holder(holder, own_hold
         wait_until_free(ScriptedServer(Success(lease, 0.0)), FakeClock(), "default", own_holder)
     )
     assert outcome == (lease if is_free else LeaseHeldError)
+
+
+@for_each({"zktui": ("ann@laptop/7 (run-1)", "laptop"), "another program": ("operator", "operator")})
+def test_machine_of_a_holder(case, expected):
+    assert parse_holder(case).machine == expected

@@ -16,8 +16,9 @@ from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, GateName, GateStatus
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, Gate, GateName, GateStatus
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
+from zktui.operations.drills.model import ProcessReview
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
 
 
@@ -280,3 +281,9 @@ async def test_drill_rejects_wrong_confirmation_and_read_only_mode(tmp_path: Pat
 async def test_unknown_member_blocks_drill(tmp_path: Path) -> None:
     review = await review_drill(DrillHarness(tmp_path), "zk-9")
     assert (review.can_start, review.pod) == (False, None) and "zk-9" in review.blockers[0]
+
+
+@pytest.mark.parametrize("status", GateStatus)
+def test_drill_can_start_unless_a_gate_is_blocked(status):
+    review = ProcessReview(None, "zk-0", None, False, (Gate(GateName.QUORUM, status, "", 0.0),), None)
+    assert review.can_start is (status is not GateStatus.BLOCKED)

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import NOW, ONE, THREE, TWO, make_case
+from tests.unit.maintenance.cases import NOW, ONE, THREE, TWO, make_case, with_weights
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
@@ -28,11 +28,6 @@ def take_snapshot(case, **fields):
     return RolloutSnapshot(NOW, ensemble, members, quorum, snapshot, config=case.config, **fields)
 
 
-def with_weights(*weights):
-    servers = (replace(s, group=1, weight=weight) for s, weight in zip(THREE.config.servers, weights, strict=True))
-    return THREE.change(config=replace(THREE.config, servers=tuple(servers)))
-
-
 UPDATE = THREE.statefulset(update_revision="two")
 
 
@@ -51,10 +46,11 @@ UPDATE = THREE.statefulset(update_revision="two")
         "unready": ((THREE.pod("zk-0", ready=False), {}), "members"),
         "single server": ((ONE, {}), "outage"),
         "two voters": ((TWO, {}), "outage"),
-        "equal weights": ((with_weights(1, 1, 1), {}), ""),
-        "heavy voter": ((with_weights(3, 1, 1), {}), "outage"),
+        "equal weights": ((with_weights(THREE, 1, 1, 1), {}), ""),
+        "heavy voter": ((with_weights(THREE, 3, 1, 1), {}), "outage"),
         "outdated member": ((THREE.pod("zk-0", labels={}), {}), "update"),
         "spec not observed": ((THREE.statefulset(generation=1), {}), "update"),
+        "no voter known": ((THREE.change(config=None), {}), "quorum"),
     }
 )
 async def test_obstacles(case, expected):
@@ -192,6 +188,10 @@ HOLD, TEMPLATE = partition.build_hold_patch(document(0)), {"spec": {"template": 
         "template": ((partition.merge_patches(TEMPLATE, HOLD), document(3, "0", 2)), True),
         "same generation": ((partition.merge_patches(TEMPLATE, HOLD), document(3, "0")), False),
         "template alone proves nothing": ((TEMPLATE, document(0, generation=2)), False),
+        "one of two annotations": (
+            (partition.merge_patches({"metadata": {"annotations": {"a": "b"}}}, HOLD), document(3, "0")),
+            False,
+        ),
     }
 )
 def test_patch_with_a_lost_reply_is_applied(case, expected):

@@ -1,5 +1,6 @@
 """The guards of `execute_edit`, and what the writer concludes from a lost reply, on an in-memory tree."""
 
+import errno
 import json
 import os
 
@@ -7,7 +8,7 @@ import pytest
 
 from tests.tables import for_each
 from tests.unit.znodes.editing import ConfirmingUser, apply_edit, undo_last
-from tests.unit.znodes.fake_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import SESSION_ID, FakeZnodeClient
 from zktui.core.interfaces.znodes import (
     AclEntry,
     ConnectionLostError,
@@ -19,14 +20,18 @@ from zktui.core.interfaces.znodes import (
     ZnodeErrorReason,
 )
 from zktui.znodes.acl import OPEN_ACL, parse_acl
+from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.backup import find_last_change, list_backups
 from zktui.znodes.edit.copy_move import build_copy_edit
 from zktui.znodes.edit.delete import build_delete_edit
 from zktui.znodes.edit.execute import WriteAccess, execute_edit
 from zktui.znodes.edit.operations import CreateZnode, Edit, EditKind, PlanBlocker, PredictedFailure, UpdateZnode
+from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.edit.single_znode import build_acl_edit, build_create_edit, build_set_edit
+from zktui.znodes.edit.sizes import MAX_REQUEST_BYTES, compute_request_size
 from zktui.znodes.edit.undo import build_undo_edit
-from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
+from zktui.znodes.edit.writer import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_CHANGES
+from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError, StorageError
 from zktui.znodes.fetch import fetch_znode
 from zktui.znodes.progress import StoppedError
 
@@ -230,6 +235,7 @@ def test_znode_that_has_changed_since_the_plan_is_left_alone(tmp_path, monkeypat
         assert (outcome.error, client.nodes["/a"].acl) == (None, NO_CREATE_ACL)
     else:
         assert outcome.error.code is (ZnodeErrorReason.NO_NODE if interfere is delete else ZnodeErrorReason.BAD_VERSION)
+        assert len(client.commits) == (interfere is not change_acl), "the change must not even be sent"
         assert (client.dump(), outcome.applied, outcome.unknown, list_backups(tmp_path)) == (trees[0], 0, 0, [])
 
 
@@ -315,7 +321,7 @@ def test_temporary_acl_that_another_client_has_touched_is_not_replaced(tmp_path,
     client.nodes["/a"].acl = NO_CREATE_ACL
     user.progress.advance = lambda *_: case(client)
     outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
-    assert (list(outcome.temporary_acls.listed), outcome.error is not None) == (expected, bool(expected))
+    assert (list(outcome.temporary_acls.listed), isinstance(outcome.error, ZnodeError)) == (expected, bool(expected))
 
 
 @pytest.mark.parametrize("edit", [SET, SET_ACL], ids=["set", "acl"])
@@ -324,3 +330,110 @@ def test_backup_records_the_revision_that_the_change_made(tmp_path, edit):
     apply_edit(client, tmp_path, edit)
     stat, last_line = client.nodes["/a"].stat, list_backups(tmp_path)[0].file.read_text().splitlines()[-1]
     assert json.loads(last_line) == {"made": [["/a", stat.mzxid if edit is SET else stat.aversion]]}
+
+
+def test_reserved_root_cannot_be_created(tmp_path):
+    assert get_outcome(FakeZnodeClient(), tmp_path, create("/zookeeper"), User()) is ChangeRefusedError
+
+
+@pytest.mark.parametrize("notes", ["irreversible", "unremovable", "lockouts", "warnings"])
+def test_each_kind_of_warning_requires_a_confirmation(notes):
+    with EditPlan(SET, "memory", "") as plan:
+        assert not plan.has_warnings
+        getattr(plan, notes).add("/a", "note")
+        assert plan.has_warnings
+
+
+@for_each(
+    {
+        "write": (SET, ({ChangeKind.WRITE: 3}, [OPEN_ACL], 0)),
+        "ACL": (SET_ACL, ({ChangeKind.ACL: 0}, [NO_CREATE_ACL], 0)),
+        "ephemeral znode": (build_delete_edit("/lock"), ({ChangeKind.DELETE: 2}, [], 1)),
+    }
+)
+def test_plan_shows_what_the_user_has_to_weigh(case, expected):
+    client = make_tree()
+    client.put("/lock", b"me", CreateMode.EPHEMERAL)
+    plan = execute_edit(case, client, User(), None).plan
+    assert (dict(plan.sizes), list(plan.resulting_acls), plan.sessions[f"0x{SESSION_ID:x}"]) == expected
+    assert len(plan.clients) == expected[2]
+
+
+def test_sequence_counter_of_a_copy_is_advanced_in_small_transactions(tmp_path):
+    client = FakeZnodeClient()
+    client.put("/queue/item-0000000999", b"")
+    assert apply_edit(client, tmp_path, build_copy_edit("/queue", "/copy")).applied == 2
+    assert all(sum(compute_request_size(op, "") for op in ops) <= MAX_TRANSACTION_BYTES for ops in client.commits)
+    assert len(client.commits) < 10
+    (created,) = client.reopen().commit([CreateOp("/copy/item-", b"", OPEN_ACL, CreateMode.SEQUENTIAL)])
+    assert created.path == "/copy/item-0000001000"
+
+
+@for_each(
+    {
+        "many znodes": ((MAX_TRANSACTION_CHANGES, 0), [MAX_TRANSACTION_CHANGES, 1]),
+        "large backup": ((5, 1_000_000), [4, 2]),
+    }
+)
+def test_transaction_is_limited_in_changes_and_in_the_data_of_its_backup(tmp_path, case, expected):
+    client = FakeZnodeClient()
+    for number in range(case[0]):
+        client.put(f"/a/{number}", b"x" * case[1])
+    apply_edit(client, tmp_path, build_delete_edit("/a", recursive=True))
+    assert [len(ops) for ops in client.commits] == expected
+
+
+@for_each({"at the limit": (0, False), "above it": (1, True)})
+def test_lost_connection_is_explained_by_a_request_that_is_too_large(tmp_path, case, expected):
+    client = make_tree()
+    data = b"x" * (MAX_REQUEST_BYTES - compute_request_size(SetDataOp("/a", b"", 0), "") + case)
+    lose_connection(client, applied=False)
+    outcome = apply_edit(client, tmp_path, build_set_edit("/a", data))
+    assert ("jute.maxbuffer" in outcome.error.reason, outcome.error.sent, outcome.unknown) == (expected, True, 1)
+
+
+def test_move_onto_an_equal_znode_can_be_undone(tmp_path):
+    client = make_tree().populate(same=b"1")
+    before = client.dump()
+    apply_edit(client, tmp_path, build_copy_edit("/id", "/same", move=True, overwrite=True))
+    *_, last_line = list_backups(tmp_path)[0].file.read_text().splitlines()
+    assert [path for path, _ in json.loads(last_line)["made"]] == ["/id"]
+    assert undo_last(client, tmp_path) == {} and client.dump() == before
+
+
+def test_progress_counts_the_bytes_that_are_written(tmp_path):
+    user, steps = User(), []
+    user.progress.advance = lambda *step: steps.append(step)
+    apply_edit(make_tree(), tmp_path, SET, user)
+    assert steps == [(1, 3, "/a")]
+
+
+@for_each(
+    {
+        "full disk": ((False, lambda _: None), (StorageError, NO_CREATE_ACL)),
+        "after a stop": ((True, lambda _: None), (StoppedError, NO_CREATE_ACL)),
+        "ACL changed by another": (
+            (False, lambda c: c.set_acl("/z", UNREADABLE_ACL, -1)),
+            (StorageError, UNREADABLE_ACL),
+        ),
+    }
+)
+def test_temporary_acl_is_replaced_even_without_a_backup(tmp_path, monkeypatch, case, expected):
+    client, user = FakeZnodeClient().populate(**{f"a__{n}": b"" for n in range(500 if case[0] else 1)}), User()
+    client.nodes["/a"].acl = NO_CREATE_ACL
+
+    def fail(_):
+        case[1](client)
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    user.progress.advance = lambda *_: (monkeypatch.setattr(os, "fsync", fail), case[0] and user.progress.stop.set())
+    outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
+    assert (type(outcome.error), client.nodes["/z"].acl, outcome.temporary_acls.count) == (*expected, 0)
+
+
+def test_first_error_is_reported_if_a_temporary_acl_then_remains(tmp_path):
+    client, user = FakeZnodeClient().populate(**{f"a__{n}": b"" for n in range(500)}), User()
+    client.nodes["/a"].acl = NO_CREATE_ACL
+    user.progress.advance = lambda *_: (client.set_acl("/z", OPEN_ACL, -1), user.progress.stop.set())
+    outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
+    assert (type(outcome.error), list(outcome.temporary_acls.listed)) == (StoppedError, ["/z"])
