@@ -6,15 +6,23 @@ from msgspec.structs import replace
 from tests.tables import for_each
 from tests.unit.operations.rollout.simulator import (
     NEW_REVISION,
+    OLD_REVISION,
+    FakeServer,
     RolloutSimulator,
     _FakeDynamicClient,
     _FakeKubeClient,
+    _FakeMemberClient,
 )
 from tests.unit.operations.rollout.test_rolling_update import run_rollout
-from tests.unit.operations.rollout.test_shared_gates import UNDO_PATCH, make_stuck_rollout
+from tests.unit.operations.rollout.test_shared_gates import UNDO_PATCH, make_stuck_rollout, run_restart
+from tests.unit.operations.rollout.test_takeover import add_annotation, interfere, remove_partition, revert_template
 from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.zookeeper.types import ServerMode, Zxid
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus
+from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode, Waivers
-from zktui.operations.rollout.rolling_update import AbortCause, RolloutStatus
+from zktui.operations.rollout.rolling_update import AbortCause, RollingUpdate, RolloutStatus
+from zktui.operations.rollout.takeover import ChangeOutcome
 
 
 def reject(code, **fields):
@@ -69,7 +77,7 @@ async def test_stop_before_the_first_change_changes_nothing():
     sim = RolloutSimulator()
     result, _ = await run_rollout(sim, should_stop=lambda: True)
     assert (result.cause, result.changed, result.sessions, sim.patches) == (AbortCause.REQUESTED, False, None, [])
-    assert sim.lease.holder == ""
+    assert (sim.lease.holder, result.min_serving, result.min_serving_uncertain) == ("", None, False)
 
 
 async def test_stop_does_not_wait_for_a_member_to_rejoin():
@@ -89,7 +97,7 @@ async def test_unreadable_statefulset_is_not_changed(monkeypatch):
 
 
 async def test_resume_under_on_delete_sends_no_patch():
-    sim = RolloutSimulator(strategy="OnDelete", update_revision=NEW_REVISION, partition=2)
+    sim = RolloutSimulator(strategy="OnDelete", update_revision=NEW_REVISION, annotations={HELD_ANNOTATION: "2"})
     result, _ = await run_rollout(sim, None, dwell=2.0)
     assert (result.status, len(result.replaced), sim.patches) == (RolloutStatus.DONE, 3, [])
 
@@ -198,3 +206,205 @@ async def test_data_of_a_replicated_member_is_not_compared():
     once(sim, lambda: sim.recreated, lambda: setattr(sim, "zxid_counter", 1))
     result, _ = await run_rollout(sim, dwell=2.0)
     assert result.status is RolloutStatus.DONE
+
+
+def break_member(sim, name="zk-0"):
+    sim.servers[name].broken = True
+
+
+@for_each(
+    {
+        "controller does not observe": (
+            lambda sim: edit_statefulset(sim, lambda: sim.patches, observed_generation=1),
+            61,
+        ),
+        "gate stays closed": (break_member, 63),
+        "member does not rejoin": (lambda sim: setattr(sim, "replacements_start", False), 62),
+    }
+)
+async def test_each_wait_ends_with_the_first_poll_after_its_limit(case, expected):
+    sim = RolloutSimulator()
+    case(sim)
+    result, _ = await run_rollout(sim, dwell=2.0)
+    assert (result.status, result.seconds) == (RolloutStatus.BLOCKED, expected)
+
+
+async def test_stop_ends_the_wait_at_a_closed_gate():
+    sim = RolloutSimulator()
+    break_member(sim)
+    result, _ = await run_rollout(sim, should_stop=lambda: sim.time >= 1003)
+    assert (result.cause, result.seconds) == (AbortCause.REQUESTED, 3)
+
+
+async def test_failed_read_after_a_member_has_rejoined_does_not_end_the_rollout(monkeypatch):
+    sim, list_pods = RolloutSimulator(), _FakeKubeClient.list_pods
+    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), lambda _: None, timeout=10.0, dwell=2.0)
+
+    async def fail_after_the_first(*args, **kwargs):
+        return NoResponse("timed out", sim.time) if update._replaced else await list_pods(*args, **kwargs)
+
+    monkeypatch.setattr(_FakeKubeClient, "list_pods", fail_after_the_first)
+    result = await update.run({"spec": {"template": {"a": "b"}}})
+    assert (result.cause, sim.partitions) == (AbortCause.TIMEOUT, [3, 2])
+
+
+async def test_lost_patch_is_in_doubt_if_the_statefulset_cannot_be_read(monkeypatch):
+    sim, read = RolloutSimulator(patch_failures=[NoResponse("timed out", 0.0)]), _FakeDynamicClient.read
+
+    async def fail_after_patch(*args):
+        return NoResponse("timed out", sim.time) if sim.patches else await read(*args)
+
+    monkeypatch.setattr(_FakeDynamicClient, "read", fail_after_patch)
+    assert (await run_rollout(sim))[0].cause is AbortCause.OUTCOME_UNKNOWN
+
+
+async def test_healthy_rollout_reads_the_whole_statefulset_once(monkeypatch):
+    reads, read = [], _FakeDynamicClient.read
+    monkeypatch.setattr(_FakeDynamicClient, "read", lambda *args: reads.append(args) or read(*args))
+    await run_rollout(RolloutSimulator(), dwell=2.0)
+    assert len(reads) == 1
+
+
+@for_each({"not at all": (None, [3, 2, 3]), "old": (OLD_REVISION, [3, 2, 3]), "new": (NEW_REVISION, [3, 2, 3, 2])})
+async def test_member_is_not_released_again_if_it_was_recreated_on_the_old_template(case, expected):
+    sim = RolloutSimulator(controller_running=False, leader="zk-1")
+    once(sim, lambda: sim.partition == 2, lambda: break_member(sim))
+    once(
+        sim, lambda: case and sim.partitions == [3, 2, 3], lambda: sim.servers.update({"zk-2": FakeServer("new", case)})
+    )
+    await run_rollout(sim, dwell=2.0)
+    assert sim.partitions == expected
+
+
+async def test_terminating_member_is_not_evicted():
+    sim = RolloutSimulator(strategy="OnDelete")
+    sim.servers["zk-0"].deleted_at = sim.time + 5
+    result, _ = await run_rollout(sim, dwell=2.0)
+    assert (result.status, sim.evicted) == (RolloutStatus.DONE, ["zk-1", "zk-2"])
+
+
+async def test_member_is_repaired_only_once():
+    sim = RolloutSimulator(controller_running=False)
+    break_member(sim)
+    once(sim, lambda: sim.partition == 2, lambda: break_member(sim))
+    await run_rollout(sim, dwell=2.0, rollback=True)
+    assert sim.evicted == ["zk-0"]
+
+
+@for_each(
+    {
+        "healthy member after a broken updated one": (("zk-4",), [5]),
+        "broken member after it": (("zk-4", "zk-3"), [5, 3, 4]),
+        "healthy member beside a broken outdated one": (("zk-0",), [5, 3, 4]),
+    }
+)
+async def test_template_on_which_a_member_fails_reaches_no_healthy_member(case, expected):
+    sim = RolloutSimulator(replicas=5, update_revision=NEW_REVISION, partition=4, annotations={HELD_ANNOTATION: "0"})
+    sim.servers["zk-4"].revision = NEW_REVISION
+    for name in case:
+        break_member(sim, name)
+    await run_rollout(sim, None, dwell=0.0, waivers=Waivers(spare=0), should_stop=lambda: sim.time >= 1005)
+    assert sim.partitions == expected
+
+
+async def test_data_is_compared_with_the_successor_and_not_with_the_terminating_pod(monkeypatch):
+    sim, poll = RolloutSimulator(replicas=1), _FakeMemberClient.poll
+
+    async def serve_while_terminating(client, ensemble, pod, *args, **kwargs):
+        report = await poll(client, ensemble, pod, *args, **kwargs)
+        return replace(report, mode=ServerMode.STANDALONE, zxid=Zxid(0x100000005)) if pod.is_terminating else report
+
+    monkeypatch.setattr(_FakeMemberClient, "poll", serve_while_terminating)
+    once(sim, lambda: sim.recreated, lambda: setattr(sim, "zxid_counter", 1))
+    assert (await run_restart(sim)).cause is AbortCause.DATA_LOSS
+
+
+async def run_after_deploy(sim, **options):
+    """Roll out a template that a deploy has applied, without having held the update."""
+    before = sim.make_document()
+    sim.apply_patch({"spec": {"template": {"new": "template"}}})
+    sim.patches.clear()
+    applied = ApplyResult("", {}, next(iter(ApplyStatus)), before=before, after=sim.make_document())
+    return await RollingUpdate(sim.make_ensemble(), sim.make_clients(), lambda _: None, dwell=2.0, **options).run(
+        None, applied
+    )
+
+
+async def test_deploy_that_did_not_hold_the_update_is_held_first():
+    sim = RolloutSimulator()
+    await run_after_deploy(sim)
+    assert sim.partitions[:2] == [3, 2]
+
+
+async def test_deploy_has_changed_the_statefulset_even_if_its_rollout_never_starts():
+    assert (await run_after_deploy(RolloutSimulator(), should_stop=lambda: True)).changed
+
+
+@pytest.mark.parametrize("is_deploy", [False, True])
+async def test_revert_is_recognized_by_the_template(is_deploy):
+    sim = RolloutSimulator(template={"old": "template"})
+    interfere(
+        sim, lambda _: vars(sim).update(template={"old": "template"}, update_revision="zk-other"), lambda: sim.recreated
+    )
+    result = await run_after_deploy(sim) if is_deploy else (await run_rollout(sim, dwell=2.0))[0]
+    assert result.takeover.change is ChangeOutcome.REVERTED
+
+
+@pytest.mark.parametrize("delay", [0, 3])
+@for_each({"while all are held": (3, None), "while one is released": (2, AbortCause.PARTITION_CHANGED)})
+async def test_addition_to_the_template(case, expected, delay):
+    """The controller observes the addition after `delay` seconds."""
+    sim = RolloutSimulator(min_ready_seconds=5)
+    sim.servers["zk-0"].created_at = sim.time - 5  # holds the first release for a moment
+    moment = interfere(sim, add_annotation, lambda: sim.partition == case)
+    edit_statefulset(
+        sim, lambda: moment and sim.time < moment[0] + delay, observed_generation=1, update_revision=OLD_REVISION
+    )
+    result, events = await run_rollout(sim, dwell=2.0)
+    assert result.cause is expected
+    if expected is not None:
+        assert next(event.timestamp for event in events if event.is_warning) == 1_700_000_000.0 + moment[0]
+
+
+def set_partition_and_revert(sim):
+    revert_template(sim)
+    sim.partition = 1
+
+
+def recreate_statefulset(sim):
+    remove_partition(sim)
+    sim.metadata = {"uid": "other"}
+
+
+def revert_unobserved(sim):
+    revert_template(sim)
+    edit_statefulset(sim, lambda: True, observed_generation=1)
+
+
+def overwrite_template(sim):
+    sim.template, sim.update_revision = {"other": "template"}, "zk-other"
+
+
+@for_each(
+    {
+        "reverted": (("RollingUpdate", revert_template), 1),
+        "members are still held back": (("RollingUpdate", overwrite_template), 0),
+        "partition is another's": (("RollingUpdate", set_partition_and_revert), 0),
+        "controller has not observed it": (("RollingUpdate", revert_unobserved), 0),
+        "StatefulSet is another": (("RollingUpdate", recreate_statefulset), 0),
+        "there was no hold": (("OnDelete", revert_template), 0),
+    }
+)
+async def test_patches_after_a_takeover(case, expected):
+    sim = RolloutSimulator(strategy=case[0], controller_running=False, eviction_rejections=[reject(429)])
+    moment = interfere(sim, case[1], lambda: sim.time >= 1001)
+    result, _ = await run_rollout(sim, dwell=2.0)
+    assert (result.cause, len(sim.patches) - moment[1]) == (AbortCause.PARTITION_CHANGED, expected)
+
+
+async def test_lease_is_kept_while_a_takeover_is_watched():
+    sim, ages = RolloutSimulator(), []
+    interfere(sim, remove_partition, lambda: True)
+    sim.hooks.append(lambda _: ages.append(sim.timestamp() - sim.lease.renewed_at))
+    await run_rollout(sim)
+    assert len(ages) > 20 and max(ages) <= 6
