@@ -497,10 +497,10 @@ def _enter_rejoin(ctx: StepContext) -> None:
     if node_heartbeat.was_held(ctx.node):
         node_health.record_health(ctx)
     ctx.enter_node_step(NodeStep.REJOIN)
-    for pod in ctx.node.pods:
-        if unknown_servers.awaits_successor(pod):
-            ctx.start_wait(pod.pod.uid)  # the hold does not count toward its timeout
-    if not _list_awaited_pods(ctx):
+    awaited = _list_awaited_pods(ctx)
+    for pod in awaited:
+        ctx.start_wait(pod.pod.uid)  # the hold does not count toward its timeout
+    if not awaited:
         _step_rejoin(ctx)  # all members have already rejoined
 
 

@@ -147,6 +147,13 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
             .waited("uid-web-1", 10),
             "drain",
         ),
+        "retry past it, beside a member that shows no gates": (
+            rejected(rejected(PAIR, "zk-0", "1"), "zk-2", "1")
+            .track("zk-1", PodStep.SKIPPED, gates=(CLOSED,))
+            .given(timeout=9)
+            .waited("uid-zk-0", 10),
+            "fail timeout",
+        ),
     }
 )
 def test_next_eviction(case, expected):
@@ -378,4 +385,4 @@ def test_evidence_of_the_first_closed_gate_is_shown_and_not_the_last_reply():
 def test_first_pod_that_is_not_yet_evicted_is_shown():
     case = MEMBER.track("job-1", PodStep.DELETED).track("web-1", PodStep.TERMINATING).node(ready=False)
     ctx = case.apply(evict.advance_drain)
-    assert "web-1" in ctx.run.message and ctx.node.pods[-1].note in ctx.run.message
+    assert "web-1" in ctx.run.message and ctx.node.pods[-1].note in ctx.run.message and "NotReady" in ctx.run.message

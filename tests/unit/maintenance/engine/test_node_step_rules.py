@@ -467,10 +467,10 @@ def test_cordon_that_the_run_does_not_lift_is_not_reported_as_its_own(case, expe
     assert ctx.run.cordoned == ()
 
 
-def test_hold_does_not_count_toward_the_timeout_of_an_unknown_server():
-    case = UNHELD.add(BARE).track("bare", PodStep.DELETED, **UNKNOWN_SERVER).track("zk-0", PodStep.DELETED)
+def test_hold_does_not_count_toward_the_timeout_of_a_server():
+    case = UNHELD.add(BARE).track("bare", PodStep.DELETED, **UNKNOWN_SERVER).track("zk-0", PodStep.UNSCHEDULABLE)
     ctx = advance(case.cordoned_by("").waited("uid-bare", 99).waited("uid-zk-0", 99))
-    assert (ctx.get_wait_time("uid-bare"), ctx.get_wait_time("uid-zk-0")) == (0, 99)
+    assert (ctx.get_wait_time("uid-bare"), ctx.get_wait_time("uid-zk-0")) == (0, 0)
 
 
 @for_each(
@@ -625,3 +625,12 @@ def test_reply_about_another_node_can_follow_the_last_node():
     case, node = UNCORDONING.run(current=2), THREE.nodes[1]
     assert case.apply(node_steps.on_cordon_reply, CordonNode(node, False), DONE).run.cordoned == ("node-1",)
     assert case.apply(node_steps.on_annotate_reply, AnnotateNode(node, {}), DONE).run.current == 2
+
+
+def test_new_order_does_not_bring_back_a_node_that_another_run_has_finished():
+    ctx = advance(LEADER_FIRST.at(NodeStep.SKIPPED, "node-4", finished_by="run-2"))
+    assert [node.step for node in ctx.run.nodes if node.name == "node-4"] == [NodeStep.SKIPPED]
+
+
+def test_gates_are_not_evaluated_for_a_node_that_cannot_be_read():
+    assert advance(NEXT.track("zk-0").read("target_nodes", FAILED)).run.gates == ()

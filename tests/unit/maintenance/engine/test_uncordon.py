@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import engine_at_step
+from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness, make_harness
 from tests.unit.maintenance.sim.journals import find_events
@@ -204,3 +204,9 @@ async def test_external_disruption_does_not_delay_uncordon(tmp_path: Path) -> No
     await wait_for_uncordon(harness, timeout=HOLD_SECONDS + UNCORDON_TIMEOUT)
     await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
     assert (engine.run.reason_code, engine.run.cordoned, engine.run.current) == ("disruption", (), 1)
+
+
+async def test_hold_does_not_count_toward_the_timeout_of_a_member_that_waits_for_the_node(tmp_path) -> None:
+    harness = make_harness(tmp_path, spare_nodes=0)
+    await start_run(harness, ("node-1",), replace(OPTIONS, hold=Hold(HoldKind.SECONDS, 60.0), timeout=40.0))
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE

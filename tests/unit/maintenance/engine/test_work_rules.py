@@ -408,7 +408,7 @@ def observe_wait(wait, case):
         "but the agent is back": (RETURNED.add(PENDING_WEB, make_other_pod("cni-1", "DaemonSet")), "go passed"),
         "on a later node": (
             RETURNED.at(
-                NodeStep.VERIFIED, "node-4", checks=(CheckResult(NodeCheck.AGENTS, CheckStatus.PASSED, ""),)
+                NodeStep.VERIFIED, "node-4", checks=(CheckResult(NodeCheck.VOLUMES, CheckStatus.PASSED, ""),)
             ).second,
             "wait unmet",
         ),
@@ -605,6 +605,7 @@ def scope(*, pods_on=(), workloads=(), daemonsets=(), claims=()):
         "none is short": (BOTH.at(cordoned_by_us=True), scope(pods_on=[UNSCHEDULED, "node-1"], workloads=[WEB, OTHER])),
         "nothing counted": (RECOVERING.at(cordoned_by_us=True, baseline=Baseline()), scope()),
         "after the last node": (FINISHED.at(cordoned_by_us=True).run(current=1), scope(workloads=[WEB])),
+        "node unreadable": (VOLUME_USER.read("target_nodes", FAILED), scope()),
     }
 )
 def test_next_snapshot_reads_only_what_the_next_check_needs(case, expected):
@@ -642,3 +643,11 @@ def test_retry_is_dropped_once_the_node_has_rebooted():
 def test_work_is_awaited_only_while_the_node_is_held(case, expected):
     ctx = advance(case)
     assert (bool(ctx.work.waiting_for), ctx.work.outcome) == (expected, None)
+
+
+def test_capacity_can_be_overridden_before_the_nodes_were_listed():
+    assert RECOVERING.apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY).state.pools is None
+
+
+def test_member_of_an_ensemble_that_is_no_longer_known_has_no_successor():
+    assert until.list_successor_nodes(with_successor(DELETED).state(ensembles=()).context.state) == ()

@@ -1,5 +1,7 @@
 """The rules of the six gates as tables. Each case is about the eviction of zk-0, unless it names another member."""
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
@@ -509,3 +511,23 @@ def test_gate_of_a_not_ready_node_is_as_old_as_the_read_that_shows_it(case, expe
 def test_remedy_for_a_moved_member_that_is_pending(case, expected):
     gate = evaluate(GateName.SETTLED, (case, MOVED))
     assert (summarize(gate), gate.remedy_kind) == expected
+
+
+@for_each(
+    {
+        "observer": (make_case(3, 1).report("zk-3", ServerMode.FOLLOWER), ["2/3"]),
+        "voter that observes": (THREE.report("zk-2", ServerMode.OBSERVER), ["1/3"]),
+    }
+)
+def test_quorum_gate_shows_only_the_voters_that_count(case, expected):
+    assert re.findall(r"\d/\d", evaluate(GateName.QUORUM, case).evidence) == expected
+
+
+@for_each(
+    {
+        "two for quorum and spare": (FIVE.down("zk-3").down("zk-4"), False),
+        "one by the lists in use": (with_lists(FIVE, zk1=3, zk2=3).down("zk-3").down("zk-4"), True),
+    }
+)
+def test_remedy_asks_for_no_more_voters_than_are_needed(case, expected):
+    assert ("1 of " in evaluate(GateName.QUORUM, case).remedy) is expected

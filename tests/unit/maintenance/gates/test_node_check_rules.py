@@ -499,3 +499,15 @@ def test_newest_pod_that_the_cordon_does_not_explain_is_named():
 def test_workload_that_could_not_be_counted_is_named_with_the_cause():
     baseline = Baseline(workloads=(replace(WEB, ready=None, error="forbidden"),))
     assert workload_check.check_workloads(THREE.snapshot, baseline, NO_CORDONS).detail == f"{WEB.label}: forbidden"
+
+
+@for_each({"old status": (REBOOTED, False), "unready": (WITH_AGENTS.pod("cni-1", ready=False), True)})
+def test_agent_is_called_unready_only_if_it_is(case, expected):
+    detail = node_checks.check_agents(case.snapshot, case.nodes[0], Baseline(AGENTS)).detail
+    assert (detail == node_checks.describe_unready(case.get_pod("cni-1"))) is expected
+
+
+def test_capacity_names_only_the_new_nodes_that_cannot_take_pods():
+    case = joined(new_node("usable"), new_node("starting", ready=False))
+    detail = node_checks.check_capacity(case.snapshot, PoolRecord(Census.take(THREE.nodes), {POOL: 2})).detail
+    assert "starting" in detail and "usable" not in detail

@@ -408,3 +408,28 @@ async def test_lease_is_kept_while_a_takeover_is_watched():
     sim.hooks.append(lambda _: ages.append(sim.timestamp() - sim.lease.renewed_at))
     await run_rollout(sim)
     assert len(ages) > 20 and max(ages) <= 6
+
+
+async def test_no_member_is_released_on_a_read_from_before_the_patch():
+    sim = RolloutSimulator()
+    edit_statefulset(sim, lambda: sim.patches, generation=1, observed_generation=1)
+    result, _ = await run_rollout(sim, dwell=2.0)
+    assert (result.cause, sim.partitions) == (AbortCause.TIMEOUT, [3])
+
+
+async def test_addition_that_the_controller_has_not_observed_is_not_taken_for_a_revert():
+    sim = RolloutSimulator(min_ready_seconds=5, update_revision="zk-half-done")
+    sim.servers["zk-0"].created_at = sim.time - 5
+    moment = interfere(sim, add_annotation, lambda: sim.partition == 3)
+    edit_statefulset(
+        sim, lambda: moment and sim.time < moment[0] + 3, observed_generation=1, update_revision=OLD_REVISION
+    )
+    assert (await run_rollout(sim, dwell=2.0))[0].cause is None
+
+
+async def test_only_the_other_unready_members_are_named_as_what_the_controller_waits_for():
+    sim = RolloutSimulator(replicas=5, leader="zk-1")
+    break_member(sim, "zk-4")
+    break_member(sim, "zk-0")
+    result, _ = await run_rollout(sim, dwell=2.0)
+    assert result.message.endswith(": zk-0")

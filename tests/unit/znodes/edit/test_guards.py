@@ -30,7 +30,7 @@ from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.edit.single_znode import build_acl_edit, build_create_edit, build_set_edit
 from zktui.znodes.edit.sizes import MAX_REQUEST_BYTES, compute_request_size
 from zktui.znodes.edit.undo import build_undo_edit
-from zktui.znodes.edit.writer import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_CHANGES
+from zktui.znodes.edit.writer import MAX_FIRST_TRANSACTION_BYTES, MAX_TRANSACTION_BYTES, MAX_TRANSACTION_CHANGES
 from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError, StorageError
 from zktui.znodes.fetch import fetch_znode
 from zktui.znodes.progress import StoppedError
@@ -437,3 +437,29 @@ def test_first_error_is_reported_if_a_temporary_acl_then_remains(tmp_path):
     user.progress.advance = lambda *_: (client.set_acl("/z", OPEN_ACL, -1), user.progress.stop.set())
     outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
     assert (type(outcome.error), list(outcome.temporary_acls.listed)) == (StoppedError, ["/z"])
+
+
+def test_temporary_acl_of_a_znode_that_was_recreated_is_not_replaced(tmp_path):
+    client, user = make_tree().populate(a__b=b""), User()
+    client.nodes["/a"].acl = NO_CREATE_ACL
+    user.progress.advance = lambda *_: client.commit(
+        [DeleteOp("/z/b", 0), DeleteOp("/z", 0), CreateOp("/z", b"", OPEN_ACL)]
+    )
+    apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
+    assert client.nodes["/z"].acl == OPEN_ACL
+
+
+def test_temporary_acl_is_replaced_if_the_server_returns_no_stat(tmp_path):
+    client = make_tree().populate(a__b=b"")
+    client.nodes["/a"].acl, commit = NO_CREATE_ACL, client.commit
+    client.commit = lambda ops: [result._replace(stat=None) for result in commit(ops)]
+    assert apply_edit(client, tmp_path, build_copy_edit("/a", "/z")).error is None
+    assert client.nodes["/z"].acl == NO_CREATE_ACL
+
+
+def test_transaction_may_be_exactly_as_large_as_its_limit(tmp_path):
+    empty = [CreateZnode(path, b"", OPEN_ACL) for path in ("/b", "/c")]
+    size = MAX_FIRST_TRANSACTION_BYTES - sum(compute_request_size(CreateOp(*znode[:3]), "") for znode in empty)
+    client = make_tree()
+    apply_edit(client, tmp_path, yielding(empty[0], empty[1]._replace(data=b"x" * size)))
+    assert len(client.commits) == 1
