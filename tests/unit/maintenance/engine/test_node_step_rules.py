@@ -634,3 +634,8 @@ def test_new_order_does_not_bring_back_a_node_that_another_run_has_finished():
 
 def test_gates_are_not_evaluated_for_a_node_that_cannot_be_read():
     assert advance(NEXT.track("zk-0").read("target_nodes", FAILED)).run.gates == ()
+
+
+def test_hold_timeout_of_the_work_is_not_restarted_by_each_snapshot():
+    case = HELD.given(until=Until.REPLACED, hold_timeout=9).at(work=NodeWork()).waited("node-1 work", 9)
+    assert summarize(advance((case, False))) == "block hold-timeout"
