@@ -5,6 +5,7 @@ The Makefile selects each tier by a marker expression. pyproject.toml describes 
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -25,14 +26,17 @@ DIRECTORY_MARKERS = {
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    for directory, markers in DIRECTORY_MARKERS.items():
-        if item.path.is_relative_to(TESTS / directory):
-            for marker in markers:
-                item.add_marker(marker)
+    for marker in _list_directory_markers(item.path):
+        item.add_marker(marker)
     if "distribution" in getattr(item, "fixturenames", ()):  # the fixture that finds ZooKeeper
         item.add_marker("cluster")
     if item.get_closest_marker("timeout") is None:
         item.add_marker(pytest.mark.timeout(_choose_timeout(item)))
+
+
+@cache
+def _list_directory_markers(path: Path) -> list[str]:
+    return [m for name, markers in DIRECTORY_MARKERS.items() if path.is_relative_to(TESTS / name) for m in markers]
 
 
 def _choose_timeout(item: pytest.Item) -> float:

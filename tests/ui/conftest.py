@@ -6,8 +6,10 @@ import asyncio
 import time
 from collections.abc import Callable, Generator
 from pathlib import Path
+from unittest import mock
 
 import pytest
+from textual.css.stylesheet import Stylesheet
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.virtual_time import VirtualTimeLoop
@@ -24,6 +26,21 @@ async def virtual_time(monkeypatch: pytest.MonkeyPatch) -> None:
     loop = asyncio.get_running_loop()
     if isinstance(loop, VirtualTimeLoop):
         loop.patch_ui_clocks(monkeypatch)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def shared_css() -> Generator[None]:
+    """Parse each stylesheet once for all apps. Textual keeps the result only for one."""
+    parse, parsed = Stylesheet._parse_rules, {}
+
+    def parse_once(stylesheet, *args, **kwargs):
+        key = (frozenset(stylesheet._variables.items()), args, frozenset(kwargs.items()))
+        if key not in parsed:
+            parsed[key] = parse(stylesheet, *args, **kwargs)
+        return parsed[key]
+
+    with mock.patch.object(Stylesheet, "_parse_rules", parse_once):
+        yield
 
 
 @pytest.fixture

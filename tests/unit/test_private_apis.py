@@ -118,6 +118,7 @@ def modules() -> Iterator[list[ModuleType]]:
     parse.cache_clear()
 
 
+@pytest.mark.slow  # parses all of zktui
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_only_adapter_uses_private_apis(modules: list[ModuleType], library: str) -> None:
     uses = {

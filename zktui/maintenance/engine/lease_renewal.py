@@ -99,11 +99,10 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
     A Lease is due after `max_age` seconds, or after `max_progress_delay` seconds if its record is out of date.
     """
     state = ctx.state
-    comparable = encode_record(state, comparable=True)
     for namespace in state.namespaces:
         age = ctx.now - state.renewed_at.get(namespace, float("-inf"))
-        is_outdated = namespace == state.primary_namespace and comparable != state.stored_record
-        if age <= max_age and not (is_outdated and age >= max_progress_delay):
+        takes_progress = namespace == state.primary_namespace and age >= max_progress_delay
+        if age <= max_age and not (takes_progress and encode_record(state, comparable=True) != state.stored_record):
             continue
         lease = state.leases.get(namespace)
         if lease is None or ctx.now < state.lease_retry_at:

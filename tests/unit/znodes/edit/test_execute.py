@@ -6,6 +6,7 @@ import ast
 import errno
 import os
 import random
+import re
 import stat
 from pathlib import Path
 
@@ -79,7 +80,7 @@ def test_only_writer_calls_write_methods():
     callers = {
         str(file.relative_to(root))
         for file in root.rglob("*.py")
-        if "demo" not in file.parts
+        if "demo" not in file.parts and re.search("commit|set_acl", file.read_text())
         for node in ast.walk(ast.parse(file.read_text()))
         if isinstance(node, ast.Attribute)
         and node.attr in ("commit", "set_acl")
