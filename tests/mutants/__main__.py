@@ -32,7 +32,7 @@ def parse_args(argv: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--count", type=int, default=300, help="the size of the sample, or 0 for all (default: 300)")
     parser.add_argument("--only", type=re.compile, default="", help="draw only from the mutants that match this regex")
     parser.add_argument("--again", type=Path, help="try only the mutants that this saved output lists")
-    parser.add_argument("--time-limit", type=float, default=120, help="seconds for each mutant (default: 120)")
+    parser.add_argument("--time-limit", type=float, default=60, help="seconds for each mutant (default: 60)")
     parser.add_argument("--list", action="store_true", help="list the sample, and run no test")
     return parser.parse_args(argv)
 

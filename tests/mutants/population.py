@@ -46,6 +46,7 @@ class Mutant:
     name: str
     """Identifies the mutant in its file, even after other lines have changed."""
     lines: range
+    """Those of the expression whose value changes."""
     statement_line: int
 
     def __str__(self) -> str:
@@ -95,13 +96,12 @@ def _iter_mutants(function: Function, code: str) -> Iterator[Mutant]:
             if _is_wording(target):
                 continue
             is_shown_alone = label in ("never", "always", "drop", "remove") or target.parent.type.endswith("e_stmt")
-            name = (
-                f"{function.name}: {label}: {get_text(target if is_shown_alone else target.parent)[:MAX_SHOWN].strip()}"
-            )
+            shown = target if is_shown_alone else target.parent
+            name = f"{function.name}: {label}: {get_text(shown)[:MAX_SHOWN].strip()}"
             names[name] += 1
             statement = next(n for n in _iter_ancestors(target) if n.type.endswith(("_stmt", "error_node", "input")))
             unique_name = name if names[name] == 1 else f"{name} #{names[name]}"
-            lines = range(offset + span[0][0], offset + span[1][0] + 1)
+            lines = range(offset + shown.start_pos[0], offset + shown.end_pos[0] + 1)
             yield Mutant(function, label, occurrence, unique_name, lines, offset + statement.start_pos[0])
 
 

@@ -222,8 +222,8 @@ class MutantRunner:
     def _select_tests(self, mutant: Mutant) -> list[str]:
         """Return the tests that cover the mutated line, those most likely to fail soon first."""
         file = mutant.function.file
-        covering = (self._covering.get((file, line)) for line in (*mutant.lines, mutant.statement_line))
-        tests = next(filter(None, covering), [])
+        covering = dict.fromkeys(test for line in mutant.lines for test in self._covering[file, line])
+        tests = covering or self._covering[file, mutant.statement_line]  # a constant on its own line is never traced
         catches, cases = self._catches[mutant.function], Counter[str]()
 
         def get_rank(test: str) -> tuple[bool, float]:

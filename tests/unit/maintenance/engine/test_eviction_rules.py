@@ -386,3 +386,8 @@ def test_first_pod_that_is_not_yet_evicted_is_shown():
     case = MEMBER.track("job-1", PodStep.DELETED).track("web-1", PodStep.TERMINATING).node(ready=False)
     ctx = case.apply(evict.advance_drain)
     assert "web-1" in ctx.run.message and ctx.node.pods[-1].note in ctx.run.message and "NotReady" in ctx.run.message
+
+
+def test_pdb_that_holds_another_pod_is_shown_at_once():
+    ctx = WEB_BLOCKED.apply(evict.advance_drain)
+    assert ctx.run.gates[0].evidence in ctx.run.message
