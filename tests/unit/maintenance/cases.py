@@ -337,9 +337,11 @@ def list_events(ctx):
 
 def summarize(ctx):
     """Return what a step did: ended or paused the run, sent a change, or only left the node at some step."""
+    if ctx.state.closing in (RunStatus.DONE, RunStatus.ABORTED):
+        return ctx.state.closing
     if ctx.state.closing is not None or ctx.run.status is RunStatus.PAUSED:
         verb = "pause" if ctx.state.closing is None else "block" if ctx.run.blocked else "fail"
-        return f"{verb} {ctx.run.reason_code}"
+        return f"{verb} {ctx.run.reason_code}".strip()
     for effect in ctx.effects:
         match effect:
             case effects.EvictPod(pod):

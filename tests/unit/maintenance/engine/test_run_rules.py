@@ -1,5 +1,7 @@
 """When a run cordons early, pauses, goes on without a new snapshot, and bypasses the cache, as tables."""
 
+from msgspec.structs import replace
+
 from tests.tables import for_each
 from tests.unit.maintenance.cases import (
     FAILED,
@@ -14,15 +16,26 @@ from tests.unit.maintenance.cases import (
 )
 from zktui.core.interfaces import NoResponse, Success
 from zktui.core.kube.objects import Taint
-from zktui.maintenance.engine import cordon_ahead, node_steps, pause, state_machine
+from zktui.core.zookeeper.data_watermark import Watermark
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.maintenance.engine import cordon_ahead, lease_renewal, node_steps, pause, protection, state_machine
+from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
 from zktui.maintenance.model.node_work import NodeWork
-from zktui.maintenance.model.options import ExecCommand
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
-from zktui.maintenance.state.effects import ReadSnapshot, ReplyInput, TimerInput, UpdateLease
+from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
+from zktui.maintenance.model.run import Action, ActionKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.state.effects import (
+    CreateLease,
+    ReadSnapshot,
+    ReplyInput,
+    SnapshotInput,
+    TimerInput,
+    UpdateLease,
+)
 from zktui.maintenance.state.lease_record import encode_record
-from zktui.maintenance.state.run_state import PauseReason, StepContext, Surroundings
+from zktui.maintenance.state.run_state import PauseReason, QuorumObservation, StepContext, Surroundings
 
 NEXT = THREE.at(NodeStep.ACQUIRE)
+WEB = make_other_pod("web-1", namespace="web")
 AHEAD = NEXT.at(name="node-3").change(cordon_ahead=("node-3",))
 
 
@@ -105,6 +118,12 @@ def test_pause_for_a_disruption(case, expected):
     assert pause.pause_for_disruption(ctx) is expected is (ctx.run.status is RunStatus.PAUSED)
 
 
+def in_two_namespaces(case):
+    """Let the run have a second ensemble, which has no pods and whose Lease it does not hold."""
+    other = replace(case.ensemble, statefulset=replace(case.ensemble.statefulset, namespace="other", uid="other"))
+    return case.state(ensembles=(case.ensemble, other))
+
+
 def paused(case, code, subject="node-1", **state):
     return case.run(status=RunStatus.PAUSED).state(
         pause_cause=PauseReason(code, subject, ""), **{"has_terminal": False} | state
@@ -145,10 +164,17 @@ STILL_TAINTED = paused(NEXT.node("node-2", **AUTOSCALED), *TAINT)
             "drain",
         ),
         "another cause does not yield to that": (paused(DRAINING.pending("zk-2"), *TAINT, has_terminal=True), "pause"),
+        "one of two ensembles has no leader": (paused(in_two_namespaces(NEXT), "elections"), "pause"),
+        "one of two is unreadable": (
+            paused(
+                NEXT.also_read(pods={**NEXT.snapshot.pods, "other": replace(NEXT.snapshot.nodes, **FAILED)}), *TAINT
+            ),
+            "pause",
+        ),
     }
 )
 def test_end_of_a_pause(case, expected):
-    assert summarize(case.apply(pause.advance_pause)).strip() == expected
+    assert summarize(case.apply(pause.advance_pause)) == expected
 
 
 def test_pause_by_a_signal_is_limited_by_the_timeout():
@@ -186,12 +212,53 @@ COMMAND_DUE = HELD.given(exec=ExecCommand("reboot")).at(work=NodeWork())
         "during the hold": (HELD.track("zk-0", PodStep.UNSCHEDULABLE), (False, False, False)),
         "member moving": (MOVED, (False, False, False)),
         "paused": (MOVED.state(pause_cause=PauseReason("", "", "")), (True, False, False)),
+        "one of two Leases in doubt": (in_two_namespaces(HELD), (True, True, False)),
+        "one of two members stranded": (
+            MOVED.track("zk-0", PodStep.UNSCHEDULABLE).track("zk-2", PodStep.REJOINED).at(NodeStep.REJOIN),
+            (True, False, False),
+        ),
+        "unknown server stranded": (
+            MOVED.add(WEB).track("web-1", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN),
+            (False, False, False),
+        ),
+        "command waits for a check": (
+            COMMAND_DUE.run(check_wait=CheckWait(NodeCheck.VOLUMES, "node-1", "", "", NOW)),
+            (False, False, False),
+        ),
     }
 )
 def test_next_snapshot(case, expected):
     """The result is whether it reads for the gates, bypasses the cache for them, and does so for the node's pods."""
     (read,) = (effect for effect in take_step(case, TimerInput()).effects if isinstance(effect, ReadSnapshot))
     assert (read.scope.for_gates, read.scope.uncached, read.scope.uncached_node_pods) == expected
+
+
+def requested(case, kind):
+    return case.state(requested_action=(Action(kind, "node-4", ""), ""))
+
+
+IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True)
+
+
+@for_each(
+    {
+        "only the current node": (DRAINING, {"nodes": ("node-1",), "namespaces": set(), "count_znodes": False}),
+        "PDBs of other pods": (DRAINING.add(WEB).track("web-1"), {"namespaces": {"web"}}),
+        "not after the drain": (
+            HELD.add(WEB).track("web-1").state(pods_listed=False),
+            {"namespaces": set(), "for_drain_filters": False},
+        ),
+        "before the command": (COMMAND_DUE, {"for_drain_filters": True, "configs": True}),
+        "in an accepted outage": (in_two_namespaces(IN_OUTAGE), {"configs": False}),
+        "discard": (requested(HELD, ActionKind.DISCARD_MEMBER), {"configs": True}),
+        "other repair": (requested(HELD, ActionKind.OUT_OF_SERVICE), {"configs": False}),
+        "only copy": (DRAINING.track("zk-2", watermark=Watermark(1)), {"count_znodes": True}),
+        "after the uncordon": (MOVED.at(NodeStep.REJOIN), {"all_nodes": True}),
+    }
+)
+def test_further_reads_of_the_next_snapshot(case, expected):
+    scope = take_step(case, TimerInput()).state.pending_effect.scope
+    assert {name: getattr(scope, name) for name in expected} == expected
 
 
 def announcing(case, *intent):
@@ -205,6 +272,13 @@ EXTRA = announcing(
     DRAINING.cordoned_by(RUN_ID, "node-4").at(name="node-4").state(extra_uncordon="node-4"), "uncordon", "node-4"
 )
 RENEWED = Success(LEASE, NOW)
+QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
+FINISHED = THREE.at(NodeStep.VERIFIED).run(current=1)
+UNRECOVERED = FINISHED.given(until=Until.REBOOTED).at(baseline=Baseline(workloads=(Workload("a", "b", "c", ready=1),)))
+
+
+def without_second_lease(case):
+    return announcing(in_two_namespaces(case), *case.state_fields["intent"])
 
 
 def aged(case, seconds):
@@ -216,8 +290,8 @@ def aged(case, seconds):
         "cordon": ((aged(CORDON, 1), RENEWED), "cordon node-1"),
         "snapshot too old": ((aged(CORDON, 1.1), RENEWED), "claim"),
         "renewal failed": ((CORDON, NoResponse("timed out", NOW)), "claim"),
-        "aborting": ((CORDON.run(aborting=True), RENEWED), "fail "),
-        "paused": ((CORDON.run(status=RunStatus.PAUSED), RENEWED), "pause "),
+        "aborting": ((CORDON.run(aborting=True), RENEWED), "aborted"),
+        "paused": ((CORDON.run(status=RunStatus.PAUSED), RENEWED), "pause"),
         "skip requested": ((CORDON.state(skipping="node-1"), RENEWED), "claim"),
         "abandoning": ((CORDON.state(abandoning=True), RENEWED), "claim"),
         "repair under way": ((CORDON.state(pending_remediations=(None,)), RENEWED), "claim"),
@@ -233,9 +307,90 @@ def aged(case, seconds):
             (EXTRA.node("node-4", unschedulable=False).state(extra_uncordon_confirmed=True), RENEWED),
             "drain",
         ),
+        "repair requested": ((requested(CORDON, ActionKind.OUT_OF_SERVICE), RENEWED), "claim"),
+        "never the command": (
+            (announcing(COMMAND_DUE.state(quorum_observations=QUORUM), "exec", "node-1"), RENEWED),
+            "hold",
+        ),
     }
 )
 def test_change_that_follows_its_announcement_without_a_new_snapshot(case, expected):
     ctx = take_step(case[0], ReplyInput(UpdateLease(LEASE), case[1]))
     sent = [type(effect).__name__ for effect in ctx.effects if type(effect).__name__ in ("CordonNode", "EvictPod")]
     assert (summarize(ctx), len(sent)) == (expected, "cordon node" in expected)
+
+
+@for_each(
+    {
+        "aborting": (CORDON.run(aborting=True), []),
+        "paused": (CORDON.run(status=RunStatus.PAUSED), []),
+        "skip requested": (CORDON.state(skipping="node-1"), []),
+        "abandoning": (CORDON.state(abandoning=True), []),
+        "repair requested": (requested(CORDON, ActionKind.OUT_OF_SERVICE), []),
+        "second Lease not held": (without_second_lease(CORDON), []),
+        "nor for another node": (without_second_lease(EXTRA), []),
+        "protection is announced": (announcing(UNCORDON, protection.ANNOTATE_INTENT, "node-1"), []),
+        "command is due": (announcing(COMMAND_DUE.state(quorum_observations=QUORUM), "exec", "node-1"), []),
+    }
+)
+def test_renewal_is_followed_by_no_step(case, expected, monkeypatch):
+    steps = []
+    monkeypatch.setattr(node_steps, "advance_node", lambda *_, **__: steps.append("step"))
+    monkeypatch.setattr(lease_renewal, "announce_intent", lambda *_: steps.append("announcement"))
+    take_step(case, ReplyInput(UpdateLease(LEASE), RENEWED))
+    assert steps == expected
+
+
+@for_each({"cordon": (CORDON, "claim"), "another node": (EXTRA, "drain")})
+def test_new_lease_is_followed_by_a_new_snapshot(case, expected):
+    assert summarize(take_step(case, ReplyInput(CreateLease(LEASE), RENEWED))) == expected
+
+
+def drive(case, steps=4):
+    """Deliver the case's snapshot and confirm each Lease write, until the run sends another change or ends."""
+    ctx = case.context
+    for _ in range(steps):
+        write = ctx.state.pending_effect
+        if (ctx.state.closing is not None and ctx.effects) or not isinstance(write, UpdateLease | ReadSnapshot | None):
+            break
+        if isinstance(write, UpdateLease):
+            event = ReplyInput(write, Success(write.lease, NOW))
+        else:
+            ctx.update(pending_effect=ReadSnapshot(case.scope))
+            event = SnapshotInput(case.snapshot)
+        ctx.state, effects = state_machine.step(ctx.state, event, NOW)
+        ctx.effects += effects
+    return ctx
+
+
+def without_lease(case):
+    return case.read("leases", FAILED).state(leases={}, renewed_at={})
+
+
+UNPROTECTED = HELD.given(until=Until.REBOOTED).at(work=NodeWork("a"))
+
+
+@for_each(
+    {
+        "healthy": (NEXT, "cordon node-1"),
+        "aborting": (NEXT.run(aborting=True), "aborted"),
+        "abandoning": (NEXT.state(abandoning=True), "aborted"),
+        "only with the Lease": (without_lease(NEXT).state(abandoning=True), "claim"),
+        "resumed": (NEXT.state(resume_message="Resumed"), "cordon node-1"),
+        "before it has the Lease": (
+            without_lease(THREE).state(resume_message="Resumed", acquired_namespaces=frozenset()),
+            "pending",
+        ),
+        "a new run may look first": (without_lease(THREE).state(acquired_namespaces=frozenset()), "claim"),
+        "Lease lost": (THREE.lease_is(holder="bob"), "fail lease-lost"),
+        "another node first": (EXTRA, "uncordon node-4"),
+        "not without the Lease": (without_lease(EXTRA), "drain"),
+        "unless it needs none": (EXTRA.node("node-4", unschedulable=False), "evict zk-0"),
+        "protection first": (UNPROTECTED, "annotate node-1"),
+        "unannounced": (UNPROTECTED.unannounced, "hold"),
+        "done": (FINISHED, "done"),
+        "last node's checks are read first": (UNRECOVERED, "verified"),
+    }
+)
+def test_step_that_follows_a_snapshot(case, expected):
+    assert summarize(drive(case)) == expected
