@@ -39,7 +39,7 @@ SCOPE: dict[str, str] = {
     "maintenance/engine/node_steps.py": WHOLE_MODULE,
     "maintenance/engine/node_work.py": WHOLE_MODULE,
     "maintenance/engine/pause.py": WHOLE_MODULE,
-    "maintenance/engine/state_machine.py": r"_(build_scope|on_snapshot|advance|continue_|can_continue|holds_|uncordon_)",
+    "maintenance/engine/state_machine.py": r"_(build_scope|on_snapshot|advance|(can_)?continue|holds_|uncordon_)",
     "maintenance/engine/until.py": WHOLE_MODULE,
     "maintenance/gates/exec_checks.py": WHOLE_MODULE,
     "maintenance/state/node_annotations.py": WHOLE_MODULE,

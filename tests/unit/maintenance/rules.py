@@ -207,6 +207,8 @@ PRECONDITION_RULES = (
     make_rule(
         "No other maintenance: the run renews its Lease before every change, and stops if it loses the Lease.",
         f"{GATES}::test_alone_gate_requires_own_lease",
+        "maintenance/engine/test_lease_rules.py::test_change_needs_a_recent_announcement",
+        "operations/rollout/test_rolling_update.py::test_no_member_is_stopped_while_the_lease_cannot_be_renewed",
         f"{STATE_MACHINE}::test_lease_loss_fails_run",
         f"{RESTORE}::test_every_change_is_recorded_in_lease_before_it_is_sent",
         f"{RUNNER}::test_lease_of_another_run_blocks_and_names_holder",

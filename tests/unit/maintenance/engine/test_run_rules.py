@@ -4,6 +4,8 @@ from msgspec.structs import replace
 
 from tests.tables import for_each
 from tests.unit.maintenance.cases import (
+    ABSENT,
+    DENIED,
     FAILED,
     LEASE,
     NOW,
@@ -22,9 +24,11 @@ from zktui.maintenance.engine import cordon_ahead, lease_renewal, node_steps, pa
 from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
-from zktui.maintenance.model.run import Action, ActionKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import (
+    CommandInput,
     CreateLease,
+    DeletePod,
     ReadSnapshot,
     ReplyInput,
     SnapshotInput,
@@ -254,6 +258,11 @@ IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=Tru
         "other repair": (requested(HELD, ActionKind.OUT_OF_SERVICE), {"configs": False}),
         "only copy": (DRAINING.track("zk-2", watermark=Watermark(1)), {"count_znodes": True}),
         "after the uncordon": (MOVED.at(NodeStep.REJOIN), {"all_nodes": True}),
+        "during the hold": (HELD, {"all_nodes": True}),
+        "successor to be proven in sync": (
+            MOVED.track("zk-0", PodStep.SCHEDULED, successor=THREE.get_pod("zk-2").key),
+            {"sync_uids": {"uid-zk-2"}, "all_nodes": False},
+        ),
     }
 )
 def test_further_reads_of_the_next_snapshot(case, expected):
@@ -390,7 +399,67 @@ UNPROTECTED = HELD.given(until=Until.REBOOTED).at(work=NodeWork("a"))
         "unannounced": (UNPROTECTED.unannounced, "hold"),
         "done": (FINISHED, "done"),
         "last node's checks are read first": (UNRECOVERED, "verified"),
+        "protection does not hold up the timeout": (
+            without_lease(UNPROTECTED).waited("node-1 work", 1800),
+            "block hold-timeout",
+        ),
+        "nor does another node hold up a member": (without_lease(EXTRA).at(NodeStep.REJOIN), "verified"),
     }
 )
 def test_step_that_follows_a_snapshot(case, expected):
     assert summarize(drive(case)) == expected
+
+
+@for_each(
+    {
+        "closing": (THREE.read("leases", ABSENT).state(closing=RunStatus.FAILED, leases={}), "pending"),
+        "aborting": (THREE.run(aborting=True), "pending"),
+        "Lease lost": (THREE.lease_is(holder="bob"), "pending"),
+        "Lease forbidden": (
+            THREE.read("leases", DENIED).state(
+                lease_forbidden={"default": (NOW, NOW)}, renewed_at={"default": NOW - 2}
+            ),
+            "claim",
+        ),
+    }
+)
+def test_run_that_ends_or_lacks_its_lease_neither_starts_a_node_nor_renews(case, expected):
+    ctx = drive(case, steps=1)
+    writes = (effect.lease for effect in ctx.effects if isinstance(effect, CreateLease | UpdateLease))
+    assert (ctx.node.step, [lease for lease in writes if lease.holder]) == (expected, [])
+
+
+def test_repair_and_eviction_follow_the_same_snapshot_as_their_request():
+    repair = DeletePod(THREE.get_pod("zk-2").key)
+    assert drive(HELD.state(pending_remediations=(repair,))).state.pending_effect == repair
+    assert drive(EXTRA.node("node-4", unschedulable=False), steps=1).state.intent == ("evict", "uid-zk-0")
+
+
+@for_each(
+    {
+        "recovered": ((FINISHED, RENEWED), True),
+        "not yet": ((UNRECOVERED, RENEWED), False),
+        "renewal failed": ((FINISHED, NoResponse("timed out", NOW)), False),
+    }
+)
+def test_run_completes_right_after_the_reply_for_its_last_node(case, expected, monkeypatch):
+    completed = []
+    monkeypatch.setattr(state_machine, "complete_run", completed.append)
+    take_step(case[0], ReplyInput(UpdateLease(LEASE), case[1]))
+    assert bool(completed) is expected
+
+
+@for_each(
+    {
+        "idle": (UNCORDON, True),
+        "read in flight": (UNCORDON.state(pending_effect=ReadSnapshot(THREE.scope)), False),
+        "closing": (UNCORDON.state(closing=RunStatus.FAILED), False),
+        "no snapshot yet": (UNCORDON.state(snapshot=None), False),
+        "Lease in doubt": (UNCORDON.state(renewed_at={}), False),
+    }
+)
+def test_uncordon_command_uses_the_last_snapshot(case, expected, monkeypatch):
+    steps = []
+    monkeypatch.setattr(node_steps, "advance_node", lambda *_, **__: steps.append("step"))
+    take_step(case, CommandInput(RunCommand(CommandKind.UNCORDON)))
+    assert bool(steps) is expected
