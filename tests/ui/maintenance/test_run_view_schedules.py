@@ -132,6 +132,7 @@ class WatchedSchedule(Schedule):
             check_view(run, self.world, self.seen)
 
 
+@pytest.mark.slow
 def test_view_never_contradicts_itself_or_the_cluster():
     seen = Counter()
     for mix, seed in SEEDS:
@@ -168,6 +169,7 @@ class TimedWorkSchedule(WorkSchedule):
         await advance_time(self.harness, 0.5)
 
 
+@pytest.mark.slow
 async def test_countdown_agrees_with_the_engines_hold_timeout(tmp_path):
     """The screen derives the deadline from the journal, across pauses, retries and resumes."""
     schedules = [TimedWorkSchedule(tmp_path / str(seed), seed) for seed in range(6)]

@@ -114,6 +114,7 @@ async def test_node_selection_closes_cleanly_during_updates(world: FakeWorld, se
         await close_screen(pilot, screen, "escape", make_node_toggler(world))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay_iterations", range(12))
 async def test_review_screen_closes_cleanly_when_plan_arrives(
     session: Session, monkeypatch: pytest.MonkeyPatch, delay_iterations: int

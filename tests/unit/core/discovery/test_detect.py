@@ -255,6 +255,7 @@ PATHOLOGICAL_FRAGMENTS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fragment", PATHOLOGICAL_FRAGMENTS)
 def test_detection_takes_linear_time(fragment: str) -> None:
     """Quadratic time would take a minute or more."""

@@ -18,7 +18,10 @@ from zktui.demo.storage.field_manager import FieldManager
 from zktui.demo.storage.store import ObjectStore
 
 KUBECTL = find_kubectl()
-pytestmark = pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH, and not built yet (make e2e)")
+pytestmark = [
+    pytest.mark.slow,  # each test starts kubectl several times
+    pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH, and not built yet (make e2e)"),
+]
 
 Kubectl = Callable[..., Coroutine[Any, Any, str]]
 STATEFUL_SET_YAML = """

@@ -94,6 +94,7 @@ async def server_with_node(tmp_path: Path) -> AsyncIterator[EmbeddedServer]:
     network.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", [name for name in catalogue.CASES if name not in catalogue.NODE_CASES])
 async def test_api_server_matches_recording(embedded_server: EmbeddedServer, case: str) -> None:
     await assert_matches_recording(embedded_server, case)
