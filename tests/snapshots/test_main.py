@@ -13,6 +13,7 @@ __all__ = ["utc_timezone"]
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(80, 23), (140, 40)], ids=["80x23", "140x40"])
 @pytest.mark.parametrize("cloud", REAL_NAMES)
 @pytest.mark.parametrize("state", STATES)

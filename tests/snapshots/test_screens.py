@@ -65,6 +65,7 @@ async def read_run_screen(folder: Path, engine: run_states.FakeEngine, size: tup
         return read_screen(pilot)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [*SIZES, LARGE])
 @pytest.mark.parametrize("state", ["empty", "running", "chapter", "check", "nothing-told"])
 async def test_checks(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:

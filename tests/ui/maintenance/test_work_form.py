@@ -73,6 +73,7 @@ async def test_holding_the_node_undoes_a_chosen_hold_of_none(tmp_path):
         assert await edit_work(wizard, "k", "space") == Options()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["x", "o"])
 async def test_letters_and_pastes_change_nothing_outside_a_field(tmp_path, key):
     async with open_review(tmp_path) as wizard:

@@ -133,6 +133,7 @@ PAINT_FAILURES: dict[str, tuple[type[object], str, type[Widget]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", PAINT_FAILURES)
 async def test_paint_error_is_shown_in_its_pane_until_recovery(
     world: FakeWorld,

@@ -206,6 +206,7 @@ class AnyManager:
     __hash__ = None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("patch", "violation", "first_seed"),
     [

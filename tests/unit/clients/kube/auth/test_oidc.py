@@ -99,6 +99,7 @@ def test_token_request_is_not_redirected_to_another_server(server, other, refres
     assert "another server" in refresh() and not other.received
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ENDLESS_RESPONSES)
 @pytest.mark.parametrize(("method", "path"), [("GET", DISCOVERY), ("POST", "/token")])
 def test_endless_response_times_out_and_is_not_repeated(server, refresh, monkeypatch, method, path, part):

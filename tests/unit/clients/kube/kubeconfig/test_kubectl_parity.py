@@ -194,6 +194,7 @@ def run_status(case: KubeconfigCase) -> int:
     return exit_code
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)
 def test_zktui_matches_table(
     name: str,
