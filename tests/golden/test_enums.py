@@ -1,8 +1,12 @@
 """Pins all values of the enums that are printed or stored, including those that no sample document has."""
 
+import re
+from pathlib import Path
+
 from tests.golden.compare import assert_golden
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
+from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import StartupState
@@ -58,3 +62,13 @@ ENUMS = {
 
 def test_enum_values():
     assert_golden("enums", [f"{label}: {member.value!r}" for label, enum in ENUMS.items() for member in enum])
+
+
+def test_journal_kinds_are_the_documented_ones():
+    page = (Path(__file__).parents[2] / "docs/reference/json.md").read_text("utf-8")
+    run_table = page.split("| `kind` | Event |")[1].split("\n\n")[0]
+    drill_table, drill_rest = page.split("| Drill | Kinds,")[1].split("\n\n")[:2]
+    cells = [row.split("|")[1] for row in run_table.splitlines()[2:]]
+    cells += [row.split("|")[2] for row in drill_table.splitlines()[2:]]
+    documented = {*re.findall(r"`([a-z][a-z-]*)`", " ".join((*cells, drill_rest))), "result", "refused"}
+    assert set(JournalKind) - {JournalKind.UNKNOWN} == documented

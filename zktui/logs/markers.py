@@ -9,13 +9,19 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Protocol
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp
 
 _RUN_PREFIX = "run "
 _LEVELS = {level.value: level for level in (LogLevel.INFO, LogLevel.WARN, LogLevel.ERROR)}
-_STEP_LEVELS = {"pause": LogLevel.WARN, "abort": LogLevel.WARN, "override": LogLevel.WARN, "failed": LogLevel.ERROR}
+_STEP_LEVELS = {
+    JournalKind.PAUSE: LogLevel.WARN,
+    JournalKind.ABORT: LogLevel.WARN,
+    JournalKind.OVERRIDE: LogLevel.WARN,
+    JournalKind.FAILED: LogLevel.ERROR,
+}
 """The level of a step, by the kind of its journal event. All other steps are INFO."""
 
 
@@ -25,7 +31,7 @@ class RunStep(Protocol):
     @property
     def timestamp(self) -> float: ...
     @property
-    def kind(self) -> str: ...
+    def kind(self) -> JournalKind: ...
     @property
     def text(self) -> str: ...
     @property

@@ -10,6 +10,7 @@ from zktui.cli.handlers.console import handle_interrupts, is_interactive
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import prompt_user
 from zktui.core import command_hints
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.run import ActionKind, CommandKind, JournalEvent, PodStep, Run, RunCommand, RunStatus
@@ -88,11 +89,11 @@ class RunFollower:
         printed = False
         for event in self._engine.journal.tail(self._last_seq):
             self._last_seq = event.seq
-            if event.kind == "exec-end":
+            if event.kind == JournalKind.EXEC_END:
                 self._print_new_output()
             if self._jsonl:
                 echo_json(to_json(event))
-            elif event.kind in ("renew", "poll") or "cordoned" in event.data:
+            elif event.kind in (JournalKind.RENEW, JournalKind.POLL) or "cordoned" in event.data:
                 continue
             else:
                 echo(format_event(event))

@@ -7,6 +7,7 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.logs.incident.model import IncidentEvent, get_problem_label
 from zktui.maintenance.model.run import JournalEvent
 from zktui.util.text import format_duration
@@ -53,7 +54,9 @@ def convert_run_steps(run_id: str, user: str, steps: Iterable[JournalEvent]) -> 
     """Return an incident event for each step of a maintenance run, with the user who ran it."""
     suffix = f" (maintenance {run_id}{f' by {user}' if user else ''})"
     return [
-        IncidentEvent(s.timestamp, s.timestamp, s.kind, s.pod, s.text + suffix, s.kind == "evict", source="maintenance")
+        IncidentEvent(
+            s.timestamp, s.timestamp, s.kind, s.pod, s.text + suffix, s.kind == JournalKind.EVICT, source="maintenance"
+        )
         for s in steps
     ]
 

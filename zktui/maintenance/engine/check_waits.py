@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates import node_checks, workload_check
@@ -58,7 +59,7 @@ def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
     is_waiting = result.status is CheckStatus.UNMET and ctx.run.node is not None
     text = _build_wait(ctx, name, result).message if is_waiting else f"{prefix}{name}: {result.describe()}"
     data = {"check": result.check.value, "status": result.status.value, "detail": result.detail}
-    ctx.record("check", text, data=data, node=name)
+    ctx.record(JournalKind.CHECK, text, data=data, node=name)
 
 
 def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:

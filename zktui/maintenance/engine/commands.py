@@ -5,6 +5,7 @@ Each is acknowledged immediately.
 
 from __future__ import annotations
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import check_waits, evict, exec_steps, hold, node_heartbeat, node_work, remediate
 from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.model.node_work import WorkOutcome
@@ -56,7 +57,7 @@ def _describe_in_flight(ctx: StepContext) -> str:
 def _pause(ctx: StepContext) -> None:
     if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing or ctx.run.aborting:
         return
-    ctx.record("pause", f"Paused by {ctx.user}")
+    ctx.record(JournalKind.PAUSE, f"Paused by {ctx.user}")
     in_flight = _describe_in_flight(ctx)
     if in_flight:
         ctx.update_run(pausing=True, message=f"Pausing after the current request ({in_flight})")
@@ -74,7 +75,7 @@ def _abort(ctx: StepContext, signal_name: str) -> None:
     if ctx.run.aborting:
         return
     in_flight = _describe_in_flight(ctx)
-    ctx.record("abort", f"Abort requested by {signal_name or ctx.user}")
+    ctx.record(JournalKind.ABORT, f"Abort requested by {signal_name or ctx.user}")
     waiting = f" after the current request ({in_flight})" if in_flight else ""
     ctx.update_run(aborting=True, pausing=False, message=f"Aborting{waiting}")
     ctx.update_run(reason=f"Aborted by {signal_name}" if signal_name else "Aborted")
@@ -92,7 +93,7 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
             text = f"Ignored as a repeated key press. {node.name} stays cordoned"
             ctx.update_run(message=text)
         elif node.step is NodeStep.HOLD:
-            ctx.record("uncordon", f"Hold on {node.name} released by {ctx.user}")
+            ctx.record(JournalKind.UNCORDON, f"Hold on {node.name} released by {ctx.user}")
             ctx.update(released_at=ctx.now)
             ctx.enter_node_step(NodeStep.UNCORDON)
             # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
@@ -105,10 +106,10 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
         elif not node.step.is_releasing:
             ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
     elif command.node in ctx.run.cordoned:
-        ctx.record("uncordon", f"Early uncordon of {command.node} requested by {ctx.user}")
+        ctx.record(JournalKind.UNCORDON, f"Early uncordon of {command.node} requested by {ctx.user}")
         ctx.update(extra_uncordon=command.node, extra_uncordon_confirmed=False)
     elif command.node and command.confirmation == command.node:
-        ctx.record("uncordon", f"Uncordon of {command.node} confirmed by {ctx.user}")
+        ctx.record(JournalKind.UNCORDON, f"Uncordon of {command.node} confirmed by {ctx.user}")
         ctx.update(extra_uncordon=command.node, extra_uncordon_confirmed=True)
     elif command.node:
         text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
@@ -132,7 +133,7 @@ def _choose(ctx: StepContext, command: RunCommand) -> None:
 
 def _set_note(ctx: StepContext, command: RunCommand) -> None:
     text = f"Note from {ctx.user}: {command.text}" if command.text else f"Note cleared by {ctx.user}"
-    ctx.record("note", text, data={"note": command.text})
+    ctx.record(JournalKind.NOTE, text, data={"note": command.text})
     ctx.update_run(note=command.text)
 
 
@@ -151,7 +152,7 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
         ctx.update_run(message=f"Not overridden. Type the pod name, {pod.pod.name}, to confirm")
     else:
         ctx.record(
-            "override",
+            JournalKind.OVERRIDE,
             f'Check "{gate.name.label}" overridden for {ctx.name_pod(pod.pod)} by {ctx.user}. {gate.evidence}',
             pod.pod,
             {"gate": gate.name.value},
@@ -174,7 +175,7 @@ def request_skip(ctx: StepContext) -> None:
             message=f"Cannot skip {node.name} while its command is running. Abort the run to stop the command"
         )
     elif ctx.state.skipping != node.name:
-        ctx.record("skip", f"{node.name} skipped by {ctx.user}. {_describe_skip(node)}")
+        ctx.record(JournalKind.SKIP, f"{node.name} skipped by {ctx.user}. {_describe_skip(node)}")
         ctx.update(skipping=node.name)
         pausing = ctx.run.status is RunStatus.PAUSED or ctx.run.pausing
         when = " after the run is resumed" if pausing else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.run import NodeRun, NodeStep
@@ -66,7 +67,7 @@ def _send_cordon(ctx: StepContext, observed: Node) -> None:
     ctx.set_message(f"Cordoning {observed.name} early")
     patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
     change = CordonNode(observed, True, patch)
-    ctx.send(change, "cordon", f"Cordoning {observed.name} early, so that no member moves twice")
+    ctx.send(change, JournalKind.CORDON, f"Cordoning {observed.name} early, so that no member moves twice")
 
 
 def track_other_cordons(ctx: StepContext) -> None:

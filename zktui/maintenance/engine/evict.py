@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import EvictionReceipt, Reply
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.types import ServerMode, ServerRole
@@ -159,7 +160,7 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
             ctx.record(
-                "gate",
+                JournalKind.GATE,
                 f'Eviction of {ctx.name_pod(pod.pod)} blocked by check "{gate.name.label}". {gate.evidence}',
                 pod.pod,
                 {"gate": gate.name.value},
@@ -290,7 +291,7 @@ def _evict(ctx: StepContext, pod: PodRun) -> None:
     ctx.update(evicted=ctx.state.evicted | {pod.pod.uid})
     ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
     ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
-    ctx.send(EvictPod(pod.pod, grace), "evict", f"Evicting {ctx.name_pod(pod.pod)}", pod.pod)
+    ctx.send(EvictPod(pod.pod, grace), JournalKind.EVICT, f"Evicting {ctx.name_pod(pod.pod)}", pod.pod)
 
 
 def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
@@ -303,7 +304,7 @@ def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) 
     if pod is None:
         return
     result = classify_reply(reply, pod.attempts)
-    ctx.record("reply", result.describe(ctx.name_pod(pod.pod)), pod.pod, {"outcome": result.outcome.value})
+    ctx.record(JournalKind.REPLY, result.describe(ctx.name_pod(pod.pod)), pod.pod, {"outcome": result.outcome.value})
     match result.outcome:
         case EvictionOutcome.GRANTED:
             ctx.update_pod(

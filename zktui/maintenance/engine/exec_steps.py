@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.finish import fail_run
@@ -48,7 +49,7 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
         ctx.note("pod-tolerates-cordon", text, pod.key)
     ctx.update_node(work=NodeWork(node.info.boot_id, attempt, ExecResult(ExecStatus.RUNNING)))
     suffix = f" (attempt {attempt})" if attempt > 1 else ""
-    ctx.record("exec", f"Running the command for {node.name}{suffix}", data={"attempt": attempt})
+    ctx.record(JournalKind.EXEC, f"Running the command for {node.name}{suffix}", data={"attempt": attempt})
     ctx.effects.append(StartExec(command, node, attempt))
     return ""
 
@@ -91,7 +92,7 @@ def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
         "status": result.status.value,
         "exitCode": result.exit_code,
     }
-    ctx.record("exec-end", describe_result(ctx.node.name, result), data=data)
+    ctx.record(JournalKind.EXEC_END, describe_result(ctx.node.name, result), data=data)
 
 
 def describe_result(node: str, result: ExecResult) -> str:

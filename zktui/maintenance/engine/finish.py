@@ -7,6 +7,7 @@ import json
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
@@ -86,7 +87,7 @@ def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") 
     ctx.update(closing=status)
     ctx.update_run(reason=reason, reason_code=code)
     outcome = set_outcome(ctx, reason)
-    kind = "abort" if status is RunStatus.ABORTED else status.value
+    kind = JournalKind.ABORT if status is RunStatus.ABORTED else JournalKind(status.value)
     ctx.record(kind, outcome.message, data=outcome.to_json() | ({"code": code} if code else {}))
 
 
@@ -113,7 +114,7 @@ def release_leases(ctx: StepContext) -> None:
         released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
         payload = lease_annotations.get(STATE_ANNOTATION)
         data = {"state": json.loads(payload)} if payload is not None else None
-        ctx.send(UpdateLease(released), "release", f"Releasing the Lease in {namespace}", data=data)
+        ctx.send(UpdateLease(released), JournalKind.RELEASE, f"Releasing the Lease in {namespace}", data=data)
         return
     if ctx.state.unconfirmed_leases and ctx.state.release_checks < MAX_RELEASE_CHECKS:
         ctx.update(release_checks=ctx.state.release_checks + 1)

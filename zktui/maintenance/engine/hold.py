@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import node_health, node_work
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import Until
@@ -23,7 +24,9 @@ def enter_hold(ctx: StepContext) -> None:
         return
     ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
     node_work.begin_work(ctx)
-    ctx.record("hold", ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}")
+    ctx.record(
+        JournalKind.HOLD, ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}"
+    )
 
 
 def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:
@@ -54,7 +57,7 @@ def _stays_cordoned(ctx: StepContext) -> bool:
 def _leave_cordoned(ctx: StepContext) -> None:
     ctx.enter_node_step(NodeStep.LEFT_CORDONED)
     text = describe_gone_node(ctx) if is_node_gone(ctx) else f"{ctx.node.name} stays cordoned, as requested"
-    ctx.record("note" if ctx.node.work is not None else "drained", text)
+    ctx.record(JournalKind.NOTE if ctx.node.work is not None else JournalKind.DRAINED, text)
     ctx.move_to_next_node()
 
 

@@ -11,6 +11,7 @@ import json
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
@@ -107,12 +108,14 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
         lease = state.leases.get(namespace)
         if lease is None or ctx.now < state.lease_retry_at:
             return False
-        _write_lease(ctx, replace(lease, renewed_at=ctx.timestamp), "renew", f"Renewing the Lease in {namespace}")
+        _write_lease(
+            ctx, replace(lease, renewed_at=ctx.timestamp), JournalKind.RENEW, f"Renewing the Lease in {namespace}"
+        )
         return False
     return True
 
 
-def _write_lease(ctx: StepContext, lease: Lease, kind: str, text: str) -> None:
+def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -> None:
     """Create or update a Lease, with the annotations that hold the run's state."""
     lease = replace(lease, annotations=build_lease_annotations(ctx.state, lease))
     payload = lease.annotations.get(STATE_ANNOTATION, "")
@@ -170,7 +173,7 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         fail_run(ctx, "lease-lost", f"Another run used Lease {lease_name} while this one was being resumed")
         return
     if current is None:
-        _write_lease(ctx, lease, "claim", f"Acquiring Lease {lease_name}")
+        _write_lease(ctx, lease, JournalKind.ACQUIRE, f"Acquiring Lease {lease_name}")
         return
     if current.holder and takeover_version is None and not _has_expired(ctx, current):
         ctx.set_message(f"Waiting for another operation to finish: {describe_holder(current, state.holder)}")
@@ -187,7 +190,7 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         annotations=archive_previous_run(current, ctx.run.id),
     )
     previous_holder = f" (previously held by {current.holder})" if current.holder else ""
-    _write_lease(ctx, updated, "claim", f"Acquiring Lease {lease_name}{previous_holder}")
+    _write_lease(ctx, updated, JournalKind.ACQUIRE, f"Acquiring Lease {lease_name}{previous_holder}")
 
 
 def _has_unexpected_record(ctx: StepContext, namespace: str, lease: Lease | None) -> bool:

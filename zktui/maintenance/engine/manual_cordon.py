@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.errors import LeaseHeldError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME, JournalEvent
@@ -41,14 +42,14 @@ async def set_cordon(
         return f"{node.name} is already {'cordoned' if unschedulable else 'schedulable'}."
     if only_run_id not in ("", get_cordon_run_id(current)):
         raise RunStartError(f"{node.name} has been cordoned by someone else. Nothing was changed.")
-    kind = "cordon" if unschedulable else "uncordon"
+    kind = JournalKind.CORDON if unschedulable else JournalKind.UNCORDON
     description = f"{kind.capitalize()}ing {node.name}"
     data = {"node": current.name, "uid": current.uid, "unschedulable": unschedulable}
     journal.append(JournalEvent(0, clock.timestamp(), kind, description, current.name, data=data))
     # A cordon also removes an earlier run's id, with which it would look like that run's.
     reply = await cluster.cordon(current, unschedulable, build_uncordon_annotations(current))
     result = describe_cordon_reply(node.name, reply, unschedulable=unschedulable)
-    journal.append(JournalEvent(0, clock.timestamp(), "reply", result, current.name))
+    journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REPLY, result, current.name))
     if isinstance(reply, Rejection):
         raise RunStartError(f"{result}. Nothing was changed.", "Check the node, then try again.")
     if not isinstance(reply, Success):

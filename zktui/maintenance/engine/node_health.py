@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.node_work import NodeHealth, describe_node
 from zktui.maintenance.model.run import JsonValue, NodeStep
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
@@ -55,4 +56,4 @@ def record_health(ctx: StepContext) -> None:
         "heartbeatAge": age,
     }
     text = "deleted" if health.gone else describe_node(health.before, health.after, ready=health.ready is True)
-    ctx.record("node", f"{ctx.node.name}: {text}", data=data)
+    ctx.record(JournalKind.NODE, f"{ctx.node.name}: {text}", data=data)

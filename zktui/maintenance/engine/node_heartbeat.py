@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine.finish import fail_run
@@ -101,7 +102,9 @@ def _count_renewal(ctx: StepContext, since: float) -> None:
 
 def override_heartbeat(ctx: StepContext) -> None:
     """Let the node be uncordoned although it is not known to be back."""
-    ctx.record("override", f"Heartbeat check of {ctx.node.name} overridden by {ctx.user} ({ctx.run.awaiting_node})")
+    ctx.record(
+        JournalKind.OVERRIDE, f"Heartbeat check of {ctx.node.name} overridden by {ctx.user} ({ctx.run.awaiting_node})"
+    )
     ctx.update(heartbeat=replace(_get_heartbeat(ctx), overridden=True))
     ctx.update_run(awaiting_node="", message=f"Uncordoning {ctx.node.name} without waiting for a heartbeat")
 

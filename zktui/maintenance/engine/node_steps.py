@@ -7,6 +7,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import (
@@ -94,7 +95,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     if ctx.node.step is NodeStep.PENDING:
         ctx.update(pods_listed=False, cordon_attempts=0, cordon_retry_at=ctx.now)
         ctx.enter_node_step(NodeStep.ACQUIRE)
-        ctx.record("claim", f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
+        ctx.record(JournalKind.ACQUIRE, f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
     if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx) or check_waits.wait_for_control_plane(ctx):
         return
     node = ctx.node
@@ -109,7 +110,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.enter_node_step(NodeStep.CORDON)
         ctx.set_message(f"Cordoning {node.name}")
         patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
-        ctx.send(CordonNode(observed, True, patch), "cordon", f"Cordoning {node.name}")
+        ctx.send(CordonNode(observed, True, patch), JournalKind.CORDON, f"Cordoning {node.name}")
 
 
 def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
@@ -284,7 +285,7 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     is_current = ctx.run.node is not None and ctx.node.name == node
     is_early = change.unschedulable and not is_current
     result = describe_cordon_reply(node, reply, unschedulable=change.unschedulable)
-    ctx.record("reply", result)
+    ctx.record(JournalKind.REPLY, result)
     match reply:
         case Success():
             ctx.update(
@@ -335,7 +336,7 @@ def on_annotate_reply(ctx: StepContext, change: AnnotateNode, reply: Reply[Node]
             result = f"rejected: {message} (HTTP {code})"
         case NoResponse(error=reason):
             result = f"got no response ({reason})"
-    ctx.record("reply", f"Removal of the run's annotations from {node} {result}")
+    ctx.record(JournalKind.REPLY, f"Removal of the run's annotations from {node} {result}")
     if ctx.run.node is not None and ctx.node.name == node:
         ctx.update_node(cordoned_by_us=False)
         _enter_rejoin(ctx)
@@ -373,7 +374,7 @@ def _step_drain(ctx: StepContext) -> None:
     _end_snapshot_wait(ctx)
     if not check_waits.wait_for_ready_counts(ctx) and evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
-        ctx.record("drained", f"{node.name} drained")
+        ctx.record(JournalKind.DRAINED, f"{node.name} drained")
         node_health.start_tracking(ctx)
         _step_drained(ctx, has_leases=True)
 
@@ -437,7 +438,7 @@ def _step_uncordon(ctx: StepContext) -> None:
     observation = ctx.snapshot.target_nodes.get(node.name)
     if is_node_gone(ctx):
         ctx.update_node(cordoned_by_us=False)
-        ctx.record("uncordon", f"{describe_gone_node(ctx)}; nothing to uncordon")
+        ctx.record(JournalKind.UNCORDON, f"{describe_gone_node(ctx)}; nothing to uncordon")
         _enter_rejoin(ctx)
     elif observation is None or observation.value is None:
         reason = observation.reason if observation is not None else "not read yet"
@@ -453,7 +454,7 @@ def _step_uncordon(ctx: StepContext) -> None:
     else:
         ctx.set_message(f"Uncordoning {node.name}…")
         change = CordonNode(observation.value, False, build_uncordon_annotations(observation.value))
-        ctx.send(change, "uncordon", f"Uncordoning {node.name}")
+        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {node.name}")
 
 
 def _wait_until_back(ctx: StepContext, observed: Node) -> bool:
@@ -481,14 +482,14 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
         ctx.update_node(cordoned_by_us=False)
         result = "stays cordoned: this run did not cordon it" if observed.unschedulable else "is already schedulable"
         code = "cordon-kept" if observed.unschedulable else "already-schedulable"
-        ctx.record("uncordon", f"{observed.name} {result}", data={"code": code})
+        ctx.record(JournalKind.UNCORDON, f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
     elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
         state = (
             "now has someone else's cordon, which stays" if observed.unschedulable else "was uncordoned by someone else"
         )
         text = f"{observed.name} {state}. Removing the run's annotations"
-        ctx.send(AnnotateNode(observed, patch), "note", text)
+        ctx.send(AnnotateNode(observed, patch), JournalKind.NOTE, text)
 
 
 def _enter_rejoin(ctx: StepContext) -> None:
@@ -521,7 +522,7 @@ def _step_rejoin(ctx: StepContext) -> None:
         ctx.move_to_next_node()
         return
     ctx.enter_node_step(NodeStep.VERIFIED)
-    ctx.record("verified", f"{ctx.node.name} complete{_describe_rejoined(ctx)}")
+    ctx.record(JournalKind.VERIFIED, f"{ctx.node.name} complete{_describe_rejoined(ctx)}")
     ctx.move_to_next_node()
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
@@ -135,7 +136,7 @@ def _wait(
     summary = reason.partition(" (")[0]
     if journal and summary != ctx.state.journaled_wait:
         ctx.update(journaled_wait=summary)
-        ctx.record("work", reason)
+        ctx.record(JournalKind.WORK, reason)
     ctx.update_work(problem="", waiting_for=reason, choices=choices, wait_kind=kind)
     ctx.set_message(reason)
     limit = ctx.run.plan.options.hold_timeout
@@ -165,7 +166,9 @@ def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
         WorkOutcome.LEFT_CORDONED: f"{name} stays cordoned; its work is incomplete",
         WorkOutcome.NODE_GONE: f"{name} no longer exists; the command was not run",
     }
-    ctx.record("work", texts[outcome], data={"outcome": outcome.value, "until": condition and condition.value})
+    ctx.record(
+        JournalKind.WORK, texts[outcome], data={"outcome": outcome.value, "until": condition and condition.value}
+    )
     ctx.update(intent=None)
     ctx.update_work(outcome=outcome, problem="", waiting_for="", choices=(), retry_requested=False)
     ctx.enter_node_step(NodeStep.HOLD, ctx.node.note)  # the hold itself begins now
@@ -185,7 +188,7 @@ def apply_choice(ctx: StepContext, command: RunCommand) -> None:
         ctx.update_run(message="The run is paused. Resume it first")
     else:
         text = f'{ctx.user} chose "{choice}" for {command.node}. {work.problem or work.waiting_for}'
-        ctx.record("override", text, data={"choice": choice.value})
+        ctx.record(JournalKind.OVERRIDE, text, data={"choice": choice.value})
         _carry_out_choice(ctx, work, choice)
 
 

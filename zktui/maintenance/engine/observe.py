@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
@@ -102,7 +103,9 @@ def _record_budgets(ctx: StepContext) -> None:
                     f"PDB {name} allows {allowed} ({budget.current_healthy} healthy, minimum {budget.desired_healthy})"
                 )
                 data = dict(zip(("allowed", "current", "desired", "expected"), counts, strict=True))
-                ctx.record("budget", text, data={**data, "budget": budget.name, "namespace": budget.namespace})
+                ctx.record(
+                    JournalKind.BUDGET, text, data={**data, "budget": budget.name, "namespace": budget.namespace}
+                )
     ctx.update(budget_counts=budget_counts)
 
 
@@ -162,7 +165,7 @@ def _track_pod(ctx: StepContext, pod: PodRun) -> None:
                 if by_us
                 else f"Pod {ctx.name_pod(pod.pod)} deleted, not by this run"
             )
-            ctx.record("gone", text, pod.pod, {"evicted": by_us})
+            ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us})
             pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
             ctx.note(
@@ -224,7 +227,9 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
 def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:
     if pod.successor_node != successor.node or pod.successor != successor.key or pod.step is not PodStep.SCHEDULED:
         data: dict[str, JsonValue] = {"node": successor.node, "was": pod.pod.uid}
-        ctx.record("placed", f"Pod {ctx.name_pod(successor)} scheduled on {successor.node}", successor.key, data)
+        ctx.record(
+            JournalKind.SCHEDULED, f"Pod {ctx.name_pod(successor)} scheduled on {successor.node}", successor.key, data
+        )
         pod = ctx.update_pod(
             pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
         )
@@ -232,7 +237,7 @@ def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: En
     if has_rejoined(ctx.snapshot, ctx.state.stable_periods, successor.uid, stabilization, ctx.now):
         took = f" ({format_duration(ctx.now - pod.deleted_at)})" if pod.deleted_at is not None else ""
         text = f"{ctx.name_pod(successor)} rejoined, in sync{took}"
-        ctx.record("rejoined", text, successor.key, {"was": pod.pod.uid})
+        ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.pod.uid})
         ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
     elif period is None or ctx.now - period.since >= stabilization:
         ctx.update_pod(pod.pod.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import election_budget
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pod_list import list_pods
@@ -21,7 +22,7 @@ _PAUSE_WAIT_KEY = "the pause"
 def pause_run(ctx: StepContext, cause: PauseReason, next_action: str, code: str = "") -> None:
     """Pause the run, and explain how to continue. `code` identifies the pause, and defaults to that of its cause."""
     message, code = f"{cause.text}. {next_action}", code or cause.code
-    ctx.record("pause", f"Paused. {message}", data={"code": code})
+    ctx.record(JournalKind.PAUSE, f"Paused. {message}", data={"code": code})
     ctx.update_run(status=RunStatus.PAUSED, message=f"Paused. {message}", reason=message, reason_code=code)
     ctx.update(pause_cause=cause)
     ctx.start_wait(_PAUSE_WAIT_KEY)
@@ -29,7 +30,7 @@ def pause_run(ctx: StepContext, cause: PauseReason, next_action: str, code: str 
 
 def resume_run(ctx: StepContext, text: str) -> None:
     """End the pause. Its duration does not count toward the timeouts of other waits."""
-    ctx.record("resume", text)
+    ctx.record(JournalKind.RESUME, text)
     message = "Resumed. Refreshing the cluster state"
     ctx.update_run(status=RunStatus.RUNNING, pausing=False, message=message, reason="", reason_code="")
     ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now), pause_cause=None, reboot_seen=None)

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Reply, Success, failure_reason
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION, NodeRun, NodeStep
@@ -67,7 +68,7 @@ def send_change(ctx: StepContext, change: AnnotateNode, mark: PauseReason) -> No
         if _is_adding(change)
         else f"Ending the protection of {name} from autoscalers"
     )
-    ctx.send(change, "note", text, data={"code": "protection"})
+    ctx.send(change, JournalKind.NOTE, text, data={"code": "protection"})
 
 
 def _is_adding(change: AnnotateNode) -> bool:

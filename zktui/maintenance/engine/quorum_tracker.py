@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from zktui.core.crowding import find_crowded_nodes
+from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.outcome import EnsembleCondition
@@ -107,7 +108,11 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     new = QuorumObservation(health.value, quorum.serving, quorum.leader, poll_window, bool(quorum.late), ctx.now)
     if old is not None and replace(old, poll_window=poll_window, journaled_at=ctx.now) == new:
         if quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL:
-            ctx.record("poll", ctx.label_ensemble(ensemble, "Quorum state unchanged"), data={"polled": [*poll_window]})
+            ctx.record(
+                JournalKind.POLL,
+                ctx.label_ensemble(ensemble, "Quorum state unchanged"),
+                data={"polled": [*poll_window]},
+            )
         else:
             new = replace(new, journaled_at=old.journaled_at)
         ctx.update(quorum_observations={**ctx.state.quorum_observations, ensemble.key: new})
@@ -128,7 +133,7 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     if update:
         data["update"] = update
     text = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
-    ctx.record("quorum", ctx.label_ensemble(ensemble, text), data=data)
+    ctx.record(JournalKind.QUORUM, ctx.label_ensemble(ensemble, text), data=data)
 
 
 def describe_quorum(quorum: QuorumStatus) -> str:

@@ -14,6 +14,7 @@ from typing import cast
 from msgspec import to_builtins
 
 from zktui.core.interfaces import ClientProbe, Clock, EventRecorder, EventSpec, ProbeSummary, Rejection, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.kube_events import build_events
 from zktui.maintenance.model.run import JournalEvent, JsonValue
@@ -69,7 +70,7 @@ class RunRecorder:
                 self._probe.start(ensemble, snapshot.get_member_pods(ensemble))
         if not self._probe_off_reason and (reason := self._probe.summarize().off):
             self._probe_off_reason = reason
-            self._append(JournalEvent(0, 0.0, "note", reason, data={"code": "probe-off"}))
+            self._append(JournalEvent(0, 0.0, JournalKind.NOTE, reason, data={"code": "probe-off"}))
 
     def on_transition(self, before: MachineState, after: MachineState) -> None:
         """Write the Events for a state transition in the background."""
@@ -98,7 +99,7 @@ class RunRecorder:
             self._reported_errors.add(reason)
             target = f"{event.kind} {event.name}"
             text = f"Cannot write Event {event.reason} on {target}: {reason}"
-            self._append(JournalEvent(0, 0.0, "note", text, data={"code": "event-failed"}))
+            self._append(JournalEvent(0, 0.0, JournalKind.NOTE, text, data={"code": "event-failed"}))
 
     async def finish(self) -> None:
         """Stop the probe and journal its results, once the run has ended or is left unattended. Never raises."""
@@ -116,7 +117,9 @@ class RunRecorder:
             data["polled"] = [*self._last_poll]
         if summary is not None:
             data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(summary))))
-        self._append(JournalEvent(0, 0.0, "proof", describe_client_impact(summary, resumed=self._resumed), data=data))
+        self._append(
+            JournalEvent(0, 0.0, JournalKind.TOTALS, describe_client_impact(summary, resumed=self._resumed), data=data)
+        )
 
 
 def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = False) -> str:

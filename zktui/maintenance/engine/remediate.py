@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.monitor import MemberMonitor
@@ -73,7 +74,7 @@ def request_remediation(ctx: StepContext, command: RunCommand) -> None:
     elif command.confirmation != action.confirmation:
         ctx.update_run(message=f'Nothing was changed. Type "{action.confirmation}" to confirm')
     else:
-        ctx.record("act", f"Requested by {ctx.user}: {action.text}")
+        ctx.record(JournalKind.REMEDIATE, f"Requested by {ctx.user}: {action.text}")
         ctx.update(requested_action=(action, command.confirmation))
 
 
@@ -111,7 +112,7 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
             if needs_quorum(action):
                 _require_open_gates(ctx, action)
         except RemediationRejectedError as error:
-            ctx.record("act", f"Nothing was changed: {error}", data={"code": error.code})
+            ctx.record(JournalKind.REMEDIATE, f"Nothing was changed: {error}", data={"code": error.code})
             ctx.set_message(f"Nothing was changed: {error}")
             return False
         ctx.update(pending_remediations=changes)
@@ -123,7 +124,7 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
         if isinstance(change, TaintNode):
             # Keep this run's own taint from being reported as a foreign disruption.
             ctx.mark_reported(build_taint_reason(change.node.name, change.taint.key))
-        ctx.send(change, "act", f"Sending the request to {describe_remediation(change)}")
+        ctx.send(change, JournalKind.REMEDIATE, f"Sending the request to {describe_remediation(change)}")
     return True
 
 
@@ -151,7 +152,7 @@ def _require_open_gates(ctx: StepContext, action: Action) -> None:
 def on_reply(ctx: StepContext, change: Remediation, reply: Reply[object]) -> None:
     """Record the reply. A failure ends the action, and a repeated request is prepared again from the new state."""
     result, succeeded = interpret_reply(change, reply)
-    ctx.record("reply", result)
+    ctx.record(JournalKind.REPLY, result)
     if not succeeded:
         ctx.update(pending_remediations=())
         ctx.set_message(result)
@@ -255,10 +256,12 @@ async def _apply_changes(cluster: KubeClient, clock: Clock, journal: Journal, ch
     done: list[str] = []
     for change in changes:
         journal.append(
-            JournalEvent(0, clock.timestamp(), "act", f"Sending the request to {describe_remediation(change)}")
+            JournalEvent(
+                0, clock.timestamp(), JournalKind.REMEDIATE, f"Sending the request to {describe_remediation(change)}"
+            )
         )
         result, succeeded = interpret_reply(change, await send_remediation(cluster, change))
-        journal.append(JournalEvent(0, clock.timestamp(), "reply", result))
+        journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REPLY, result))
         if not succeeded:
             before = f" Already done: {'; '.join(done)}." if done else ""
             raise RunStartError(f"{result}.{before}", "Check the cluster before you try again.")

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Sequence
 from msgspec.structs import replace
 
 from zktui.core.interfaces import ClientProbe, Clock, LogSource, MemberClient
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.model.client_sessions import JSON_KEY, ExpiryStep, SessionCount
 from zktui.maintenance.model.run import JournalEvent, NodeStep, PodStep, Run
@@ -112,7 +113,7 @@ class RunSessions:
         self._journaled[count.ensemble] = now if changed.steps else -math.inf, count
         text = f"{count.ensemble}: {text}" if self._counters[1:] else text
         data = changed.to_json() | {"expired": count.expired}
-        append(JournalEvent(0, 0.0, "sessions", text, node, data={JSON_KEY: [data]}))
+        append(JournalEvent(0, 0.0, JournalKind.SESSIONS, text, node, data={JSON_KEY: [data]}))
 
     def _count_znodes(self, pods: Collection[tuple[str, str]]) -> int:
         """Return the probe's ephemeral znodes. Each session that writes has one."""
@@ -122,5 +123,5 @@ class RunSessions:
 
 def _find_kill_time(events: Sequence[JournalEvent]) -> float | None:
     """Return the time of the last event, if the process that wrote it never closed its probe's sessions."""
-    last = next((event.kind for event in reversed(events) if event.kind in ("plan", "proof")), "proof")
-    return None if last == "proof" else events[-1].timestamp
+    last = next((e.kind for e in reversed(events) if e.kind in (JournalKind.PLAN, JournalKind.TOTALS)), None)
+    return events[-1].timestamp if last == JournalKind.PLAN else None

@@ -28,6 +28,7 @@ from zktui.core.interfaces import (
     ProbeSummary,
     Reply,
 )
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.engine.exec_driver import ExecDriver
@@ -261,7 +262,7 @@ class Engine:
             except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
                 problem = f"Internal error: cannot create the report ({type(error).__name__}: {error})."
             if problem:
-                self._append(JournalEvent(0, 0.0, "note", problem, data={"code": "report-failed"}))
+                self._append(JournalEvent(0, 0.0, JournalKind.NOTE, problem, data={"code": "report-failed"}))
         self._notify()
 
     async def _detach(self) -> None:
@@ -283,7 +284,7 @@ class Engine:
         self._count_sessions()
         outcome = self.outcome
         self._state = replace(self._state, run=replace(self.run, outcome=outcome))
-        await self._finish_once(JournalEvent(0, 0.0, "note", outcome.message, data=outcome.to_json()))
+        await self._finish_once(JournalEvent(0, 0.0, JournalKind.NOTE, outcome.message, data=outcome.to_json()))
 
     def _feed(self, event: Input) -> None:
         """Step the state machine with one input and start its effects. A bug fails the run and lists its cordons."""
@@ -429,6 +430,6 @@ class Engine:
         reason, now = f"Internal error: the run stopped ({type(error).__name__}: {error})", self._clock.now()
         outcome = build_outcome(replace(self._state, closing=RunStatus.FAILED), reason, now)
         data = outcome.to_json() | {"code": "internal-error"}
-        self._append(JournalEvent(0, 0.0, "failed", outcome.message, data=data))
+        self._append(JournalEvent(0, 0.0, JournalKind.FAILED, outcome.message, data=data))
         failed = replace(self.run, status=RunStatus.FAILED, reason=reason, reason_code="internal-error", ended_at=now)
         self._state = replace(self._state, run=replace(failed, message=outcome.message, outcome=outcome))

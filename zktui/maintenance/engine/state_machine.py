@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from zktui.core.interfaces import EvictionReceipt, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import (
@@ -124,15 +125,15 @@ def _start(ctx: StepContext) -> None:
     started = run.started_at if run.started_at is not None else ctx.now
     ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="Reading the cluster state")
     if ctx.state.resume_message:
-        ctx.record("note", ctx.state.resume_message, data={"resumes": run.id, "part": ctx.state.part})
+        ctx.record(JournalKind.NOTE, ctx.state.resume_message, data={"resumes": run.id, "part": ctx.state.part})
         for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
-            ctx.record("note", f"{ctx.name_pod(pod.pod)}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
+            ctx.record(JournalKind.NOTE, f"{ctx.name_pod(pod.pod)}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
     names = summarize_names(node.name for node in run.nodes)
-    ctx.record("plan", f"Maintenance of {names}", data=plan_to_json(ctx.state))
+    ctx.record(JournalKind.PLAN, f"Maintenance of {names}", data=plan_to_json(ctx.state))
     for node in (node for node in run.nodes if node.finished_by):
         ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
     if run.note:
-        ctx.record("note", f"Note from {ctx.user}: {run.note}", data={"note": run.note})
+        ctx.record(JournalKind.NOTE, f"Note from {ctx.user}: {run.note}", data={"note": run.note})
     exec_steps.attach_to_command(ctx)
 
 
@@ -379,7 +380,7 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
         return False
     if lease_renewal.announce_intent(ctx, "uncordon", name):
         change = CordonNode(node, False, build_uncordon_annotations(node))
-        ctx.send(change, "uncordon", f"Uncordoning {name}, as requested")
+        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name}, as requested")
     return True
 
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
@@ -426,13 +427,7 @@ class JournalEvent(Struct, frozen=True):
 
     seq: int
     timestamp: float
-    kind: str
-    """The type of event.
-
-    The types include plan, claim, renew, release, gate, cordon, evict, reply, gone, placed, rejoined, drained, hold,
-    exec, exec-end, work, node, check, uncordon, verified, budget, quorum, sessions, pause, resume, abort, override,
-    failed, done, proof and note. `renew` only extends the Lease, so readers may omit it.
-    """
+    kind: JournalKind
     text: str
     """A line for people. Its wording changes between releases, so programs use `kind`, `code` and `data`."""
     node: str = ""

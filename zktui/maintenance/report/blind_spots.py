@@ -10,10 +10,11 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.run import JournalEvent
 from zktui.util.text import format_duration, format_time
 
-_ENDINGS = {"abort": "after an abort", "failed": "after a failure"}
+_ENDINGS: dict[str, str] = {JournalKind.ABORT: "after an abort", JournalKind.FAILED: "after a failure"}
 
 
 class BlindSpot(Struct, frozen=True):
@@ -33,7 +34,7 @@ def find_unwatched_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[
     """Yield the periods from one part's last event to the next quorum observation by a later part."""
     previous: Sequence[JournalEvent] = ()
     for part in parts:
-        first = next((event.timestamp for event in part if event.kind == "quorum"), None)
+        first = next((event.timestamp for event in part if event.kind == JournalKind.QUORUM), None)
         if first is None:
             continue
         if previous:

@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.run import JournalEvent
 
 MARKER_KINDS = frozenset(
     {
-        *("cordon", "evict", "gone", "placed", "rejoined", "drained", "hold", "uncordon", "verified"),
-        *("exec", "exec-end", "work"),
-        *("pause", "resume", "abort", "override", "failed", "done", "note"),
+        *(JournalKind.CORDON, JournalKind.DRAINED, JournalKind.HOLD, JournalKind.UNCORDON, JournalKind.VERIFIED),
+        *(JournalKind.EVICT, JournalKind.DELETED, JournalKind.SCHEDULED, JournalKind.REJOINED),
+        *(JournalKind.EXEC, JournalKind.EXEC_END, JournalKind.WORK),
+        *(JournalKind.PAUSE, JournalKind.RESUME, JournalKind.OVERRIDE, JournalKind.NOTE),
+        *(JournalKind.ABORT, JournalKind.FAILED, JournalKind.DONE),
     }
 )
 

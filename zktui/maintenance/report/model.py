@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from zktui.core.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeStep, RunStatus
@@ -39,7 +40,14 @@ STATUS_UNATTENDED = "unattended"
 """The status of a run whose process exited or died before the journal recorded the run's end."""
 NO_END_MESSAGE = "The program ended before the run did."
 """The `message` in the JSON report of a run whose journal has no end. Stored reports pin it."""
-MESSAGE_KINDS = ("pause", "resume", "abort", "override", "note", "failed")
+MESSAGE_KINDS = (
+    JournalKind.PAUSE,
+    JournalKind.RESUME,
+    JournalKind.ABORT,
+    JournalKind.OVERRIDE,
+    JournalKind.NOTE,
+    JournalKind.FAILED,
+)
 """The kinds of events that the report quotes verbatim: interruptions of the run, and the user's input."""
 
 
@@ -47,7 +55,7 @@ class JournalMessage(Struct, frozen=True):
     """The text of one journal event."""
 
     timestamp: float
-    kind: str
+    kind: JournalKind
     text: str
     node: str = ""
     pod: str = ""
@@ -189,11 +197,11 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
     """
     if not events:
         raise ValueError("the run's journal is empty")
-    plans = [event for event in events if event.kind == "plan"]
+    plans = [event for event in events if event.kind == JournalKind.PLAN]
     plan: Mapping[str, JsonValue] = plans[0].data if plans else {}
     parts = tuple(split_parts(events))
     quorums = tuple(parse_quorum_periods(parts))
-    summaries = [event.data for event in events if event.kind == "proof"]
+    summaries = [event.data for event in events if event.kind == JournalKind.TOTALS]
     status, outcome = _find_outcome(events)
     probe_summary = probe or _merge_probe_results(summaries)
     members = frozenset(member for event in plans for member in _iter_member_names(event.data))
@@ -213,9 +221,9 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
         plan=plan,
         nodes=_build_node_timelines(events, get_strings(plan, "nodes")),
         moves=_build_eviction_records(events, members),
-        replies=tuple(_to_message(event) for event in events if event.kind == "reply"),
+        replies=tuple(_to_message(event) for event in events if event.kind == JournalKind.REPLY),
         messages=tuple(_to_message(event) for event in events if event.kind in MESSAGE_KINDS),
-        budget_points=tuple(_parse_budget_point(event) for event in events if event.kind == "budget"),
+        budget_points=tuple(_parse_budget_point(event) for event in events if event.kind == JournalKind.BUDGET),
         quorums=quorums,
         elections=tuple(find_elections(quorums)),
         outages=tuple(sorted(find_outages(quorums), key=lambda outage: outage.timestamp)),
@@ -230,7 +238,16 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
 def _only_discards(part: Sequence[JournalEvent]) -> bool:
     """Return whether a part aborted the run without working on a node."""
     kinds = {event.kind for event in part}
-    return "abort" in kinds and kinds.isdisjoint((*_NODE_STEP_KINDS, "gate", "evict", "exec", "work", "rejoined"))
+    return JournalKind.ABORT in kinds and kinds.isdisjoint(
+        (
+            *_NODE_STEP_KINDS,
+            JournalKind.GATE,
+            JournalKind.EVICT,
+            JournalKind.EXEC,
+            JournalKind.WORK,
+            JournalKind.REJOINED,
+        )
+    )
 
 
 def _to_message(event: JournalEvent) -> JournalMessage:
@@ -242,7 +259,7 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
     inferred = _infer_outcome(events)
     for event in reversed(events):
         data = event.data
-        if "cordoned" in data or event.kind in ("done", "failed"):
+        if "cordoned" in data or event.kind in (JournalKind.DONE, JournalKind.FAILED):
             status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
             outcome = replace(
                 inferred,
@@ -255,7 +272,7 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
             # Earlier releases recorded only the cordoned nodes, or none of these.
             lists = {key: get_strings(data, key) for key in ("cordoned", "finished", "remaining") if key in data}
             return status, replace(outcome, **lists)
-        if event.kind == "plan":
+        if event.kind == JournalKind.PLAN:
             break
     return STATUS_UNATTENDED, inferred
 
@@ -271,9 +288,9 @@ def _read_crowded_node(data: Document) -> CrowdedNode:
 
 
 _STATUS_BY_EVENT_KIND = {
-    "done": RunStatus.DONE.value,
-    "failed": RunStatus.FAILED.value,
-    "abort": RunStatus.ABORTED.value,
+    JournalKind.DONE: RunStatus.DONE.value,
+    JournalKind.FAILED: RunStatus.FAILED.value,
+    JournalKind.ABORT: RunStatus.ABORTED.value,
 }
 
 
@@ -306,14 +323,20 @@ def _iter_member_names(plan: Mapping[str, JsonValue]) -> Iterator[str]:
         yield f"{get_string(member, 'namespace')}/{get_string(member, 'pod')}"
 
 
-_NODE_STEP_KINDS = ("cordon", "drained", "hold", "uncordon", "verified")
+_NODE_STEP_KINDS = (
+    JournalKind.CORDON,
+    JournalKind.DRAINED,
+    JournalKind.HOLD,
+    JournalKind.UNCORDON,
+    JournalKind.VERIFIED,
+)
 
 
 def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]) -> tuple[NodeTimeline, ...]:
     times_by_node: dict[str, dict[str, float]] = {name: {} for name in planned}
     for event in events:
         name = event.node
-        if event.kind in ("cordon", "uncordon"):
+        if event.kind in (JournalKind.CORDON, JournalKind.UNCORDON):
             # Count only requests that were sent. A node that is cordoned in advance is not the event's own node.
             name = get_string(event.data, "node") if "unschedulable" in event.data else ""
         if event.kind in _NODE_STEP_KINDS and name:
@@ -334,17 +357,17 @@ def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[s
         uid = get_string(event.data, "was") or event.uid
         move = moves.get(uid)
         if move is None:
-            if event.kind == "evict":
+            if event.kind == JournalKind.EVICT:
                 namespace = get_string(event.data, "namespace")
                 is_member = f"{namespace}/{event.pod}" in members
                 moves[uid] = EvictionRecord(namespace, event.pod, event.node, is_member, uid, event.timestamp)
-        elif event.kind == "reply":
+        elif event.kind == JournalKind.REPLY:
             moves[uid] = replace(move, replies=(*move.replies, event.text))
-        elif event.kind == "gone":
+        elif event.kind == JournalKind.DELETED:
             moves[uid] = replace(move, deleted_at=event.timestamp)
-        elif event.kind == "placed":
+        elif event.kind == JournalKind.SCHEDULED:
             moves[uid] = replace(move, new_node=get_string(event.data, "node"))
-        elif event.kind == "rejoined":
+        elif event.kind == JournalKind.REJOINED:
             moves[uid] = replace(move, rejoined_at=event.timestamp)
     return tuple(moves.values())
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import NodeInfo
 from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.node_checks import CheckResult, CheckStatus
@@ -51,18 +52,20 @@ def collect_evidence(events: Sequence[JournalEvent]) -> dict[str, NodeEvidence]:
     """Return the evidence by node name. Nodes that were never held, and journals of zktui 0.1, have none."""
     evidence: dict[str, NodeEvidence] = {}
     for event in events:
-        if event.kind in ("exec", "exec-end", "node", "check") or (event.kind == "work" and "outcome" in event.data):
+        if event.kind in (JournalKind.EXEC, JournalKind.EXEC_END, JournalKind.NODE, JournalKind.CHECK) or (
+            event.kind == JournalKind.WORK and "outcome" in event.data
+        ):
             evidence[event.node] = _apply_event(evidence.get(event.node, NodeEvidence()), event)
     return evidence
 
 
 def _apply_event(evidence: NodeEvidence, event: JournalEvent) -> NodeEvidence:
     data = event.data
-    if event.kind == "work":
+    if event.kind == JournalKind.WORK:
         return replace(evidence, outcome=get_string(data, "outcome"))
-    if event.kind == "check":
+    if event.kind == JournalKind.CHECK:
         return _apply_check(evidence, data)
-    if event.kind == "node":
+    if event.kind == JournalKind.NODE:
         age, gone = data.get("heartbeatAge"), data.get("gone") is True
         return replace(
             evidence,

@@ -14,6 +14,7 @@ from itertools import groupby, pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import Document, get_float, get_items, get_string
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_verifier import majority_size
@@ -137,7 +138,7 @@ def parse_quorum_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[Qu
 
 def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
     first_poll = _get_interval(event.data, "reading")
-    if event.kind != "quorum" or first_poll is None:
+    if event.kind != JournalKind.QUORUM or first_poll is None:
         return None
     serving, voters = int(get_float(event.data, "serving")), int(get_float(event.data, "voters"))
     enough = event.data.get("enough")
@@ -173,7 +174,7 @@ def _find_last_poll(state: QuorumPeriod, part: Sequence[JournalEvent]) -> float:
     polls = [poll[0] for event in part if (poll := _get_interval(event.data, "polled")) is not None]
     if polls:
         return max(polls)
-    renewed = max((event.timestamp for event in part if event.kind == "renew"), default=state.timestamp)
+    renewed = max((event.timestamp for event in part if event.kind == JournalKind.RENEW), default=state.timestamp)
     return state.first_poll[1] + (renewed - state.timestamp) - EVIDENCE_MAX_AGE
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import get_objects
 from zktui.maintenance.model.client_sessions import JSON_KEY, SessionCount
 from zktui.maintenance.model.run import JournalEvent
@@ -20,8 +21,8 @@ def collect_session_counts(events: Iterable[JournalEvent]) -> tuple[SessionCount
     counts: dict[str, SessionCount] = {}
     has_ended = False
     for event in events:
-        if event.kind in ("plan", "sessions") or JSON_KEY in event.data:
-            has_ended = event.kind not in ("plan", "sessions")
+        if event.kind in (JournalKind.PLAN, JournalKind.SESSIONS) or JSON_KEY in event.data:
+            has_ended = event.kind not in (JournalKind.PLAN, JournalKind.SESSIONS)
         for count in map(SessionCount.from_json, get_objects(event.data, JSON_KEY)):
             earlier = counts.get(count.ensemble, count).steps
             steps = {(step.step, step.subject): step for step in (*earlier, *count.steps)}

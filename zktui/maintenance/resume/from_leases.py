@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.exec_steps import describe_result
@@ -338,7 +339,7 @@ def _try_decode(text: str) -> tuple[LeaseRecord | None, str, bool]:
 
 
 def _list_lease_namespaces(events: Sequence[JournalEvent]) -> set[str]:
-    return {str(e.data["namespace"]) for e in events if e.kind == "claim" and "namespace" in e.data}
+    return {str(e.data["namespace"]) for e in events if e.kind == JournalKind.ACQUIRE and "namespace" in e.data}
 
 
 # --- describing -------------------------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.run import JournalEvent, NodeRun
 from zktui.maintenance.state.lease_record import LeaseRecord
@@ -23,7 +24,7 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
         return work
     if record.intent == (EXEC_INTENT, node.name):
         attempt = work.attempts + 1
-        started = (e.data.get("attempt") for e in events if e.kind == "exec" and e.node == node.name)
+        started = (e.data.get("attempt") for e in events if e.kind == JournalKind.EXEC and e.node == node.name)
         if not events or attempt in started:
             return NodeWork(work.boot_id, attempt, ExecResult(ExecStatus.RUNNING))
     if work.has_failed(options):

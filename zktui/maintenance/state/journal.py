@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
@@ -60,7 +61,7 @@ class MemoryJournal:
         return tuple(self._events)
 
     def append(self, event: JournalEvent) -> JournalEvent:
-        numbered = _with_seq(event, len(self._events) + 1)
+        numbered = replace(event, seq=len(self._events) + 1)
         self._events.append(numbered)
         return numbered
 
@@ -99,7 +100,7 @@ class FileJournal(MemoryJournal):
             raise JournalError(self._error)
         if self._context is not None and not self._events:
             event = replace(event, data={**event.data, CONTEXT_KEY: context_to_json(self._context)})
-        numbered = _with_seq(event, len(self._events) + 1)
+        numbered = replace(event, seq=len(self._events) + 1)
         line = dump_json(to_json(numbered)).encode() + b"\n"
         try:
             _write_all(self._fd, line)
@@ -123,10 +124,6 @@ def _write_all(fd: int, line: bytes) -> None:
         line = line[os.write(fd, line) :]
 
 
-def _with_seq(event: JournalEvent, seq: int) -> JournalEvent:
-    return JournalEvent(seq, event.timestamp, event.kind, event.text, event.node, event.pod, event.uid, event.data)
-
-
 def to_json(event: JournalEvent) -> dict[str, JsonValue]:
     """Encode an event as one line's JSON object, omitting empty fields."""
     fields: dict[str, JsonValue] = {"seq": event.seq, "time": event.timestamp, "kind": event.kind, "text": event.text}
@@ -146,16 +143,9 @@ def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
     if not isinstance(kind, str) or not isinstance(text, str):
         raise ValueError("missing kind or text")
     data = fields.get("data")
-    return JournalEvent(
-        seq,
-        float(timestamp),
-        kind,
-        text,
-        str(fields.get("node", "")),
-        str(fields.get("pod", "")),
-        str(fields.get("uid", "")),
-        data if isinstance(data, dict) else {},
-    )
+    node, pod, uid = (str(fields.get(name, "")) for name in ("node", "pod", "uid"))
+    event = JournalEvent(seq, float(timestamp), JournalKind.parse(kind), text, node=node, pod=pod, uid=uid)
+    return replace(event, data=data) if isinstance(data, dict) else event
 
 
 def read_journal(path: Path) -> tuple[JournalEvent, ...]:
@@ -275,13 +265,13 @@ def get_eviction_status(events: Sequence[JournalEvent], uid: str) -> EvictionSta
     for event in events:
         if event.uid != uid:
             continue
-        if event.kind == "evict" or event.data.get("outcome") == IN_DOUBT_OUTCOME:
+        if event.kind == JournalKind.EVICT or event.data.get("outcome") == IN_DOUBT_OUTCOME:
             status = EvictionStatus.UNKNOWN
-        elif event.kind == "reply" and status is EvictionStatus.UNKNOWN:
+        elif event.kind == JournalKind.REPLY and status is EvictionStatus.UNKNOWN:
             outcome = event.data.get("outcome")
             if outcome in _STATUS_BY_OUTCOME:
                 status = _STATUS_BY_OUTCOME[outcome]
-        elif event.kind == "gone":
+        elif event.kind == JournalKind.DELETED:
             status = EvictionStatus.GRANTED
     return status
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.run import JournalEvent
@@ -28,15 +29,15 @@ def collect_evictions(events: Sequence[JournalEvent]) -> dict[str, PastEviction]
     evictions: dict[str, PastEviction] = {}
     for event in events:
         uid = get_string(event.data, "was") or event.uid
-        if event.kind == "evict":
+        if event.kind == JournalKind.EVICT:
             pod = PodKey(get_string(event.data, "namespace"), event.pod, uid)
             evictions.setdefault(uid, PastEviction(pod, event.node))
         elif uid not in evictions:
             continue
-        elif event.kind == "reply" and event.data.get("outcome") == "granted":
+        elif event.kind == JournalKind.REPLY and event.data.get("outcome") == "granted":
             evictions[uid] = replace(evictions[uid], evicted_at=event.timestamp)
-        elif event.kind == "gone":
+        elif event.kind == JournalKind.DELETED:
             evictions[uid] = replace(evictions[uid], deleted_at=event.timestamp)
-        elif event.kind == "rejoined":
+        elif event.kind == JournalKind.REJOINED:
             evictions[uid] = replace(evictions[uid], rejoined_at=event.timestamp)
     return evictions

@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
@@ -407,7 +408,7 @@ class StepContext:
 
     def record(
         self,
-        kind: str,
+        kind: JournalKind,
         text: str,
         pod: PodKey | None = None,
         data: Mapping[str, JsonValue] | None = None,
@@ -421,12 +422,12 @@ class StepContext:
 
     def note(self, code: str, text: str, pod: PodKey | None = None) -> None:
         """Append a `note` event. `code` identifies it for programs, and is part of the interface."""
-        self.record("note", text, pod, {"code": code})
+        self.record(JournalKind.NOTE, text, pod, {"code": code})
 
     def send(
         self,
         change: Change,
-        kind: str,
+        kind: JournalKind,
         text: str,
         pod: PodKey | None = None,
         data: Mapping[str, JsonValue] | None = None,

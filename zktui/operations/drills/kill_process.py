@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Success, failure_reason
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND, Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
@@ -147,7 +148,7 @@ class ProcessDrill:
             clients.clock,
             review.ensemble.namespace,
             identity,
-            lambda reason: self._emit("wait", reason),
+            lambda reason: self._emit(JournalKind.WAIT, reason),
             clients.lease_observations,
         )
         self._on_event = on_event
@@ -155,19 +156,19 @@ class ProcessDrill:
     async def run(self) -> ProcessOutcome:
         """Run the drill. Raises `RunStartError` only if nothing was changed."""
         try:
-            self._emit("drill", f"Process drill on {self._ensemble.namespace}/{self._member} started")
+            self._emit(JournalKind.DRILL, f"Process drill on {self._ensemble.namespace}/{self._member} started")
             await self._lease.acquire()
             try:
                 return await self._kill_and_monitor()
             finally:
                 await self._lease.release()
         except RunStartError as error:
-            self._emit("refused", error.message)
+            self._emit(JournalKind.REFUSED, error.message)
             raise
         finally:
             self._journal.close()
 
-    def _emit(self, kind: str, text: str, **data: str | float | bool | None) -> None:
+    def _emit(self, kind: JournalKind, text: str, **data: str | float | bool | None) -> None:
         event = JournalEvent(0, self._clients.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
         self._on_event(self._journal.append(event))
 
@@ -181,7 +182,9 @@ class ProcessDrill:
         assert process is not None, "and its server"
         if review.pod is None or review.pod.uid != pod.uid:
             raise RunStartError(f"Pod {pod.name} was replaced after the preview.", "Nothing was changed.")
-        self._emit("kill", f"Sending SIGTERM to process {process.pid} ({process.program}) in {pod.name}", uid=pod.uid)
+        self._emit(
+            JournalKind.KILL, f"Sending SIGTERM to process {process.pid} ({process.program}) in {pod.name}", uid=pod.uid
+        )
         watcher.start()
         command = ("kill", str(process.pid))
         container = review.ensemble.get_owner_group(pod).container
@@ -190,11 +193,11 @@ class ProcessDrill:
             reason = reply.message if isinstance(reply, Rejection) else reply.value.stderr.strip()
             raise RunStartError(f"kill failed in {pod.name}: {reason}.", "The process is still running.")
         # A missing reply proves nothing, because the exec connection closes when the container exits.
-        async with self._monitor.reporting_causes(lambda cause: self._emit("note", cause)):
+        async with self._monitor.reporting_causes(lambda cause: self._emit(JournalKind.NOTE, cause)):
             outcome = await watcher.wait_for_rejoin()
         outcome = replace(outcome, was_leader=review.is_leader, journal=self._journal.path)
         self._emit(
-            "result",
+            JournalKind.RESULT,
             outcome.error or f"{outcome.member} rejoined {format_duration(outcome.rejoined or 0)} after the kill",
             well=outcome.succeeded,
             led=outcome.was_leader,
@@ -213,7 +216,7 @@ class ProcessDrill:
             try:
                 await self._lease.renew()
             except RunStartError as error:
-                self._emit("note", error.message)
+                self._emit(JournalKind.NOTE, error.message)
 
     async def _wait_for_gates(self) -> ProcessReview:
         """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
@@ -225,6 +228,8 @@ class ProcessDrill:
             require_acknowledged(review.findings, self._acknowledged)
             return review.gates
 
-        for gate in await self._monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit("wait", text)):
-            self._emit("gate", gate.summary)
+        for gate in await self._monitor.wait_for_gates(
+            self._lease, read_gates, lambda text: self._emit(JournalKind.WAIT, text)
+        ):
+            self._emit(JournalKind.GATE, gate.summary)
         return self._review

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, failure_reason
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
@@ -121,7 +122,7 @@ class StorageDrill:
             task = asyncio.ensure_future(self._delete_and_recreate(latest))
             return await await_despite_cancellation(task)
         except RunStartError as error:
-            self._emit("refused", error.message)
+            self._emit(JournalKind.REFUSED, error.message)
             raise
         finally:
             await self._lease.release()
@@ -131,7 +132,7 @@ class StorageDrill:
         """Recreate the StatefulSet if it is missing, verify the test znode, and clean up."""
         try:
             wait = f"waiting up to {format_duration(LEASE_SECONDS)} for its Lease to expire"
-            self._emit("finish", f"Finishing the drill on {self._recovery.name} ({wait})")
+            self._emit(JournalKind.FINISH, f"Finishing the drill on {self._recovery.name} ({wait})")
             await self._lease.acquire()
             self._started_at = self._clients.clock.now()
             if storage_recovery.is_cleared(self._recovery):
@@ -146,7 +147,7 @@ class StorageDrill:
             elif get_text(reply.value, "metadata", "uid") == self._recovery.uid:
                 return await self._finish_without_deletion()
             else:
-                self._emit("note", f"StatefulSet {self._recovery.name} was already recreated")
+                self._emit(JournalKind.NOTE, f"StatefulSet {self._recovery.name} was already recreated")
             return await self._verify_data(has_test_znode=not storage_recovery.is_cleared(self._recovery))
         finally:
             await self._lease.release()
@@ -154,7 +155,7 @@ class StorageDrill:
 
     async def _finish_without_deletion(self) -> StorageOutcome:
         """Finish a drill that was interrupted before the deletion, so that only its test znode needs cleaning up."""
-        self._emit("note", f"StatefulSet {self._recovery.name} was not deleted")
+        self._emit(JournalKind.NOTE, f"StatefulSet {self._recovery.name} was not deleted")
         return await self._verify_data(has_test_znode=False)
 
     # --- preparation ---
@@ -175,12 +176,12 @@ class StorageDrill:
             require_acknowledged(latest.findings, acknowledged)
             return [gate for gate in latest.gates if not gate.is_open][:1]  # The members' gates repeat each other.
 
-        await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit("wait", text))
+        await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit(JournalKind.WAIT, text))
         return latest
 
     async def _create_test_znode(self, review: StorageReview) -> None:
         recovery = self._recovery
-        self._emit("mark", f"Creating test znode {recovery.path} on {review.pods[0].name}")
+        self._emit(JournalKind.TEST_ZNODE, f"Creating test znode {recovery.path} on {review.pods[0].name}")
         reply = await self._clients.write_checker.create(
             review.ensemble, review.pods[0], recovery.path, recovery.data.encode()
         )
@@ -190,7 +191,7 @@ class StorageDrill:
             message = f"Cannot create the test znode: {failure_reason(reply)}."
             raise RunStartError(message, "Nothing was deleted.")
         self._zxid = int(reply.value.zxid)
-        self._emit("mark", f"Test znode created (zxid {reply.value.zxid})")
+        self._emit(JournalKind.TEST_ZNODE, f"Test znode created (zxid {reply.value.zxid})")
 
     # --- deletion and recreation ---
 
@@ -198,7 +199,9 @@ class StorageDrill:
         recovery = self._recovery
         cascade_note = "keeping its pods" if review.orphan else "with its pods"
         instructions = recovery.folder / storage_recovery.INSTRUCTIONS_FILE
-        self._emit("delete", f"Deleting StatefulSet {recovery.name} ({cascade_note}). Recovery steps: {instructions}")
+        self._emit(
+            JournalKind.DELETE, f"Deleting StatefulSet {recovery.name} ({cascade_note}). Recovery steps: {instructions}"
+        )
         self._committed = True
         self._started_at = self._clients.clock.now()
         reply = await self._clients.objects.delete(
@@ -210,7 +213,8 @@ class StorageDrill:
             raise RunStartError(f"Cannot delete StatefulSet {recovery.name}: {reply.message}.", "Nothing was changed.")
         if not await self._wait_for_deletion(review.ensemble, () if review.orphan else review.pods):
             self._emit(
-                "note", f"The StatefulSet or one of its pods still exists after {format_duration(DELETION_TIMEOUT)}"
+                JournalKind.NOTE,
+                f"The StatefulSet or one of its pods still exists after {format_duration(DELETION_TIMEOUT)}",
             )
         await self._recreate()
         return await self._verify_data(expected_pods=review.pods if review.orphan else ())
@@ -227,7 +231,7 @@ class StorageDrill:
                 if uids is not None and not any(p.uid in uids for p in pods):
                     self._outcome = replace(self._outcome, deleted=self._get_elapsed())
                     message = f"StatefulSet {self._recovery.name} deleted{' with its pods' if pods else ''}"
-                    self._emit("gone", message, seconds=self._outcome.deleted)
+                    self._emit(JournalKind.DELETED, message, seconds=self._outcome.deleted)
                     return True
             await self._clients.clock.sleep(POLL_INTERVAL)
         return False
@@ -236,11 +240,11 @@ class StorageDrill:
         """Recreate the StatefulSet from its manifest. After a failed attempt, read it before trying again."""
         recovery = self._recovery
         for _ in range(MAX_CREATE_ATTEMPTS):
-            self._emit("create", f"Recreating StatefulSet {recovery.name}")
+            self._emit(JournalKind.CREATE, f"Recreating StatefulSet {recovery.name}")
             reply = await self._send_manifest(recovery.manifest)
             if isinstance(reply, Success) or (isinstance(reply, Rejection) and reply.reason == "AlreadyExists"):
                 break
-            self._emit("reply", f"Create request failed: {failure_reason(reply)}")
+            self._emit(JournalKind.REPLY, f"Create request failed: {failure_reason(reply)}")
             await self._clients.clock.sleep(POLL_INTERVAL * 4)
             if isinstance(await self._read_statefulset(), Success):
                 break
@@ -249,7 +253,7 @@ class StorageDrill:
             self._outcome = replace(self._outcome, error=error)
             return
         self._outcome = replace(self._outcome, recreated=self._get_elapsed())
-        self._emit("applied", f"StatefulSet {recovery.name} recreated", seconds=self._outcome.recreated)
+        self._emit(JournalKind.RECREATED, f"StatefulSet {recovery.name} recreated", seconds=self._outcome.recreated)
 
     async def _send_manifest(self, manifest: Document) -> Reply[Document]:
         """Send the manifest by server-side apply if zktui managed the fields, so that it manages them again.
@@ -269,18 +273,18 @@ class StorageDrill:
         checked.
         """
         if self._outcome.error:
-            self._emit("result", self._outcome.error, well=False)
+            self._emit(JournalKind.RESULT, self._outcome.error, well=False)
             return self._outcome
         ensemble, pods = await self._wait_for_recovery()
         if ensemble is None:
             timeout = format_duration(RECOVERY_TIMEOUT)
             reason = f"{self._recovery.name} did not recover within {timeout}. See {self._recovery.folder}"
             self._outcome = replace(self._outcome, error=reason)
-            self._emit("result", reason, well=False)
+            self._emit(JournalKind.RESULT, reason, well=False)
             return self._outcome
         recreated = [p.name for p in pods if expected_pods and p.uid not in {e.uid for e in expected_pods}]
         if recreated:
-            self._emit("note", f"Pods recreated unexpectedly: {', '.join(recreated)}")
+            self._emit(JournalKind.NOTE, f"Pods recreated unexpectedly: {', '.join(recreated)}")
         verified: list[str] = []
         missing: list[str] = []
         for pod in pods:
@@ -288,7 +292,7 @@ class StorageDrill:
             missing.extend([f"{pod.name}: {reason}"] if reason else [])
             verified.extend([] if reason else [pod.name])
             if has_test_znode:
-                self._emit("data", f"Test znode on {pod.name}: {reason or 'verified'}")
+                self._emit(JournalKind.DATA, f"Test znode on {pod.name}: {reason or 'verified'}")
         self._outcome = replace(
             self._outcome, verified=tuple(verified), missing=tuple(missing), data_checked=has_test_znode
         )
@@ -296,7 +300,7 @@ class StorageDrill:
             storage_recovery.mark_finished(self._recovery)
         message = "Data verified on all members" if has_test_znode else "No test znode left to verify"
         succeeded = self._outcome.succeeded
-        self._emit("result", message if succeeded else "Data not verified on all members", well=succeeded)
+        self._emit(JournalKind.RESULT, message if succeeded else "Data not verified on all members", well=succeeded)
         return self._outcome
 
     async def _find_data_error(self, ensemble: Ensemble, pod: Pod) -> str:
@@ -320,11 +324,15 @@ class StorageDrill:
                 if ensemble is not None:
                     if monitor is None or monitor.ensemble.key != ensemble.key:
                         monitor = create_monitor(self._clients, ensemble)
-                        await stack.enter_async_context(monitor.reporting_causes(lambda text: self._emit("note", text)))
+                        await stack.enter_async_context(
+                            monitor.reporting_causes(lambda text: self._emit(JournalKind.NOTE, text))
+                        )
                     pods = (await monitor.poll()).get_member_pods(ensemble)
                     if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
                         self._outcome = replace(self._outcome, recovered=self._get_elapsed())
-                        self._emit("whole", f"{len(pods)}/{len(pods)} members up", seconds=self._outcome.recovered)
+                        self._emit(
+                            JournalKind.ALL_UP, f"{len(pods)}/{len(pods)} members up", seconds=self._outcome.recovered
+                        )
                         return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
                 await self._clients.clock.sleep(POLL_INTERVAL)
         return None, ()
@@ -333,9 +341,9 @@ class StorageDrill:
         for pod in pods:
             reply = await self._clients.write_checker.delete(ensemble, pod, self._recovery.path)
             if isinstance(reply, Success):
-                self._emit(storage_recovery.CLEARED_EVENT, f"Test znode {self._recovery.path} deleted")
+                self._emit(JournalKind.CLEARED, f"Test znode {self._recovery.path} deleted")
                 return True
-        self._emit("note", f"Cannot delete test znode {self._recovery.path}")
+        self._emit(JournalKind.NOTE, f"Cannot delete test znode {self._recovery.path}")
         return False
 
     # --- helpers ---
@@ -349,12 +357,12 @@ class StorageDrill:
         try:
             await self._lease.renew()
         except RunStartError as error:
-            self._emit("note", error.message)  # a started drill is finished regardless
+            self._emit(JournalKind.NOTE, error.message)  # a started drill is finished regardless
 
     def _get_elapsed(self) -> float:
         return self._clients.clock.now() - self._started_at
 
-    def _emit(self, kind: str, text: str, **data: str | float | bool | None) -> None:
+    def _emit(self, kind: JournalKind, text: str, **data: str | float | bool | None) -> None:
         """Journal an event and pass it to the callback.
 
         A journal error raises `RunStartError` only before the deletion.

@@ -10,6 +10,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Success
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -30,7 +31,7 @@ REJOIN_TIMEOUT = 300.0
 
 
 class EventEmitter(Protocol):
-    def __call__(self, kind: str, text: str, **data: str | float | bool | None) -> None: ...
+    def __call__(self, kind: JournalKind, text: str, **data: str | float | bool | None) -> None: ...
 
 
 class RestartWatcher:
@@ -85,7 +86,7 @@ class RestartWatcher:
                 self._monitor.forget(self._pod)
             elif self._outcome.ready is not None and self._monitor.has_rejoined(self._pod):
                 self._update_outcome(rejoined=self._get_elapsed())
-                self._emit("rejoined", f"{self._pod.name} rejoined, in sync", seconds=self._outcome.rejoined)
+                self._emit(JournalKind.REJOINED, f"{self._pod.name} rejoined, in sync", seconds=self._outcome.rejoined)
                 return self._outcome
             elif any(
                 m.pod.uid == self._pod.uid for m in find_standalone_members(snapshot.list_members(self._ensemble))
@@ -96,7 +97,7 @@ class RestartWatcher:
             try:
                 await self._renew_lease()
             except RunStartError as error:
-                self._emit("note", error.message)  # only monitoring remains, so continue
+                self._emit(JournalKind.NOTE, error.message)  # only monitoring remains, so continue
             await self._clients.clock.sleep(POLL_INTERVAL)
         missing_step = (
             "exit" if self._outcome.stopped is None else "restart" if self._outcome.restarted is None else "rejoin"
@@ -128,7 +129,7 @@ class RestartWatcher:
         report = snapshot.reports.get(self._pod.uid)
         if self._outcome.stopped is None and report is not None and not report.mode.is_serving:
             self._update_outcome(stopped=self._get_elapsed())
-            self._emit("stopped", f"{self._pod.name} is down", seconds=self._outcome.stopped)
+            self._emit(JournalKind.STOPPED, f"{self._pod.name} is down", seconds=self._outcome.stopped)
         quorum = snapshot.evaluate_quorum(self._ensemble, now)
         # An unknown state, as on a slow machine, does not count as an outage.
         self._in_outage = quorum.health is QuorumHealth.NO_QUORUM and not quorum.late
@@ -142,7 +143,7 @@ class RestartWatcher:
                 self._update_outcome(elected=self._get_elapsed())
             epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
             change = f"Leader changed: {self._leader} →" if self._leader else "Leader elected:"
-            self._emit("elected", f"{change} {leader.pod.name}{epoch}", seconds=self._get_elapsed())
+            self._emit(JournalKind.ELECTED, f"{change} {leader.pod.name}{epoch}", seconds=self._get_elapsed())
             self._leader = leader.pod.name
         self._update_outcome(leader=leader.pod.name if leader is not None else "")
 
@@ -162,7 +163,7 @@ class RestartWatcher:
             if self._outcome.stopped is None:  # it restarted between two polls
                 self._update_outcome(stopped=self._outcome.restarted)
             message = f"{self._pod.name} restarted{f'; last state: {exit_reason}' if exit_reason else ''}"
-            self._emit("restarted", message, seconds=self._outcome.restarted)
+            self._emit(JournalKind.RESTARTED, message, seconds=self._outcome.restarted)
 
     def _is_replaced(self, document: Document) -> bool:
         return get_text(document, "metadata", "uid") != self._pod.uid
@@ -174,11 +175,11 @@ class RestartWatcher:
         if self._is_replaced(document):
             pod = self._monitor.find_pod(self._pod.name)
             if pod is not None and pod.uid != self._pod.uid:
-                self._emit("note", f"Pod {pod.name} was deleted and replaced, not by this drill", uid=pod.uid)
+                self._emit(JournalKind.NOTE, f"Pod {pod.name} was deleted and replaced, not by this drill", uid=pod.uid)
                 self._pod = pod
             return
         conditions = get_objects(document, "status", "conditions")
         ready = any(get_text(c, "type") == "Ready" and get_text(c, "status") == "True" for c in conditions)
         if ready and self._outcome.ready is None:
             self._update_outcome(ready=self._get_elapsed())
-            self._emit("ready", f"{self._pod.name} is Ready", seconds=self._outcome.ready)
+            self._emit(JournalKind.READY, f"{self._pod.name} is Ready", seconds=self._outcome.ready)

@@ -20,6 +20,7 @@ from msgspec import Struct
 from zktui.core import command_hints
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
@@ -29,8 +30,6 @@ INSTRUCTIONS_FILE = "BY-HAND.txt"
 RECORD_FILE = "drill.json"
 JOURNAL_FILE = "journal.jsonl"
 FINISHED_FILE = "over"
-CLEARED_EVENT = "cleared"
-"""The kind of the journal event that records that the drill has cleaned up."""
 SERVER_SET_METADATA = (
     "uid",
     "resourceVersion",
@@ -174,7 +173,7 @@ def is_cleared(recovery: DrillRecovery) -> bool:
     """Return whether the drill's journals record that the data was verified and the test znode was deleted."""
     for path in recovery.folder.glob("*.jsonl"):
         with contextlib.suppress(JournalError):
-            if any(event.kind == CLEARED_EVENT for event in read_journal(path)):
+            if any(event.kind == JournalKind.CLEARED for event in read_journal(path)):
                 return True
     return False
 

@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.journal import FileJournal, JournalError, has_live_writer, read_journal
 
 
@@ -71,3 +73,12 @@ def test_failure_to_create_directory_raises_journal_error(tmp_path: Path) -> Non
     (tmp_path / "runs").write_text("a file")
     with pytest.raises(JournalError, match=re.escape(str(tmp_path))):
         FileJournal(tmp_path / "runs" / "a.jsonl")
+
+
+def test_kind_of_a_later_release_is_read_and_ignored(tmp_path):
+    path = tmp_path / "run.jsonl"
+    kinds = ("plan", "reboot", "done")
+    path.write_text("".join(f'{{"seq": {n}, "time": 1, "kind": "{k}", "text": ""}}\n' for n, k in enumerate(kinds, 1)))
+    first, unknown, last = read_journal(path)
+    assert (first.kind, unknown.kind, last.kind) == (JournalKind.PLAN, JournalKind.UNKNOWN, JournalKind.DONE)
+    assert build_report((first, unknown, last)) == build_report((first, last))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.run import JournalEvent
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -11,23 +12,23 @@ from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_time
 
 EVENT_TONES = {
-    "failed": Tone.BLOCKED,
-    "abort": Tone.BLOCKED,
-    "override": Tone.WAITING,
-    "pause": Tone.WAITING,
-    "rejoined": Tone.SAFE,
-    "verified": Tone.SAFE,
-    "done": Tone.SAFE,
-    "gate": Tone.DIM,
-    "budget": Tone.DIM,
-    "cordon": Tone.STRONG,
-    "evict": Tone.STRONG,
-    "exec": Tone.STRONG,
-    "uncordon": Tone.STRONG,
+    JournalKind.FAILED: Tone.BLOCKED,
+    JournalKind.ABORT: Tone.BLOCKED,
+    JournalKind.OVERRIDE: Tone.WAITING,
+    JournalKind.PAUSE: Tone.WAITING,
+    JournalKind.REJOINED: Tone.SAFE,
+    JournalKind.VERIFIED: Tone.SAFE,
+    JournalKind.DONE: Tone.SAFE,
+    JournalKind.GATE: Tone.DIM,
+    JournalKind.BUDGET: Tone.DIM,
+    JournalKind.CORDON: Tone.STRONG,
+    JournalKind.EVICT: Tone.STRONG,
+    JournalKind.EXEC: Tone.STRONG,
+    JournalKind.UNCORDON: Tone.STRONG,
 }
 
 
-HIDDEN_KINDS = ("renew", "poll")
+HIDDEN_KINDS = (JournalKind.RENEW, JournalKind.POLL)
 """The kinds of routine events, which are of no interest to the user."""
 
 

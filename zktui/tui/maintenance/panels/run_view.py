@@ -9,6 +9,7 @@ from msgspec import Struct
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ProbeSummary
+from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member
@@ -124,7 +125,13 @@ def identify_step(run: Run) -> tuple[bool, int, NodeStep | None]:
 
 def find_timeout_start(events: Iterable[JournalEvent]) -> float | None:
     """Return the timestamp of the last event with which the engine restarts --hold-timeout, if there is one."""
-    starts = (e for e in events if e.seq == 1 or e.kind in ("hold", "exec", "resume", "check") or "choice" in e.data)
+    starts = (
+        e
+        for e in events
+        if e.seq == 1
+        or e.kind in (JournalKind.HOLD, JournalKind.EXEC, JournalKind.RESUME, JournalKind.CHECK)
+        or "choice" in e.data
+    )
     return max((event.timestamp for event in starts), default=None)
 
 
