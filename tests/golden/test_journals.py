@@ -107,7 +107,11 @@ def test_record_of_the_node_checks():
     )
     state = make_state(Options(hold_timeout=60.0))
     nodes = (replace(state.run.nodes[0], baseline=baseline), *state.run.nodes[1:])
-    record = json.loads(encode_record(replace(state.with_nodes(nodes), pools=PoolRecord(census, {"POOL": 1}))))
+    record = json.loads(
+        encode_record(
+            replace(state.with_nodes(nodes), observed=replace(state.observed, pools=PoolRecord(census, {"POOL": 1})))
+        )
+    )
     document = {"baseline": record["nodes"][0]["baseline"], "checks": record["checks"]}
     assert_golden("node-checks", describe_documents("lease record", [document]))
 

@@ -398,13 +398,13 @@ class MaintenanceService:
         self._require_can_change()  # again, because a run may have started during the reads
         self._prepare_command(state)
         try:
-            journal = FileJournal(get_journal_path(self._folder, state.run.id, state.part))
+            journal = FileJournal(get_journal_path(self._folder, state.run.id, state.start.part))
         except JournalError as error:
             raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error
         options = state.run.plan.options
-        probed = options.probe and not state.abandoning
+        probed = options.probe and not state.start.abandoning
         probe = self._probe_factory(options.probe_writes) if self._probe_factory is not None and probed else None
-        paths = list_run_journals(self._folder, state.run.id) if state.part > 1 else ()
+        paths = list_run_journals(self._folder, state.run.id) if state.start.part > 1 else ()
         earlier = [event for path in paths for event in salvage_events(path)[0]]
         self.engine = Engine(
             state,
@@ -429,7 +429,7 @@ class MaintenanceService:
     def _prepare_command(self, state: MachineState) -> None:
         """Check that the run's --exec command may be run here, and store it for a later resume."""
         command = state.run.plan.options.exec
-        if command is None or state.abandoning:
+        if command is None or state.start.abandoning:
             return
         if not self.can_exec:
             raise RunStartError(f"{EXEC_UNAVAILABLE_REASON}. Nothing was changed.", "Run zktui in a terminal.")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
+from functools import partialmethod
 
 from msgspec.structs import replace
 
@@ -43,11 +44,14 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state import effects
-from zktui.maintenance.state.run_state import MachineState, StepContext
+from zktui.maintenance.state.run_state import LeaseState, MachineState, StepContext
 
 NOW, TIMESTAMP = 1000.0, 1_700_000_000.0
 RUN_ID, HOLDER = "run-1", "ann@laptop/7 (run-1)"
 LEASE = Lease("default", LEASE_NAME, "lease", "7", HOLDER, 40, TIMESTAMP, TIMESTAMP)
+INITIAL_STATE = MachineState(
+    None, (), HOLDER, leases=LeaseState({"default": LEASE}, {"default": NOW}, acquired=frozenset({"default"}))
+)
 MEMBER_SPEC = PodSpec(anti_affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels({"app": "zk"})),))
 OPTIONS = Options(ignore_daemonsets=True, hold=NO_HOLD, dwell=10.0)
 FULL_SCOPE = SnapshotScope((), for_gates=True, for_drain_filters=True, uncached_node_pods=True)
@@ -209,6 +213,19 @@ class Case:
     def state(self, **fields):
         return self.change(state_fields={**self.state_fields, **fields})
 
+    def _group(self, name, **fields):
+        """Change fields in one group of the state."""
+        return self.state(**{name: replace(self.state_fields.get(name, getattr(INITIAL_STATE, name)), **fields)})
+
+    start_state = partialmethod(_group, "start")
+    lease_state = partialmethod(_group, "leases")
+    cordon_state = partialmethod(_group, "cordon")
+    drain_state = partialmethod(_group, "drain")
+    hold_state = partialmethod(_group, "hold")
+    pause_state = partialmethod(_group, "pause")
+    request_state = partialmethod(_group, "requests")
+    observed_state = partialmethod(_group, "observed")
+
     def run(self, **fields):
         return self.change(run_fields={**self.run_fields, **fields})
 
@@ -227,7 +244,7 @@ class Case:
         return self.change(node_runs=self.node_runs[::-1]).run(current=1)
 
     def own_cordon(self, step):
-        return self.cordoned_by(RUN_ID).at(step, cordoned_by_us=True).state(pods_listed=True)
+        return self.cordoned_by(RUN_ID).at(step, cordoned_by_us=True).drain_state(pods_listed=True)
 
     def track(self, name, step=PodStep.PENDING, on="node-1", **fields):
         """Set the run's record of a pod."""
@@ -250,9 +267,8 @@ class Case:
         )
         plan = Plan((self.ensemble.key,), node_plans, self.options, (), TIMESTAMP, evictions=1, elections=9)
         run = replace(Run(RUN_ID, plan, RunStatus.RUNNING, self.node_runs, started_at=NOW - 100), **self.run_fields)
-        held = {"leases": {"default": LEASE}, "renewed_at": {"default": NOW}, "acquired_namespaces": {"default"}}
-        state = MachineState(run, (self.ensemble,), HOLDER, self.snapshot, self.scope)
-        return StepContext(replace(state, **held | dict(self.state_fields)), NOW)
+        state = replace(INITIAL_STATE, run=run, ensembles=(self.ensemble,), snapshot=self.snapshot, scope=self.scope)
+        return StepContext(replace(state, **self.state_fields), NOW)
 
     def apply(self, step, *args, **kwargs):
         """Take a step of the engine. If it only announces a change in the Lease, confirm that and take it again."""
@@ -267,7 +283,7 @@ class Case:
     @property
     def unannounced(self):
         """The case in which the Lease cannot be written now, so that no change can be announced."""
-        return self.state(lease_retry_at=NOW + 1)
+        return self.lease_state(retry_at=NOW + 1)
 
 
 def make_case(voters=3, observers=0):

@@ -23,7 +23,7 @@ def record_baseline(ctx: StepContext) -> None:
     if not checks or observed is None:
         return
     baseline = node.baseline
-    is_intact = node.step.is_untouched and not any(pod.pod.uid in ctx.state.evicted for pod in node.pods)
+    is_intact = node.step.is_untouched and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods)
     if baseline is None or (is_intact and node.health is None):
         agents = list_ready_agents(observed, pods) if NodeCheck.AGENTS in checks else ()
         baseline = Baseline(agents, list_bad_conditions(observed), pool=find_pool(observed))
@@ -38,15 +38,15 @@ def record_baseline(ctx: StepContext) -> None:
 def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
     """Fold the latest snapshot into the current node's baseline and the run's pools."""
     node, checks = ctx.run.node, ctx.run.plan.options.node_checks
-    if NodeCheck.CAPACITY in checks and ctx.state.pools is None and ctx.snapshot.nodes.value is not None:
+    if NodeCheck.CAPACITY in checks and ctx.state.observed.pools is None and ctx.snapshot.nodes.value is not None:
         # A resume can add --until replaced, and a replacement may have joined by then.
-        began = ctx.state.start_timestamp if ctx.state.resume_message else float("inf")
+        began = ctx.state.start.timestamp if ctx.state.start.resume_message else float("inf")
         existing = [other for other in ctx.snapshot.nodes.value if (other.created_at or 0.0) <= began]
-        ctx.update(pools=PoolRecord(Census.take(existing)))
+        ctx.update_observed(pools=PoolRecord(Census.take(existing)))
     if node is None:
         return
     observed = find_node(ctx.snapshot, node.name)
-    is_drained = node.step in _DRAINED_STEPS and ctx.state.skipping != node.name
+    is_drained = node.step in _DRAINED_STEPS and ctx.state.requests.skipping != node.name
     if checks and node.baseline is None and is_drained and node.name in ctx.snapshot.target_nodes:
         ctx.update_node(baseline=Baseline(pool=find_pool(observed) if observed is not None else "", is_missing=True))
     if (baseline := ctx.node.baseline) is None:
@@ -60,10 +60,10 @@ def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
 
 
 def _count_deletion(ctx: StepContext, baseline: Baseline) -> None:
-    pools, pool = ctx.state.pools, baseline.pool
+    pools, pool = ctx.state.observed.pools, baseline.pool
     if pools is not None and pool is not None:
         if not baseline.is_autoscaled and not ctx.node.step.is_untouched:
-            ctx.update(pools=replace(pools, deleted={**pools.deleted, pool: pools.deleted.get(pool, 0) + 1}))
+            ctx.update_observed(pools=replace(pools, deleted={**pools.deleted, pool: pools.deleted.get(pool, 0) + 1}))
         ctx.update_node(baseline=replace(baseline, pool=None))
 
 

@@ -102,14 +102,14 @@ def override_wait(ctx: StepContext, command: RunCommand) -> None:
 
 
 def override_check(ctx: StepContext, name: str, check: NodeCheck) -> None:
-    node, pools = _get_node(ctx, name), ctx.state.pools
+    node, pools = _get_node(ctx, name), ctx.state.observed.pools
     if not _applies(ctx, node, check):
         return
     last = node.get_check(check)
     state = f", although {last.detail}" if last is not None and last.status is CheckStatus.UNMET else ""
     _set_result(ctx, name, CheckResult(check, CheckStatus.OVERRIDDEN, f"{ctx.user} chose to continue{state}"))
     if check is NodeCheck.CAPACITY and pools is not None:  # the same missing nodes must not hold up the next node too
-        ctx.update(pools=replace(pools, deleted=node_checks.count_replacements(ctx.snapshot, pools)))
+        ctx.update_observed(pools=replace(pools, deleted=node_checks.count_replacements(ctx.snapshot, pools)))
 
 
 # --- on the current node ----------------------------------------------------------------------------------------------
@@ -221,8 +221,8 @@ def wait_for_recovery(ctx: StepContext) -> bool:
     if (previous := _find_previous(ctx)) is None:
         return False
     (node, baseline), results = previous, list[CheckResult | None]()
-    if _applies(ctx, node, NodeCheck.CAPACITY) and ctx.state.pools is not None:
-        results.append(node_checks.check_capacity(ctx.snapshot, ctx.state.pools))
+    if _applies(ctx, node, NodeCheck.CAPACITY) and ctx.state.observed.pools is not None:
+        results.append(node_checks.check_capacity(ctx.snapshot, ctx.state.observed.pools))
     if _applies(ctx, node, NodeCheck.WORKLOADS):
         results.append(workload_check.check_workloads(ctx.snapshot, baseline, _get_cordons(ctx, node.name)))
     if ctx.run.node is not None and any(_wait(ctx, node.name, result) for result in results):

@@ -94,23 +94,23 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
             ctx.update_run(message=text)
         elif node.step is NodeStep.HOLD:
             ctx.record(JournalKind.UNCORDON, f"Hold on {node.name} released by {ctx.user}")
-            ctx.update(released_at=ctx.now)
+            ctx.update_hold(released_at=ctx.now)
             ctx.enter_node_step(NodeStep.UNCORDON)
             # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
             observed = find_node(ctx.state.snapshot, node.name) if ctx.state.snapshot is not None else None
             action = find_in_service_action(observed, ctx.run.id)
             if action is not None:
-                ctx.update(requested_action=(action, action.confirmation))
+                ctx.update_requests(action=(action, action.confirmation))
         elif node.step is NodeStep.UNCORDON and command.confirmation == node.name:
             _stop_waiting_for_node(ctx)
         elif not node.step.is_releasing:
             ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
     elif command.node in ctx.run.cordoned:
         ctx.record(JournalKind.UNCORDON, f"Early uncordon of {command.node} requested by {ctx.user}")
-        ctx.update(extra_uncordon=command.node, extra_uncordon_confirmed=False)
+        ctx.update_requests(extra_uncordon=command.node, extra_uncordon_confirmed=False)
     elif command.node and command.confirmation == command.node:
         ctx.record(JournalKind.UNCORDON, f"Uncordon of {command.node} confirmed by {ctx.user}")
-        ctx.update(extra_uncordon=command.node, extra_uncordon_confirmed=True)
+        ctx.update_requests(extra_uncordon=command.node, extra_uncordon_confirmed=True)
     elif command.node:
         text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
         ctx.update_run(message=text)
@@ -157,7 +157,7 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
             pod.pod,
             {"gate": gate.name.value},
         )
-        ctx.update(overrides=ctx.state.overrides | {(pod.pod.uid, gate.name)})
+        ctx.update_drain(overrides=ctx.state.drain.overrides | {(pod.pod.uid, gate.name)})
 
 
 # --- skipping a node --------------------------------------------------------------------------------------------------
@@ -174,9 +174,9 @@ def request_skip(ctx: StepContext) -> None:
         ctx.update_run(
             message=f"Cannot skip {node.name} while its command is running. Abort the run to stop the command"
         )
-    elif ctx.state.skipping != node.name:
+    elif ctx.state.requests.skipping != node.name:
         ctx.record(JournalKind.SKIP, f"{node.name} skipped by {ctx.user}. {_describe_skip(node)}")
-        ctx.update(skipping=node.name)
+        ctx.update_requests(skipping=node.name)
         pausing = ctx.run.status is RunStatus.PAUSED or ctx.run.pausing
         when = " after the run is resumed" if pausing else ""
         ctx.update_run(message=f"Skipping {node.name}{when}. {_describe_skip(node)}")
@@ -191,16 +191,16 @@ def _describe_skip(node: NodeRun) -> str:
 def advance_skip(ctx: StepContext) -> bool:
     """Move a skipped node toward its end. Return True if nothing else should be done with this snapshot."""
     node = ctx.run.node
-    if node is None or node.name != ctx.state.skipping:
-        if ctx.state.skipping:
-            ctx.update(skipping="")
+    if node is None or node.name != ctx.state.requests.skipping:
+        if ctx.state.requests.skipping:
+            ctx.update_requests(skipping="")
         return False
-    if node.health is None and not any(pod.pod.uid in ctx.state.evicted for pod in node.pods):
+    if node.health is None and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods):
         ctx.update_node(baseline=None)  # nothing was disturbed
     if node.step.is_untouched and not node.cordoned_by_us:
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
         ctx.move_to_next_node()
-        ctx.update(skipping="")
+        ctx.update_requests(skipping="")
         return True
     if node.step is NodeStep.DRAIN and _skip_remaining_pods(ctx):
         return True

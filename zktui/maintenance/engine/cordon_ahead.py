@@ -13,9 +13,9 @@ from zktui.maintenance.state.run_state import StepContext
 
 def resolve_unconfirmed_cordon(ctx: StepContext, observed: Node) -> None:
     """Decide whose cordon is on a node after a request got no response, by the run id in its annotation."""
-    if observed.name not in ctx.state.unconfirmed_cordons or not observed.unschedulable:
+    if observed.name not in ctx.state.cordon.unconfirmed or not observed.unschedulable:
         return
-    ctx.update(unconfirmed_cordons=ctx.state.unconfirmed_cordons - {observed.name})
+    ctx.update_cordon(unconfirmed=ctx.state.cordon.unconfirmed - {observed.name})
     is_own = get_cordon_run_id(observed) == ctx.run.id
     ctx.update_named_node(observed.name, cordoned_by_us=is_own)
     if is_own:
@@ -31,7 +31,7 @@ def cordon_ahead(ctx: StepContext) -> bool:
     """
     for name in _list_planned_cordons(ctx):
         later_node = next((n for n in ctx.run.nodes if n.name == name), None)
-        if later_node is None or later_node.step is not NodeStep.PENDING or name in ctx.state.cordon_ahead_done:
+        if later_node is None or later_node.step is not NodeStep.PENDING or name in ctx.state.cordon.ahead_done:
             continue
         if not ctx.snapshot.nodes.is_fresh(ctx.now):
             reason = ctx.snapshot.nodes.reason or "node data is stale"
@@ -56,13 +56,13 @@ def _list_planned_cordons(ctx: StepContext) -> tuple[str, ...]:
 
 
 def _mark_done(ctx: StepContext, name: str, text: str = "") -> None:
-    ctx.update(cordon_ahead_done=ctx.state.cordon_ahead_done | {name})
+    ctx.update_cordon(ahead_done=ctx.state.cordon.ahead_done | {name})
     if text:
         ctx.note("early-cordon-skipped", text)
 
 
 def _send_cordon(ctx: StepContext, observed: Node) -> None:
-    if ctx.now < ctx.state.cordon_retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
+    if ctx.now < ctx.state.cordon.retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
         return
     ctx.set_message(f"Cordoning {observed.name} early")
     patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
@@ -76,7 +76,7 @@ def track_other_cordons(ctx: StepContext) -> None:
         return
     by_name = {n.name: n for n in ctx.snapshot.nodes.value or ()}
     for node in ctx.run.nodes:
-        is_confirmed = node.name in ctx.state.cordon_ahead_done or node.step.is_finished
+        is_confirmed = node.name in ctx.state.cordon.ahead_done or node.step.is_finished
         if node is not ctx.run.node and node.cordoned_by_us and is_confirmed:
             _check_other_cordon(ctx, node, by_name.get(node.name))
 

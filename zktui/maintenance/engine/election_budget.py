@@ -19,10 +19,10 @@ def find_excess_elections(ctx: StepContext) -> PauseReason | None:
 
     A resumed run is exempt, because it was planned again, possibly while there was no leader.
     """
-    if ctx.state.part > 1:
+    if ctx.state.start.part > 1:
         return None
     planned, remaining = ctx.run.plan.elections, _list_remaining_uids(ctx)
-    total = ctx.state.elections + count_elections(ctx.snapshot, ctx.state.ensembles, remaining)
+    total = ctx.state.drain.elections + count_elections(ctx.snapshot, ctx.state.ensembles, remaining)
     if total <= planned:
         return None
     leader_names = [
@@ -40,7 +40,7 @@ def add_election_cost(ctx: StepContext, change: EvictPod, reply: Reply[object]) 
     """Count the election that a granted eviction causes, according to the snapshot read right before it."""
     if isinstance(reply, Success):
         cost = count_elections(ctx.snapshot, ctx.state.ensembles, (change.pod.uid,))
-        ctx.update(elections=ctx.state.elections + cost)
+        ctx.update_drain(elections=ctx.state.drain.elections + cost)
 
 
 def _list_remaining_uids(ctx: StepContext) -> list[str]:

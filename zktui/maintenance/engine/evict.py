@@ -128,12 +128,12 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         node.name,
         run.plan.options,
         ctx.state.holder,
-        ctx.state.leases,
+        ctx.state.leases.held,
         ctx.state.find_planned_member(pod, node.name),
         tuple(moved.values()),
-        {uid: period.since for uid, period in ctx.state.stable_periods.items()},
-        ctx.state.evicted,
-        ctx.state.rejections.get(pod.pod.uid, ("", "")),
+        {uid: period.since for uid, period in ctx.state.observed.stable_periods.items()},
+        ctx.state.drain.evicted,
+        ctx.state.drain.rejections.get(pod.pod.uid, ("", "")),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )
@@ -147,7 +147,7 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
 def _with_history(ctx: StepContext, pod: PodRun, gate: Gate, closed_since: float | None) -> Gate:
     if gate.status is GateStatus.OK:
         return gate
-    overridden = (pod.pod.uid, gate.name) in ctx.state.overrides and not gate.final
+    overridden = (pod.pod.uid, gate.name) in ctx.state.drain.overrides and not gate.final
     return replace(gate, closed_since=closed_since if closed_since is not None else ctx.now, overridden=overridden)
 
 
@@ -177,7 +177,7 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
 def _is_outage_accepted(ctx: StepContext, pod: PodRun) -> bool:
     """Return whether the member passes the quorum gate only by an override or by --accept-outage."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
-    if (pod.pod.uid, GateName.QUORUM) in ctx.state.overrides:
+    if (pod.pod.uid, GateName.QUORUM) in ctx.state.drain.overrides:
         return True
     accepts = ctx.run.plan.options.accept_outage
     return accepts and ensemble is not None and is_unavoidable_outage(ctx.snapshot, ensemble, pod.pod.uid)
@@ -229,7 +229,7 @@ def _can_retry(ctx: StepContext, pod: PodRun) -> bool:
     if pod.retry_at is None or ctx.now >= pod.retry_at:
         return True
     observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    message, version = ctx.state.rejections.get(pod.pod.uid, ("", ""))
+    message, version = ctx.state.drain.rejections.get(pod.pod.uid, ("", ""))
     return observed is not None and bool(message and version) and _get_budget_version(ctx, observed) != version
 
 
@@ -288,7 +288,7 @@ def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
 
 def _evict(ctx: StepContext, pod: PodRun) -> None:
     grace = _get_grace_period(ctx, pod)
-    ctx.update(evicted=ctx.state.evicted | {pod.pod.uid})
+    ctx.update_drain(evicted=ctx.state.drain.evicted | {pod.pod.uid})
     ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
     ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
     ctx.send(EvictPod(pod.pod, grace), JournalKind.EVICT, f"Evicting {ctx.name_pod(pod.pod)}", pod.pod)
@@ -320,7 +320,7 @@ def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) 
             ctx.update_pod(pod.pod.uid, last_reply=result.message, retry_at=ctx.now + result.retry_delay, note=note)
         case EvictionOutcome.FORBIDDEN:
             ctx.update_pod(pod.pod.uid, step=PodStep.GATE, last_reply=result.message)
-            ctx.update(evicted=ctx.state.evicted - {pod.pod.uid})
+            ctx.update_drain(evicted=ctx.state.drain.evicted - {pod.pod.uid})
             fail_run(ctx, "forbidden", result.describe(ctx.name_pod(pod.pod)))
         case _:
             _on_rejected(ctx, pod, result)
@@ -332,9 +332,9 @@ def _on_rejected(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
     version = _get_budget_version(ctx, observed) if observed is not None else ""
     if result.outcome in (EvictionOutcome.THROTTLED, EvictionOutcome.NOT_SENT, EvictionOutcome.REJECTED):
         version = ""  # the PDB did not cause this, so a change in it does not end the delay
-    ctx.update(
-        evicted=ctx.state.evicted - {pod.pod.uid},
-        rejections={**ctx.state.rejections, pod.pod.uid: (result.message, version)},
+    ctx.update_drain(
+        evicted=ctx.state.drain.evicted - {pod.pod.uid},
+        rejections={**ctx.state.drain.rejections, pod.pod.uid: (result.message, version)},
     )
     ctx.update_pod(
         pod.pod.uid,

@@ -43,7 +43,8 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
     if not lease_renewal.announce_intent(ctx, EXEC_INTENT, node.name):
         return ""
     attempt = work.attempts + 1
-    ctx.update(intent=None, repeated_drains=0)
+    ctx.update(intent=None)
+    ctx.update_drain(repeats=0)
     for pod in verdict.tolerated:
         text = f"{pod.namespace}/{pod.name} stays on {node.name}: it tolerates the cordon and replaces an evicted pod"
         ctx.note("pod-tolerates-cordon", text, pod.key)
@@ -58,8 +59,8 @@ def _drain_again(ctx: StepContext, pods: Sequence[Pod]) -> None:
     """Go back to the drain, unless pods keep coming, as those with a fixed `nodeName` do."""
     name, names = ctx.node.name, summarize_names(f"{pod.namespace}/{pod.name}" for pod in pods)
     ctx.enter_node_step(NodeStep.DRAIN)
-    ctx.update(pods_listed=False, repeated_drains=ctx.state.repeated_drains + 1)
-    if ctx.state.repeated_drains <= MAX_REPEATED_DRAINS:
+    ctx.update_drain(pods_listed=False, repeats=ctx.state.drain.repeats + 1)
+    if ctx.state.drain.repeats <= MAX_REPEATED_DRAINS:
         ctx.note("not-drained", f"{name} is no longer drained: found {names}. Draining it again before its command")
         return
     ctx.update_run(blocked=True)

@@ -41,11 +41,11 @@ def complete_run(ctx: StepContext) -> None:
     if _FINAL_WAIT_KEY not in ctx.state.wait_started:
         ctx.start_wait(_FINAL_WAIT_KEY)
     waited = ctx.get_wait_time(_FINAL_WAIT_KEY)
-    for ensemble, condition in zip(ctx.state.ensembles, ctx.state.conditions, strict=True):
+    for ensemble, condition in zip(ctx.state.ensembles, ctx.state.observed.conditions, strict=True):
         if condition.has_accepted_outage:
             continue
         looking = [ctx.name_pod(pod) for pod in ctx.snapshot.get_member_pods(ensemble) if _is_looking(ctx, pod)]
-        if ctx.state.quorum_observations[ensemble.key].health != QuorumHealth.QUORUM and waited < FINAL_QUORUM_TIMEOUT:
+        if ctx.state.observed.quorums[ensemble.key].health != QuorumHealth.QUORUM and waited < FINAL_QUORUM_TIMEOUT:
             activity = f"Confirming the quorum of {condition.name}"
         elif looking and waited < FINAL_ELECTION_TIMEOUT:
             activity = f"Waiting for {summarize_names(looking)} to find the leader"
@@ -109,15 +109,15 @@ def release_leases(ctx: StepContext) -> None:
     """Release the next Lease, or end the run if none is left. A Lease whose state stays unknown is left to expire."""
     if _end_protection(ctx):
         return
-    for namespace, lease in ctx.state.leases.items():
+    for namespace, lease in ctx.state.leases.held.items():
         lease_annotations = build_lease_annotations(ctx.state, lease)
         released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
         payload = lease_annotations.get(STATE_ANNOTATION)
         data = {"state": json.loads(payload)} if payload is not None else None
         ctx.send(UpdateLease(released), JournalKind.RELEASE, f"Releasing the Lease in {namespace}", data=data)
         return
-    if ctx.state.unconfirmed_leases and ctx.state.release_checks < MAX_RELEASE_CHECKS:
-        ctx.update(release_checks=ctx.state.release_checks + 1)
+    if ctx.state.leases.unconfirmed and ctx.state.leases.release_checks < MAX_RELEASE_CHECKS:
+        ctx.update_leases(release_checks=ctx.state.leases.release_checks + 1)
         ctx.request_snapshot(SnapshotScope(ctx.state.ensembles, for_gates=True))
         return
     end_run(ctx)
@@ -129,14 +129,14 @@ def _end_protection(ctx: StepContext) -> bool:
     One more snapshot shows the nodes' annotations, and that the run still holds its Lease.
     """
     state = ctx.state
-    if not (protection.is_temporary(ctx.run.plan.options) and ctx.run.cordoned and state.leases):
+    if not (protection.is_temporary(ctx.run.plan.options) and ctx.run.cordoned and state.leases.held):
         return False
     if ctx.mark_reported(PauseReason("protection", "the last read", "")):
         ctx.request_snapshot(SnapshotScope(state.ensembles, for_gates=True, uncached=False, configs=False))
         return True
     lease = ctx.snapshot.leases.get(state.primary_namespace)
     is_held = lease is not None and lease.value is not None and lease.value.holder == state.holder
-    is_current = ctx.now - ctx.snapshot.at < PROTECTION_TIMEOUT and len(state.leases) == len(state.namespaces)
+    is_current = ctx.now - ctx.snapshot.at < PROTECTION_TIMEOUT and len(state.leases.held) == len(state.namespaces)
     if is_held and is_current and (change := protection.find_change(ctx)) is not None:
         protection.send_change(ctx, *change)
         return True
@@ -146,9 +146,9 @@ def _end_protection(ctx: StepContext) -> bool:
 def on_released(ctx: StepContext, change: UpdateLease, reply: Reply[Lease]) -> None:
     """Forget the released Lease. After a failure other than a missing permission, a read must check its state."""
     namespace = change.lease.namespace
-    ctx.update(leases={n: lease for n, lease in ctx.state.leases.items() if n != namespace})
+    ctx.update_leases(held={n: lease for n, lease in ctx.state.leases.held.items() if n != namespace})
     if not isinstance(reply, Success) and not (isinstance(reply, Rejection) and reply.is_forbidden):
-        ctx.update(unconfirmed_leases=ctx.state.unconfirmed_leases | {namespace})
+        ctx.update_leases(unconfirmed=ctx.state.leases.unconfirmed | {namespace})
 
 
 def end_run(ctx: StepContext) -> None:

@@ -63,7 +63,7 @@ def _leave_cordoned(ctx: StepContext) -> None:
 
 def get_release_delay(ctx: StepContext) -> float:
     """Return the seconds until the user can release the held node, or 0 if that is possible now."""
-    node, released_at = ctx.run.node, ctx.state.released_at
+    node, released_at = ctx.run.node, ctx.state.hold.released_at
     if node is None or not node.is_held or node.since is None or released_at is None:
         return 0.0
     return max(0.0, released_at + REPEAT_GUARD - ctx.now, node.since + MIN_VISIBLE_HOLD - ctx.now)

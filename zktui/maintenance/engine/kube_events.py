@@ -72,7 +72,7 @@ class _EventBuilder:
 
 def _has_confirmed_cordon(state: MachineState, node: NodeRun) -> bool:
     """Return whether the node is known to be cordoned by this run."""
-    return node.cordoned_by_us and node.name not in state.unconfirmed_cordons
+    return node.cordoned_by_us and node.name not in state.cordon.unconfirmed
 
 
 def _build_node_event(node: NodeRun, reason: str, message: str, *, warning: bool = False) -> EventSpec:

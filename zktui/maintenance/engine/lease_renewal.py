@@ -48,17 +48,17 @@ def ensure_leases(ctx: StepContext) -> bool:
     for namespace in ctx.state.namespaces:
         observation = ctx.snapshot.leases.get(namespace)
         current = observation.value if observation is not None else None
-        if observation is not None and observation.denied and namespace in ctx.state.lease_forbidden:
+        if observation is not None and observation.denied and namespace in ctx.state.leases.forbidden:
             _on_forbidden(ctx, namespace, observation.reason)
             return False
         if current is not None and current.holder == ctx.state.holder:
             _adopt(ctx, current)
-        elif current is not None and namespace in ctx.state.acquired_namespaces and current.holder:
+        elif current is not None and namespace in ctx.state.leases.acquired and current.holder:
             _on_lease_lost(ctx, current)
             return False
-        elif namespace not in ctx.state.leases or current is not None:
+        elif namespace not in ctx.state.leases.held or current is not None:
             was_read = observation is not None and (observation.value is not None or observation.absent)
-            if was_read and ctx.now >= ctx.state.lease_retry_at:
+            if was_read and ctx.now >= ctx.state.leases.retry_at:
                 _acquire(ctx, namespace, current)
             return False
     return _renew_if_due(ctx, RENEW_INTERVAL)
@@ -101,12 +101,14 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
     """
     state = ctx.state
     for namespace in state.namespaces:
-        age = ctx.now - state.renewed_at.get(namespace, float("-inf"))
+        age = ctx.now - state.leases.renewed_at.get(namespace, float("-inf"))
         takes_progress = namespace == state.primary_namespace and age >= max_progress_delay
-        if age <= max_age and not (takes_progress and encode_record(state, comparable=True) != state.stored_record):
+        if age <= max_age and not (
+            takes_progress and encode_record(state, comparable=True) != state.leases.stored_record
+        ):
             continue
-        lease = state.leases.get(namespace)
-        if lease is None or ctx.now < state.lease_retry_at:
+        lease = state.leases.held.get(namespace)
+        if lease is None or ctx.now < state.leases.retry_at:
             return False
         _write_lease(
             ctx, replace(lease, renewed_at=ctx.timestamp), JournalKind.RENEW, f"Renewing the Lease in {namespace}"
@@ -125,19 +127,19 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -
         return
     comparable = encode_record(ctx.state, comparable=True)
     if payload:
-        ctx.update(pending_record=comparable)
+        ctx.update_leases(pending_record=comparable)
     # The journal gets the state too, because a Lease can be deleted.
-    data = {"state": json.loads(payload)} if payload and comparable != ctx.state.stored_record else None
+    data = {"state": json.loads(payload)} if payload and comparable != ctx.state.leases.stored_record else None
     ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data)
 
 
 def resolve_unconfirmed_leases(ctx: StepContext) -> None:
     """Adopt the unconfirmed Leases that the snapshot shows as this run's, so that the closing run releases them."""
-    for namespace in ctx.state.unconfirmed_leases:
+    for namespace in ctx.state.leases.unconfirmed:
         observation = ctx.snapshot.leases.get(namespace)
         if observation is None or (observation.value is None and not observation.absent):
             continue
-        ctx.update(unconfirmed_leases=ctx.state.unconfirmed_leases - {namespace})
+        ctx.update_leases(unconfirmed=ctx.state.leases.unconfirmed - {namespace})
         if observation.value is not None and observation.value.holder == ctx.state.holder:
             _adopt(ctx, observation.value)
 
@@ -145,10 +147,9 @@ def resolve_unconfirmed_leases(ctx: StepContext) -> None:
 def _adopt(ctx: StepContext, lease: Lease) -> None:
     """Store a Lease that was read as this run's, even if the reply to the write was lost."""
     namespace = lease.namespace
-    if ctx.state.leases.get(namespace) != lease:
-        ctx.update(
-            leases={**ctx.state.leases, namespace: lease},
-            acquired_namespaces=ctx.state.acquired_namespaces | {namespace},
+    if ctx.state.leases.held.get(namespace) != lease:
+        ctx.update_leases(
+            held={**ctx.state.leases.held, namespace: lease}, acquired=ctx.state.leases.acquired | {namespace}
         )
 
 
@@ -162,7 +163,7 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         acquired_at=ctx.timestamp,
         renewed_at=ctx.timestamp,
     )
-    takeover_version = state.takeover_versions.get(namespace) if namespace not in state.acquired_namespaces else None
+    takeover_version = state.leases.takeover_versions.get(namespace) if namespace not in state.leases.acquired else None
     if takeover_version is not None and (current is None or current.resource_version != takeover_version):
         if current is not None:
             _on_lease_lost(ctx, current)
@@ -197,36 +198,37 @@ def _has_unexpected_record(ctx: StepContext, namespace: str, lease: Lease | None
     """Return whether another run may have finished nodes since the resume decided which ones remain."""
     record = lease.annotations.get(STATE_ANNOTATION, "") if lease is not None else ""
     return (
-        namespace not in ctx.state.acquired_namespaces and ctx.state.expected_records.get(namespace, record) != record
+        namespace not in ctx.state.leases.acquired
+        and ctx.state.leases.expected_records.get(namespace, record) != record
     )
 
 
 def _has_expired(ctx: StepContext, lease: Lease) -> bool:
-    observation = observe_lease(ctx.state.lease_observations.get(lease.namespace), lease, ctx.now)
-    ctx.update(lease_observations={**ctx.state.lease_observations, lease.namespace: observation})
+    observation = observe_lease(ctx.state.leases.observations.get(lease.namespace), lease, ctx.now)
+    ctx.update_leases(observations={**ctx.state.leases.observations, lease.namespace: observation})
     return is_lease_expired(lease, observation[1], ctx.now)
 
 
 def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[Lease]) -> None:
     """Apply the reply to a Lease write. After a failure, forget the Lease until the next snapshot shows its holder."""
     namespace = change.lease.namespace
-    leases = {n: lease for n, lease in ctx.state.leases.items() if n != namespace}
+    leases = {n: lease for n, lease in ctx.state.leases.held.items() if n != namespace}
     if isinstance(reply, Success) and reply.value.holder == ctx.state.holder:
-        ctx.update(
-            leases={**leases, namespace: reply.value},
-            renewed_at={**ctx.state.renewed_at, namespace: reply.at},
-            acquired_namespaces=ctx.state.acquired_namespaces | {namespace},
-            unconfirmed_leases=ctx.state.unconfirmed_leases - {namespace},
-            lease_forbidden={n: times for n, times in ctx.state.lease_forbidden.items() if n != namespace},
+        ctx.update_leases(
+            held={**leases, namespace: reply.value},
+            renewed_at={**ctx.state.leases.renewed_at, namespace: reply.at},
+            acquired=ctx.state.leases.acquired | {namespace},
+            unconfirmed=ctx.state.leases.unconfirmed - {namespace},
+            forbidden={n: times for n, times in ctx.state.leases.forbidden.items() if n != namespace},
         )
         if namespace == ctx.state.primary_namespace:
-            ctx.update(stored_record=ctx.state.pending_record)
+            ctx.update_leases(stored_record=ctx.state.leases.pending_record)
         return
-    ctx.update(
-        leases=leases,
-        renewed_at={n: at for n, at in ctx.state.renewed_at.items() if n != namespace},
-        lease_retry_at=ctx.now + RETRY_DELAY,
-        unconfirmed_leases=ctx.state.unconfirmed_leases | {namespace},
+    ctx.update_leases(
+        held=leases,
+        renewed_at={n: at for n, at in ctx.state.leases.renewed_at.items() if n != namespace},
+        retry_at=ctx.now + RETRY_DELAY,
+        unconfirmed=ctx.state.leases.unconfirmed | {namespace},
     )
     if isinstance(reply, Rejection) and reply.is_forbidden:
         verb = "create" if isinstance(change, CreateLease) else "update"
@@ -237,13 +239,13 @@ def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[L
 
 def _on_forbidden(ctx: StepContext, namespace: str, reason: str) -> None:
     """Fail the run if it never held this Lease, or if the 403s have gone on for `FORBIDDEN_TIMEOUT`."""
-    first, last = ctx.state.lease_forbidden.get(namespace, (ctx.now, ctx.now))
+    first, last = ctx.state.leases.forbidden.get(namespace, (ctx.now, ctx.now))
     if ctx.now - last > FORBIDDEN_TIMEOUT:
         first = ctx.now  # the API server was down in between, and is starting again
-    if namespace not in ctx.state.acquired_namespaces or ctx.now - first >= FORBIDDEN_TIMEOUT:
+    if namespace not in ctx.state.leases.acquired or ctx.now - first >= FORBIDDEN_TIMEOUT:
         fail_run(ctx, "forbidden", reason)
         return
-    if namespace not in ctx.state.lease_forbidden:
+    if namespace not in ctx.state.leases.forbidden:
         retry = f"Retrying for {format_duration(FORBIDDEN_TIMEOUT)}, and making no changes meanwhile"
         ctx.note("lease-forbidden", f"{reason}. {retry}")
-    ctx.update(lease_forbidden={**ctx.state.lease_forbidden, namespace: (first, ctx.now)})
+    ctx.update_leases(forbidden={**ctx.state.leases.forbidden, namespace: (first, ctx.now)})

@@ -40,7 +40,7 @@ def was_held(node: NodeRun) -> bool:
 
 
 def _get_heartbeat(ctx: StepContext) -> Heartbeat:
-    heartbeat = ctx.state.heartbeat
+    heartbeat = ctx.state.hold.heartbeat
     return heartbeat if heartbeat.node == ctx.node.name else Heartbeat(ctx.node.name)
 
 
@@ -49,9 +49,9 @@ def count_renewals_since(ctx: StepContext, since: float) -> int | None:
     heartbeat = _get_heartbeat(ctx)
     if heartbeat.counted_since != since:
         heartbeat = replace(heartbeat, counted_since=since, baseline=None, renewals=0)
-        ctx.update(heartbeat=heartbeat)
+        ctx.update_hold(heartbeat=heartbeat)
         _count_renewal(ctx, since)
-    heartbeat = ctx.state.heartbeat
+    heartbeat = ctx.state.hold.heartbeat
     return None if heartbeat.unavailable else heartbeat.renewals
 
 
@@ -68,7 +68,7 @@ def track_heartbeat(ctx: StepContext) -> None:
     if lease is not None and lease.resource_version != heartbeat.version:
         _update_heartbeat_time(ctx, lease, is_first=heartbeat.version is None)
         heartbeat = replace(heartbeat, version=lease.resource_version)
-    ctx.update(heartbeat=heartbeat)
+    ctx.update_hold(heartbeat=heartbeat)
     if heartbeat.counted_since is not None:
         _count_renewal(ctx, heartbeat.counted_since)
 
@@ -83,7 +83,7 @@ def _update_heartbeat_time(ctx: StepContext, lease: Lease, *, is_first: bool) ->
 
 def _count_renewal(ctx: StepContext, since: float) -> None:
     """Compare the Lease with its previous read, if the latest snapshot requested it at or after `since`."""
-    heartbeat, scope, lease = ctx.state.heartbeat, ctx.state.scope, ctx.snapshot.node_lease
+    heartbeat, scope, lease = ctx.state.hold.heartbeat, ctx.state.scope, ctx.snapshot.node_lease
     if scope is None or scope.node_lease != heartbeat.node or ctx.snapshot.at < since:
         return
     is_hopeless = lease.absent or lease.denied or ctx.now - since > UNREADABLE_TIMEOUT
@@ -97,7 +97,7 @@ def _count_renewal(ctx: StepContext, since: float) -> None:
             "heartbeat-unavailable", f"Warning: {lease.reason}. Using only the Ready condition of {heartbeat.node}"
         )
         heartbeat = replace(heartbeat, unavailable=True)
-    ctx.update(heartbeat=heartbeat)
+    ctx.update_hold(heartbeat=heartbeat)
 
 
 def override_heartbeat(ctx: StepContext) -> None:
@@ -105,7 +105,7 @@ def override_heartbeat(ctx: StepContext) -> None:
     ctx.record(
         JournalKind.OVERRIDE, f"Heartbeat check of {ctx.node.name} overridden by {ctx.user} ({ctx.run.awaiting_node})"
     )
-    ctx.update(heartbeat=replace(_get_heartbeat(ctx), overridden=True))
+    ctx.update_hold(heartbeat=replace(_get_heartbeat(ctx), overridden=True))
     ctx.update_run(awaiting_node="", message=f"Uncordoning {ctx.node.name} without waiting for a heartbeat")
 
 
@@ -148,13 +148,13 @@ def _get_required_renewals(ctx: StepContext) -> int:
     is_verified = work is not None and options.until is not None and work.outcome is WorkOutcome.COMPLETED
     if is_needed_for_quorum(ctx):
         return 0 if is_verified and options.hold == NO_HOLD else 1
-    if is_verified and options.hold == NO_HOLD and ctx.state.reboot_seen is not None:
+    if is_verified and options.hold == NO_HOLD and ctx.state.hold.reboot_seen is not None:
         return 0
     return 1 if work is None or not work.attempts or is_verified else 2
 
 
 def is_needed_for_quorum(ctx: StepContext) -> bool:
     """Return whether an ensemble without quorum has a member that waits for the current node."""
-    observations = ctx.state.quorum_observations
+    observations = ctx.state.observed.quorums
     lost = {key for key, observation in observations.items() if observation.health == QuorumHealth.NO_QUORUM}
     return any(pod.step is PodStep.UNSCHEDULABLE and pod.ensemble in lost for pod in ctx.node.pods)

@@ -93,7 +93,8 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     if _reorder_nodes(ctx):
         return  # another node is now current, and the snapshot does not cover it
     if ctx.node.step is NodeStep.PENDING:
-        ctx.update(pods_listed=False, cordon_attempts=0, cordon_retry_at=ctx.now)
+        ctx.update_drain(pods_listed=False)
+        ctx.update_cordon(attempts=0, retry_at=ctx.now)
         ctx.enter_node_step(NodeStep.ACQUIRE)
         ctx.record(JournalKind.ACQUIRE, f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
     if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx) or check_waits.wait_for_control_plane(ctx):
@@ -106,7 +107,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         return
     if observed.unschedulable:
         _on_already_cordoned(ctx, observed)
-    elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "cordon", node.name):
+    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, "cordon", node.name):
         ctx.enter_node_step(NodeStep.CORDON)
         ctx.set_message(f"Cordoning {node.name}")
         patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
@@ -288,18 +289,17 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     ctx.record(JournalKind.REPLY, result)
     match reply:
         case Success():
-            ctx.update(
-                unconfirmed_cordons=ctx.state.unconfirmed_cordons - {node},
-                foreign_cordons=ctx.state.foreign_cordons - {node},
+            ctx.update_cordon(
+                unconfirmed=ctx.state.cordon.unconfirmed - {node}, foreign=ctx.state.cordon.foreign - {node}
             )
             if is_early:
-                ctx.update(cordon_ahead_done=ctx.state.cordon_ahead_done | {node}, cordon_attempts=0)
+                ctx.update_cordon(ahead_done=ctx.state.cordon.ahead_done | {node}, attempts=0)
                 ctx.update_named_node(node, cordoned_by_us=True)
             elif not is_current:
-                ctx.update(extra_uncordon="")
+                ctx.update_requests(extra_uncordon="")
                 ctx.update_named_node(node, cordoned_by_us=False)
             elif change.unschedulable:
-                ctx.update(accepted_uncordon="")
+                ctx.update_cordon(accepted_uncordon="")
                 ctx.update_node(cordoned_by_us=True)
                 _enter_drain(ctx)
             else:
@@ -315,11 +315,11 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     if unknown and change.unschedulable:
         # Assume that the cordon is this run's until a read shows otherwise, so that none goes unreported.
         ctx.update_named_node(node, cordoned_by_us=True)
-        ctx.update(unconfirmed_cordons=ctx.state.unconfirmed_cordons | {node})
-    attempts = ctx.state.cordon_attempts + 1
-    ctx.update(cordon_attempts=attempts, cordon_retry_at=ctx.now + 0.5 * 2.0**attempts)
+        ctx.update_cordon(unconfirmed=ctx.state.cordon.unconfirmed | {node})
+    attempts = ctx.state.cordon.attempts + 1
+    ctx.update_cordon(attempts=attempts, retry_at=ctx.now + 0.5 * 2.0**attempts)
     if not is_current and not is_early:
-        ctx.update(extra_uncordon="")
+        ctx.update_requests(extra_uncordon="")
     if attempts >= MAX_CORDON_ATTEMPTS:
         fail_run(ctx, "cordon-failed", f"Cannot {verb} {node}: {attempts} attempts failed")
     elif is_current and change.unschedulable and not unknown:
@@ -348,7 +348,7 @@ def _enter_drain(ctx: StepContext) -> None:
         if pod.step is PodStep.GATE:
             ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
     ctx.enter_node_step(NodeStep.DRAIN)
-    ctx.update(pods_listed=False)
+    ctx.update_drain(pods_listed=False)
 
 
 def _step_drain(ctx: StepContext) -> None:
@@ -363,10 +363,10 @@ def _step_drain(ctx: StepContext) -> None:
     if observed is not None and not observed.unschedulable and observed.uid == node.uid:
         on_foreign_uncordon(ctx, f"{node.name} was uncordoned by someone else during the drain")
         return
-    if not ctx.state.pods_listed and not is_node_gone(ctx):
+    if not ctx.state.drain.pods_listed and not is_node_gone(ctx):
         if ctx.state.scope is None or not ctx.state.scope.for_drain_filters or not _refresh_pods(ctx):
             return
-        ctx.update(pods_listed=True)
+        ctx.update_drain(pods_listed=True)
     if not observation.is_fresh(ctx.now) and any(pod.step.awaits_eviction for pod in ctx.node.pods):
         # The cordon may have been removed, so an evicted pod could be scheduled here again.
         _wait_for_snapshot(ctx, "node data is stale; refreshing")
@@ -447,7 +447,7 @@ def _step_uncordon(ctx: StepContext) -> None:
         return
     elif not observation.value.unschedulable or _has_foreign_cordon(ctx, observation.value):
         _remove_annotations(ctx, observation.value)
-    elif ctx.now < ctx.state.cordon_retry_at:
+    elif ctx.now < ctx.state.cordon.retry_at:
         ctx.set_message(f"Retrying the uncordon of {node.name} shortly")
     elif not lease_renewal.announce_intent(ctx, "uncordon", node.name):
         ctx.set_message(f"Uncordoning {node.name}…")
@@ -484,7 +484,7 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
         code = "cordon-kept" if observed.unschedulable else "already-schedulable"
         ctx.record(JournalKind.UNCORDON, f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
-    elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
+    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
         state = (
             "now has someone else's cordon, which stays" if observed.unschedulable else "was uncordoned by someone else"
         )
@@ -493,7 +493,7 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
 
 
 def _enter_rejoin(ctx: StepContext) -> None:
-    ctx.update(cordon_attempts=0, cordon_retry_at=ctx.now)
+    ctx.update_cordon(attempts=0, retry_at=ctx.now)
     ctx.update_run(awaiting_node="")
     if node_heartbeat.was_held(ctx.node):
         node_health.record_health(ctx)
@@ -516,7 +516,7 @@ def _step_rejoin(ctx: StepContext) -> None:
         return
     if check_waits.wait_for_deferred_agents(ctx):
         return
-    if ctx.state.skipping == ctx.node.name:
+    if ctx.state.requests.skipping == ctx.node.name:
         ctx.note("node-skipped", f"{ctx.node.name} skipped{_describe_rejoined(ctx)}")
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
         ctx.move_to_next_node()

@@ -134,8 +134,8 @@ def _wait(
     """Wait for the command or for --until, and fail the run once --hold-timeout has passed."""
     # A detail in parentheses can change with every snapshot.
     summary = reason.partition(" (")[0]
-    if journal and summary != ctx.state.journaled_wait:
-        ctx.update(journaled_wait=summary)
+    if journal and summary != ctx.state.hold.journaled_wait:
+        ctx.update_hold(journaled_wait=summary)
         ctx.record(JournalKind.WORK, reason)
     ctx.update_work(problem="", waiting_for=reason, choices=choices, wait_kind=kind)
     ctx.set_message(reason)

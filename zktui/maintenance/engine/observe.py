@@ -31,7 +31,9 @@ _EMPTYING_STEPS = (NodeStep.ACQUIRE, NodeStep.CORDON, NodeStep.DRAIN)
 
 def observe(ctx: StepContext) -> None:
     """Fold the latest snapshot into the run, without sending anything."""
-    ctx.update(stable_periods=track_members(ctx.snapshot, ctx.state.ensembles, ctx.state.stable_periods, ctx.now))
+    ctx.update_observed(
+        stable_periods=track_members(ctx.snapshot, ctx.state.ensembles, ctx.state.observed.stable_periods, ctx.now)
+    )
     track_updates(ctx)
     causes = {ensemble.key: find_election_cause(ctx, ensemble) for ensemble in ctx.state.ensembles}
     _record_leaders(ctx, causes)
@@ -59,7 +61,7 @@ def list_unproven_successors(ctx: StepContext) -> frozenset[str]:
     for node in ctx.run.nodes:
         for pod in node.pods:
             ensemble = ctx.state.get_ensemble(pod.ensemble)
-            if pod.successor is None or ensemble is None or pod.successor.uid in ctx.state.stable_periods:
+            if pod.successor is None or ensemble is None or pod.successor.uid in ctx.state.observed.stable_periods:
                 continue
             report = snapshot.reports.get(pod.successor.uid)
             if pod.step is PodStep.SCHEDULED and report is not None and report.is_serving(ctx.now):
@@ -68,7 +70,7 @@ def list_unproven_successors(ctx: StepContext) -> frozenset[str]:
 
 
 def _record_leaders(ctx: StepContext, causes: Mapping[EnsembleKey, str]) -> None:
-    leaders = dict(ctx.state.leaders)
+    leaders = dict(ctx.state.observed.leaders)
     for ensemble in ctx.state.ensembles:
         leader = ctx.snapshot.find_leader(ensemble)
         old = leaders.get(ensemble.key)
@@ -84,11 +86,11 @@ def _record_leaders(ctx: StepContext, causes: Mapping[EnsembleKey, str]) -> None
                 text += f", because of the rolling update of {update}"
                 add_unplanned(ctx, UnplannedEvent(UnplannedKind.UPDATE, update, count=1))
             ctx.note("leader-changed", text, leader.pod)
-    ctx.update(leaders=leaders)
+    ctx.update_observed(leaders=leaders)
 
 
 def _record_budgets(ctx: StepContext) -> None:
-    budget_counts = dict(ctx.state.budget_counts)
+    budget_counts = dict(ctx.state.observed.budget_counts)
     for ensemble in ctx.state.ensembles:
         namespaces = sorted({part.namespace for part in ensemble.parts})
         budgets = [budget for namespace in namespaces for budget in ctx.snapshot.get_budgets(namespace).value or ()]
@@ -106,7 +108,7 @@ def _record_budgets(ctx: StepContext) -> None:
                 ctx.record(
                     JournalKind.BUDGET, text, data={**data, "budget": budget.name, "namespace": budget.namespace}
                 )
-    ctx.update(budget_counts=budget_counts)
+    ctx.update_observed(budget_counts=budget_counts)
 
 
 def _track_cordon(ctx: StepContext) -> None:
@@ -120,14 +122,14 @@ def _track_cordon(ctx: StepContext) -> None:
         return
     observed = find_node(ctx.snapshot, node.name)
     in_flight = node.step is NodeStep.CORDON or (
-        node.step is NodeStep.ACQUIRE and node.name in ctx.state.unconfirmed_cordons
+        node.step is NodeStep.ACQUIRE and node.name in ctx.state.cordon.unconfirmed
     )
     if observed is None or in_flight:
         return
     if observed.uid == node.uid and not observed.unschedulable:
         # This run's uncordon removes the run's id in the same request, while kubectl uncordon leaves it.
         by_us = (
-            node.step is NodeStep.UNCORDON and ctx.state.cordon_attempts and RUN_ANNOTATION not in observed.annotations
+            node.step is NodeStep.UNCORDON and ctx.state.cordon.attempts and RUN_ANNOTATION not in observed.annotations
         )
         author = "by this run (the reply was lost)" if by_us else "by someone else"
         ctx.note("uncordon-confirmed" if by_us else "foreign-uncordon", f"{node.name} was uncordoned {author}")
@@ -135,7 +137,7 @@ def _track_cordon(ctx: StepContext) -> None:
     elif get_cordon_run_id(observed) != ctx.run.id:
         ctx.note("foreign-uncordon", f"{node.name} was uncordoned and cordoned again by someone else")
         ctx.update_node(cordoned_by_us=False)
-        ctx.update(pods_listed=False)  # pods may have landed in between
+        ctx.update_drain(pods_listed=False)  # pods may have landed in between
 
 
 def _track_pod(ctx: StepContext, pod: PodRun) -> None:
@@ -159,7 +161,7 @@ def _track_pod(ctx: StepContext, pod: PodRun) -> None:
         pod = ctx.update_pod(pod.pod.uid, tracker=record_siblings(pod.tracker, pod.pod, ensemble_pods.value))
     if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING):
         if observed is None and lists_known:
-            by_us = pod.pod.uid in ctx.state.evicted
+            by_us = pod.pod.uid in ctx.state.drain.evicted
             text = (
                 f"Pod {ctx.name_pod(pod.pod)} deleted"
                 if by_us
@@ -233,8 +235,11 @@ def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: En
         pod = ctx.update_pod(
             pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
         )
-    period, stabilization = ctx.state.stable_periods.get(successor.uid), get_stabilization_period(ctx, ensemble)
-    if has_rejoined(ctx.snapshot, ctx.state.stable_periods, successor.uid, stabilization, ctx.now):
+    period, stabilization = (
+        ctx.state.observed.stable_periods.get(successor.uid),
+        get_stabilization_period(ctx, ensemble),
+    )
+    if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):
         took = f" ({format_duration(ctx.now - pod.deleted_at)})" if pod.deleted_at is not None else ""
         text = f"{ctx.name_pod(successor)} rejoined, in sync{took}"
         ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.pod.uid})

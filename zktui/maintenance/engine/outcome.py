@@ -44,8 +44,8 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
         _describe_protection(state),
     )
     remaining = tuple(node.name for node in run.nodes if not node.step.is_finished)
-    has_record = state.part > 1 or bool(state.acquired_namespaces)
-    can_continue = has_record and not state.abandoning and run.reason_code not in _NEEDS_NEW_PLAN
+    has_record = state.start.part > 1 or bool(state.leases.acquired)
+    can_continue = has_record and not state.start.abandoning and run.reason_code not in _NEEDS_NEW_PLAN
     return RunOutcome(
         f"{headline}.",
         finished=tuple(node.name for node in run.nodes if node.is_maintained),
@@ -75,8 +75,10 @@ def _describe_protection(state: MachineState) -> str:
 
 def _list_conditions(state: MachineState, now: float) -> tuple[EnsembleCondition, ...]:
     if state.snapshot is not None and now - state.snapshot.at <= MAX_CONDITION_AGE:
-        return state.conditions
-    return tuple(EnsembleCondition(condition.name, "state unknown", is_degraded=True) for condition in state.conditions)
+        return state.observed.conditions
+    return tuple(
+        EnsembleCondition(condition.name, "state unknown", is_degraded=True) for condition in state.observed.conditions
+    )
 
 
 def _describe_cordons(run: Run, now: float) -> str:
@@ -102,7 +104,7 @@ def _describe_node(node: NodeRun, now: float) -> str:
 
 
 def _describe_foreign_cordons(state: MachineState) -> str:
-    foreign = state.foreign_cordons | (state.initial_cordons or frozenset())
+    foreign = state.cordon.foreign | (state.cordon.initial or frozenset())
     names = [node.name for node in state.run.nodes if node.name in foreign and not node.cordoned_by_us]
     return f"Cordoned by someone else: {summarize_names(names, MAX_LISTED_NODES)}." if names else ""
 

@@ -24,7 +24,7 @@ def pause_run(ctx: StepContext, cause: PauseReason, next_action: str, code: str 
     message, code = f"{cause.text}. {next_action}", code or cause.code
     ctx.record(JournalKind.PAUSE, f"Paused. {message}", data={"code": code})
     ctx.update_run(status=RunStatus.PAUSED, message=f"Paused. {message}", reason=message, reason_code=code)
-    ctx.update(pause_cause=cause)
+    ctx.update_pause(cause=cause)
     ctx.start_wait(_PAUSE_WAIT_KEY)
 
 
@@ -33,18 +33,20 @@ def resume_run(ctx: StepContext, text: str) -> None:
     ctx.record(JournalKind.RESUME, text)
     message = "Resumed. Refreshing the cluster state"
     ctx.update_run(status=RunStatus.RUNNING, pausing=False, message=message, reason="", reason_code="")
-    ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now), pause_cause=None, reboot_seen=None)
+    ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now))
+    ctx.update_pause(cause=None)
+    ctx.update_hold(reboot_seen=None)
     ctx.end_wait(_PAUSE_WAIT_KEY)
 
 
 def advance_pause(ctx: StepContext) -> None:
     """End the pause if that needs no user, or fail the run at --timeout if there is none."""
-    cause, limit = ctx.state.pause_cause, ctx.run.plan.options.timeout
+    cause, limit = ctx.state.pause.cause, ctx.run.plan.options.timeout
     if _PAUSE_WAIT_KEY not in ctx.state.wait_started:
         ctx.start_wait(_PAUSE_WAIT_KEY)
     if cause is not None and cause.code == _UPDATE_CODE and _has_waiting_member(ctx):
         _resume_by_itself(ctx, cause, f"a member is waiting for {ctx.node.name}, so that node is finished first")
-    elif ctx.state.has_terminal:
+    elif ctx.state.pause.has_terminal:
         return
     elif cause is not None and _is_gone(ctx, cause):
         _resume_by_itself(ctx, cause, "the cause of the pause is gone")
@@ -55,7 +57,9 @@ def advance_pause(ctx: StepContext) -> None:
 
 
 def _resume_by_itself(ctx: StepContext, cause: PauseReason, why: str) -> None:
-    ctx.update(reported_reasons=ctx.state.reported_reasons - {cause})  # if it comes back, it pauses the run again
+    ctx.update_pause(
+        reported_reasons=ctx.state.pause.reported_reasons - {cause}
+    )  # if it comes back, it pauses the run again
     resume_run(ctx, f"Resumed: {why}")
 
 
@@ -74,7 +78,7 @@ def _is_gone(ctx: StepContext, cause: PauseReason) -> bool:
         has_leaders = all(snapshot.find_leader(ensemble) is not None for ensemble in ctx.state.ensembles)
         return has_leaders and election_budget.find_excess_elections(ctx) is None
     if cause.code == _UPDATE_CODE:
-        return cause.subject not in ctx.state.surroundings.updates
+        return cause.subject not in ctx.state.observed.surroundings.updates
     return cause not in _list_disruptions(ctx) and (cause.code != "cordon" or snapshot.nodes.is_fresh(ctx.now))
 
 
@@ -97,12 +101,12 @@ def pause_for_disruption(ctx: StepContext) -> bool:
 
 
 def _list_updates(ctx: StepContext) -> list[PauseReason]:
-    names = sorted(ctx.state.surroundings.updates)
+    names = sorted(ctx.state.observed.surroundings.updates)
     return [PauseReason(_UPDATE_CODE, name, UnplannedEvent(UnplannedKind.UPDATE, name).describe()) for name in names]
 
 
 def _list_disruptions(ctx: StepContext) -> list[PauseReason]:
-    node, evicted = ctx.run.node, ctx.state.evicted
+    node, evicted = ctx.run.node, ctx.state.drain.evicted
     is_drained = node is not None and node.step is not NodeStep.CORDON and not _is_change_ahead(ctx)
     drained = ctx.node.name if is_drained else ""
     disruptions = [r for e in ctx.state.ensembles for r in find_foreign_disruptions(ctx.snapshot, e, evicted, drained)]
@@ -112,7 +116,7 @@ def _list_disruptions(ctx: StepContext) -> list[PauseReason]:
 def _is_change_ahead(ctx: StepContext) -> bool:
     """Return whether the current node has yet to be cordoned, or has a pod left to evict."""
     node = ctx.node
-    has_pods = not ctx.state.pods_listed or any(pod.step.awaits_eviction for pod in node.pods)
+    has_pods = not ctx.state.drain.pods_listed or any(pod.step.awaits_eviction for pod in node.pods)
     return node.step.is_untouched or (node.step is NodeStep.DRAIN and has_pods)
 
 
@@ -125,10 +129,11 @@ def _has_waiting_member(ctx: StepContext) -> bool:
 def on_foreign_uncordon(ctx: StepContext, text: str) -> None:
     """Start the current node over. Pause first, unless it was already without the run's cordon at the resume."""
     name = ctx.node.name
-    ctx.update(intent=None, pods_listed=False)
+    ctx.update(intent=None)
+    ctx.update_drain(pods_listed=False)
     ctx.enter_node_step(NodeStep.ACQUIRE)
-    if ctx.state.accepted_uncordon == name:
+    if ctx.state.cordon.accepted_uncordon == name:
         ctx.note("not-drained", f"{name} is no longer cordoned. Cordoning and draining it again")
     else:
         pause_run(ctx, PauseReason(FOREIGN_UNCORDON_CODE, name, text), "Resume to cordon and drain it again")
-    ctx.update(accepted_uncordon="")
+    ctx.update_cordon(accepted_uncordon="")

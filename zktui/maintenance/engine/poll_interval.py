@@ -58,7 +58,7 @@ def _iter_delays(ctx: StepContext) -> Iterator[float]:
 
 def _iter_member_delays(ctx: StepContext, pod: PodRun) -> Iterator[float]:
     """Yield the delay that one member of the current node calls for, if it is moving."""
-    period = ctx.state.stable_periods.get(pod.successor.uid) if pod.successor is not None else None
+    period = ctx.state.observed.stable_periods.get(pod.successor.uid) if pod.successor is not None else None
     ensemble = ctx.state.get_ensemble(pod.ensemble)
     awaits_scheduling = pod.step is PodStep.UNSCHEDULABLE and ctx.node.step is NodeStep.REJOIN
     if pod.step not in _MOVING_STEPS and not awaits_scheduling:

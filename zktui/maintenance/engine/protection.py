@@ -35,7 +35,7 @@ def _is_needed(ctx: StepContext, node: NodeRun) -> bool:
 
 def find_change(ctx: StepContext) -> tuple[AnnotateNode, PauseReason] | None:
     """Return the next change of a node's protection, and the mark that keeps it from being tried twice."""
-    return next(((c, mark) for c, mark in _iter_changes(ctx) if mark not in ctx.state.reported_reasons), None)
+    return next(((c, mark) for c, mark in _iter_changes(ctx) if mark not in ctx.state.pause.reported_reasons), None)
 
 
 def _iter_changes(ctx: StepContext) -> Iterator[tuple[AnnotateNode, PauseReason]]:

@@ -27,11 +27,11 @@ JOURNAL_POLL_INTERVAL = 2.0
 def track_quorum(ctx: StepContext, election_causes: Mapping[EnsembleKey, str]) -> None:
     """Fold the latest snapshot into the run, and journal any change with the update that stopped the leader, if any."""
     configs = {e.key: config for e in ctx.state.ensembles if (config := ctx.snapshot.get_config(e)) is not None}
-    ctx.update(configs={**ctx.state.configs, **configs})
+    ctx.update_observed(configs={**ctx.state.observed.configs, **configs})
     quorums = [(ensemble, _evaluate_quorum(ctx, ensemble)) for ensemble in ctx.state.ensembles]
     for ensemble, quorum in quorums:
         _record_quorum(ctx, ensemble, quorum, election_causes[ensemble.key])
-    ctx.update(conditions=tuple(_assess_ensemble(ctx, ensemble, quorum) for ensemble, quorum in quorums))
+    ctx.update_observed(conditions=tuple(_assess_ensemble(ctx, ensemble, quorum) for ensemble, quorum in quorums))
     degraded = any(_has_member_down(ctx, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
     since = ctx.run.degraded_since if ctx.run.degraded_since is not None else ctx.now
     ctx.update_run(spare=_compute_spare([quorum for _, quorum in quorums]), degraded_since=since if degraded else None)
@@ -40,7 +40,7 @@ def track_quorum(ctx: StepContext, election_causes: Mapping[EnsembleKey, str]) -
 def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
     """Evaluate the quorum with the last known configuration, which is read only for snapshots that decide something."""
     ensemble_pods = ctx.snapshot.pods.get(ensemble.key)
-    config = ctx.state.configs.get(ensemble.key)
+    config = ctx.state.observed.configs.get(ensemble.key)
     if ensemble_pods is None or ensemble_pods.value is None:
         voters = len(config.voters) if config is not None else 0
         reason = ensemble_pods.reason if ensemble_pods is not None else "not read"
@@ -79,7 +79,7 @@ def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus)
     down = sorted((names.keys() | at_start if ensemble.is_statefulset else names.keys()) - up)
     if down and quorum.health is not QuorumHealth.UNKNOWN and not quorum.is_fully_serving:
         description += f"; not up: {summarize_names(name.partition('/')[2] for name in down)}"
-    config = ctx.state.configs.get(ensemble.key)
+    config = ctx.state.observed.configs.get(ensemble.key)
     is_spread = len({pod.node for pod in pods}) == len(pods)
     return EnsembleCondition(
         ctx.qualify_name(ensemble.namespace, ensemble.name),
@@ -92,16 +92,16 @@ def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus)
 
 def _update_start_state(ctx: StepContext, ensemble: Ensemble, up: set[str]) -> frozenset[str]:
     """Return the members that were up at the start. Until the first change, a slow first poll is corrected."""
-    known = ctx.state.up_at_start.get(ensemble.key)
-    is_untouched = ctx.state.part == 1 and all(node.step.is_untouched for node in ctx.run.nodes)
+    known = ctx.state.observed.up_at_start.get(ensemble.key)
+    is_untouched = ctx.state.start.part == 1 and all(node.step.is_untouched for node in ctx.run.nodes)
     if known is None or (is_untouched and len(up) > len(known)):
         known = frozenset(up)
-        ctx.update(up_at_start={**ctx.state.up_at_start, ensemble.key: known})
+        ctx.update_observed(up_at_start={**ctx.state.observed.up_at_start, ensemble.key: known})
     return known
 
 
 def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, update: str) -> None:
-    old = ctx.state.quorum_observations.get(ensemble.key)
+    old = ctx.state.observed.quorums.get(ensemble.key)
     poll_window = (ctx.snapshot.at, ctx.now)
     # A run acts on timeouts as on a loss, which is the safe side. Its report tells them apart by `late`.
     health = QuorumHealth.NO_QUORUM if quorum.late else quorum.health
@@ -115,9 +115,9 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
             )
         else:
             new = replace(new, journaled_at=old.journaled_at)
-        ctx.update(quorum_observations={**ctx.state.quorum_observations, ensemble.key: new})
+        ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})
         return
-    ctx.update(quorum_observations={**ctx.state.quorum_observations, ensemble.key: new})
+    ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})
     data: dict[str, JsonValue] = {
         "ensemble": f"{ensemble.namespace}/{ensemble.name}",
         "health": new.health,

@@ -74,9 +74,9 @@ class RunRecorder:
 
     def on_transition(self, before: MachineState, after: MachineState) -> None:
         """Write the Events for a state transition in the background."""
-        self._resumed = after.part > 1
+        self._resumed = after.start.part > 1
         self._last_poll = max(
-            (observation.poll_window for observation in after.quorum_observations.values()), default=None
+            (observation.poll_window for observation in after.observed.quorums.values()), default=None
         )
         if self._event_recorder is None:
             return

@@ -50,7 +50,7 @@ def needs_quorum(action: Action | None) -> bool:
 
 def has_pending_remediation(state: MachineState) -> bool:
     """Return whether an action was requested or is partly done."""
-    return state.requested_action is not None or bool(state.pending_remediations)
+    return state.requests.action is not None or bool(state.requests.remediations)
 
 
 async def send_remediation(cluster: KubeClient, change: Remediation) -> Reply[object]:
@@ -75,7 +75,7 @@ def request_remediation(ctx: StepContext, command: RunCommand) -> None:
         ctx.update_run(message=f'Nothing was changed. Type "{action.confirmation}" to confirm')
     else:
         ctx.record(JournalKind.REMEDIATE, f"Requested by {ctx.user}: {action.text}")
-        ctx.update(requested_action=(action, command.confirmation))
+        ctx.update_requests(action=(action, command.confirmation))
 
 
 def _find_automatic_untaint(ctx: StepContext) -> Action | None:
@@ -100,11 +100,11 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
     A snapshot that was in flight during the request may lack the necessary data, so the action waits for the next one.
     """
     if not has_pending_remediation(ctx.state) and (untaint := _find_automatic_untaint(ctx)) is not None:
-        ctx.update(requested_action=(untaint, untaint.confirmation))
+        ctx.update_requests(action=(untaint, untaint.confirmation))
     scope = ctx.state.scope
-    if ctx.state.requested_action is not None and has_leases and scope is not None and scope.for_gates:
-        action, confirmation = ctx.state.requested_action
-        ctx.update(requested_action=None)
+    if ctx.state.requests.action is not None and has_leases and scope is not None and scope.for_gates:
+        action, confirmation = ctx.state.requests.action
+        ctx.update_requests(action=None)
         try:
             changes = plan_remediation(
                 action, confirmation, ctx.snapshot, ctx.state.ensembles, ctx.now, ctx.state.holder
@@ -115,12 +115,12 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
             ctx.record(JournalKind.REMEDIATE, f"Nothing was changed: {error}", data={"code": error.code})
             ctx.set_message(f"Nothing was changed: {error}")
             return False
-        ctx.update(pending_remediations=changes)
-    if not ctx.state.pending_remediations or not has_leases:
+        ctx.update_requests(remediations=changes)
+    if not ctx.state.requests.remediations or not has_leases:
         return False
-    change, *rest = ctx.state.pending_remediations
+    change, *rest = ctx.state.requests.remediations
     if lease_renewal.announce_intent(ctx, "act", describe_remediation(change)):
-        ctx.update(pending_remediations=tuple(rest))
+        ctx.update_requests(remediations=tuple(rest))
         if isinstance(change, TaintNode):
             # Keep this run's own taint from being reported as a foreign disruption.
             ctx.mark_reported(build_taint_reason(change.node.name, change.taint.key))
@@ -138,9 +138,9 @@ def _require_open_gates(ctx: StepContext, action: Action) -> None:
         "",
         ctx.run.plan.options,
         state.holder,
-        state.leases,
-        stable_since={uid: period.since for uid, period in state.stable_periods.items()},
-        evicted=state.evicted,
+        state.leases.held,
+        stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()},
+        evicted=state.drain.evicted,
     )
     for gate in evaluate_shared_gates(ctx.snapshot, request, pod, ctx.now):
         if not gate.is_open:
@@ -154,7 +154,7 @@ def on_reply(ctx: StepContext, change: Remediation, reply: Reply[object]) -> Non
     result, succeeded = interpret_reply(change, reply)
     ctx.record(JournalKind.REPLY, result)
     if not succeeded:
-        ctx.update(pending_remediations=())
+        ctx.update_requests(remediations=())
         ctx.set_message(result)
 
 

@@ -54,7 +54,7 @@ class RunSessions:
         earlier = {count.ensemble: count for count in collect_session_counts(earlier_events)}
         for ensemble in state.ensembles:
             name = f"{ensemble.namespace}/{ensemble.name}"
-            so_far = earlier.get(name, SessionCount(name)) if state.part > 1 else None
+            so_far = earlier.get(name, SessionCount(name)) if state.start.part > 1 else None
             counter = SessionCounter(
                 members, clock, logs, ensemble, earlier=so_far, count_own_znodes=self._count_znodes
             )
@@ -66,8 +66,8 @@ class RunSessions:
             self._counters.append(counter)
 
     def update(self, snapshot: ClusterSnapshot, state: MachineState) -> None:
-        for counter in () if state.abandoning else self._counters:
-            counter.update(snapshot, state.evicted)
+        for counter in () if state.start.abandoning else self._counters:
+            counter.update(snapshot, state.drain.evicted)
 
     def start_reads(self) -> None:
         for counter in self._counters:

@@ -201,7 +201,7 @@ class Engine:
 
     def continue_without_terminal(self) -> None:
         """Declare that no user can resume the run, so that a pause ends with its cause or at --timeout."""
-        self._state = replace(self._state, has_terminal=False)
+        self._state = replace(self._state, pause=replace(self._state.pause, has_terminal=False))
 
     def send_command(self, command: RunCommand) -> None:
         """Apply a command and update `run` before returning. If it is rejected, `run.message` gives the reason."""

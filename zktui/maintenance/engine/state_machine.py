@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
+from msgspec.structs import replace
+
 from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
@@ -92,8 +94,8 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
         case SnapshotInput(snapshot):
             previous = ctx.state.snapshot
             ctx.update(pending_effect=None, snapshot=snapshot, scope=_get_requested_scope(ctx.state.pending_effect))
-            if not ctx.state.start_timestamp and ctx.run.started_at is not None:
-                ctx.update(start_timestamp=ctx.state.to_timestamp(ctx.run.started_at))
+            if not ctx.state.start.timestamp and ctx.run.started_at is not None:
+                ctx.update(start=replace(ctx.state.start, timestamp=ctx.state.to_timestamp(ctx.run.started_at)))
             check_data(ctx)
             track_baseline(ctx, previous)
             track_health(ctx)
@@ -124,8 +126,10 @@ def _start(ctx: StepContext) -> None:
     run = ctx.run
     started = run.started_at if run.started_at is not None else ctx.now
     ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="Reading the cluster state")
-    if ctx.state.resume_message:
-        ctx.record(JournalKind.NOTE, ctx.state.resume_message, data={"resumes": run.id, "part": ctx.state.part})
+    if ctx.state.start.resume_message:
+        ctx.record(
+            JournalKind.NOTE, ctx.state.start.resume_message, data={"resumes": run.id, "part": ctx.state.start.part}
+        )
         for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
             ctx.record(JournalKind.NOTE, f"{ctx.name_pod(pod.pod)}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
     names = summarize_names(node.name for node in run.nodes)
@@ -193,15 +197,15 @@ def _is_holding(ctx: StepContext) -> bool:
 def _build_scope(ctx: StepContext) -> SnapshotScope:
     """Return the scope of the next snapshot, based on the run's current step."""
     state, node = ctx.state, ctx.run.node
-    lacks_lease = any(namespace not in state.leases for namespace in state.namespaces)
+    lacks_lease = any(namespace not in state.leases.held for namespace in state.namespaces)
     other_namespaces = (
         frozenset(p.pod.namespace for p in node.pods if not p.member) if node is not None else frozenset[str]()
     )
     needs_pod_list = node is not None and (
-        node.step.is_untouched or (node.step is NodeStep.DRAIN and not state.pods_listed)
+        node.step.is_untouched or (node.step is NodeStep.DRAIN and not state.drain.pods_listed)
     )
     remediating = remediate.has_pending_remediation(state)
-    action = state.requested_action[0] if state.requested_action is not None else None
+    action = state.requests.action[0] if state.requests.action is not None else None
     # A held node's member waits only for the uncordon. Skip the configuration query, which takes seconds without a
     # quorum and would delay the uncordon.
     stuck = (
@@ -212,7 +216,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
     starting = exec_steps.is_start_due(state) and ctx.run.check_wait is None
     # The command must be able to start during an accepted outage, in which that query would outdate all other evidence.
     in_outage = starting and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles)
-    names = (node.name if node is not None else "", state.extra_uncordon, *until.list_successor_nodes(state))
+    names = (node.name if node is not None else "", state.requests.extra_uncordon, *until.list_successor_nodes(state))
     uncached = lacks_lease or remediating or starting or evict.is_eviction_imminent(ctx)
     scope = SnapshotScope(
         state.ensembles,
@@ -221,15 +225,15 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         or remediating
         or stuck
         or starting
-        or state.pause_cause is not None
+        or state.pause.cause is not None
         or (node is not None and _has_gate_ahead(state, node)),
         uncached=uncached,
         preferred_nodes=_list_preferred_nodes(state, node),
         configs=remediate.needs_quorum(action) if remediating else not in_outage,
         for_drain_filters=needs_pod_list or starting,
         namespaces=other_namespaces if node is not None and node.step is NodeStep.DRAIN else frozenset(),
-        leaders=frozenset(leader.uid for leader in state.leaders.values()),
-        caught_up=frozenset(state.stable_periods),
+        leaders=frozenset(leader.uid for leader in state.observed.leaders.values()),
+        caught_up=frozenset(state.observed.stable_periods),
         sync_uids=list_unproven_successors(ctx) if state.snapshot is not None else frozenset(),
         count_znodes=node is not None and any(pod.watermark is not None for pod in node.pods),
         node_lease=find_node_to_watch(state),
@@ -255,7 +259,7 @@ def _has_gate_ahead(state: MachineState, node: NodeRun) -> bool:
     """
     if node.step is NodeStep.DRAIN:
         has_pending = any(pod.step.awaits_eviction or pod.step is PodStep.EVICT for pod in node.pods)
-        return not state.pods_listed or (has_pending and not unknown_servers.has_pending_servers(state))
+        return not state.drain.pods_listed or (has_pending and not unknown_servers.has_pending_servers(state))
     return node.step in (NodeStep.PENDING, NodeStep.ACQUIRE, NodeStep.CORDON)
 
 
@@ -275,13 +279,13 @@ def _on_snapshot(ctx: StepContext) -> None:
 
 def _advance(ctx: StepContext, *, has_leases: bool) -> None:
     """Pause for foreign disruptions, or else advance the current node."""
-    if ctx.state.abandoning:
+    if ctx.state.start.abandoning:
         if has_leases:
             exec_steps.stop_command(ctx)
             reason = "Abandoned" if ctx.run.stopping_command else "Run discarded without further changes"
             close_run(ctx, RunStatus.ABORTED, reason)
         return
-    if ctx.state.resume_message and not ctx.state.acquired_namespaces:
+    if ctx.state.start.resume_message and not ctx.state.leases.acquired:
         return  # another process that resumes the run at the same time may acquire the Lease first
     if ctx.run.status is RunStatus.PAUSED:
         advance_pause(ctx)
@@ -319,7 +323,7 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
     state, run = ctx.state, ctx.run
     if not _can_continue(ctx) or not isinstance(event.reply, Success) or exec_steps.is_start_due(state):
         return
-    if state.extra_uncordon:
+    if state.requests.extra_uncordon:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
             _uncordon_extra_node(ctx, has_leases=True)
         return
@@ -345,12 +349,17 @@ def _can_continue(ctx: StepContext) -> bool:
         or run.aborting
         or run.status is not RunStatus.RUNNING
     )
-    has_request = state.pending_remediations or state.requested_action is not None or state.skipping or state.abandoning
+    has_request = (
+        state.requests.remediations
+        or state.requests.action is not None
+        or state.requests.skipping
+        or state.start.abandoning
+    )
     return not (busy or has_request)
 
 
 def _holds_all_leases(ctx: StepContext) -> bool:
-    return all(namespace in ctx.state.renewed_at for namespace in ctx.state.namespaces)
+    return all(namespace in ctx.state.leases.renewed_at for namespace in ctx.state.namespaces)
 
 
 def _uncordon_now(ctx: StepContext) -> None:
@@ -368,15 +377,15 @@ def _uncordon_now(ctx: StepContext) -> None:
 
 def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
     """Uncordon the other node that the user named. Return True while that is in progress."""
-    name = ctx.state.extra_uncordon
+    name = ctx.state.requests.extra_uncordon
     node = find_node(ctx.snapshot, name) if name else None
     if node is None or not has_leases:
         return False
-    is_allowed = ctx.state.extra_uncordon_confirmed or get_cordon_run_id(node) == ctx.run.id
+    is_allowed = ctx.state.requests.extra_uncordon_confirmed or get_cordon_run_id(node) == ctx.run.id
     if node.unschedulable and not is_allowed:
         ctx.note("cordon-kept", f"{name} stays cordoned: its cordon is now someone else's")
     if not node.unschedulable or not is_allowed:
-        ctx.update(extra_uncordon="")
+        ctx.update_requests(extra_uncordon="")
         return False
     if lease_renewal.announce_intent(ctx, "uncordon", name):
         change = CordonNode(node, False, build_uncordon_annotations(node))

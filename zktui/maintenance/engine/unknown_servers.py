@@ -130,9 +130,9 @@ def _track_sibling_periods(ctx: StepContext) -> None:
             continue
         ready = {pod.uid for pod in pods.value if pod.ready and not pod.is_terminating}
         for uid in ready | (siblings - {pod.uid for pod in pods.value}):
-            since, last = ctx.state.sibling_periods.get(uid, (pods.at, pods.at))
+            since, last = ctx.state.drain.sibling_periods.get(uid, (pods.at, pods.at))
             periods[uid] = (since if pods.at - last <= MAX_SNAPSHOT_GAP else pods.at, pods.at)
-    ctx.update(sibling_periods=periods)
+    ctx.update_drain(sibling_periods=periods)
 
 
 def _update_tracker(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> ReplacementTracker:
@@ -152,7 +152,7 @@ def _update_tracker(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
 
 
 def _get_time_since_deletion(ctx: StepContext, uid: str) -> float:
-    since, _ = ctx.state.sibling_periods.get(uid, (ctx.now, ctx.now))
+    since, _ = ctx.state.drain.sibling_periods.get(uid, (ctx.now, ctx.now))
     return ctx.now - since
 
 
@@ -222,7 +222,7 @@ def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker,
         return "" if report.is_serving(ctx.now) else f"Ready but {describe_mode(report, ctx.now)}"
     if tracker.responds:
         return f"Ready but not responding to srvr{f': {report.error}' if report is not None else ' yet'}"
-    since, _ = ctx.state.sibling_periods.get(pod.uid, (ctx.now, ctx.now))
+    since, _ = ctx.state.drain.sibling_periods.get(pod.uid, (ctx.now, ctx.now))
     ready_for = ctx.now - since
     if ready_for >= min_ready:
         return ""
@@ -307,7 +307,7 @@ def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
 def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, permanent: bool = False) -> Gate:
     name = GateName.SETTLED
     since = next((gate.closed_since for gate in pod.gates if gate.name is name), None)
-    overridden = (pod.pod.uid, name) in ctx.state.overrides
+    overridden = (pod.pod.uid, name) in ctx.state.drain.overrides
     status = GateStatus.BLOCKED if permanent else GateStatus.WAITING
     action = Action(ActionKind.OVERRIDE, pod.pod.name, f"evict {pod.pod.name} anyway")
     offered = permanent or blocker.step is PodStep.REJOINED  # it was serving again, and may not recover a second time

@@ -24,9 +24,9 @@ PLANNED_ELECTION_SECONDS = 20.0
 
 def track_updates(ctx: StepContext) -> None:
     """Track the rolling updates of the ensembles. One that runs before the Lease is held may be zktui's own."""
-    if not ctx.state.acquired_namespaces:
+    if not ctx.state.leases.acquired:
         return
-    seen = ctx.state.surroundings
+    seen = ctx.state.observed.surroundings
     updates, outdated = set(seen.updates), dict(seen.outdated)
     for ensemble in ctx.state.ensembles:
         for group in ensemble.parts:
@@ -44,16 +44,16 @@ def track_updates(ctx: StepContext) -> None:
                 }
             updates.add(name)
             outdated.update((pod.uid, name) for pod in pods)
-    ctx.update(surroundings=replace(seen, updates=frozenset(updates), outdated=outdated))
+    ctx.update_observed(surroundings=replace(seen, updates=frozenset(updates), outdated=outdated))
 
 
 def find_election_cause(ctx: StepContext, ensemble: Ensemble) -> str:
     """Return the workload whose rolling update has stopped the ensemble's last known leader, or "" if none has."""
-    leader = ctx.state.leaders.get(ensemble.key)
-    if leader is None or leader.uid in ctx.state.evicted:
+    leader = ctx.state.observed.leaders.get(ensemble.key)
+    if leader is None or leader.uid in ctx.state.drain.evicted:
         return ""
     is_running = any(p.uid == leader.uid and not p.is_terminating for p in ctx.snapshot.get_member_pods(ensemble))
-    return "" if is_running else ctx.state.surroundings.outdated.get(leader.uid, "")
+    return "" if is_running else ctx.state.observed.surroundings.outdated.get(leader.uid, "")
 
 
 def track_unplanned(ctx: StepContext) -> None:
@@ -70,16 +70,16 @@ def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
     if observation is None or observation.value is None:
         return
     pods = {pod.uid: pod for pod in ctx.snapshot.get_member_pods(ensemble)}
-    watched = dict(ctx.state.surroundings.members)
-    for uid, member in ctx.state.surroundings.members.items():
+    watched = dict(ctx.state.observed.surroundings.members)
+    for uid, member in ctx.state.observed.surroundings.members.items():
         if member.ensemble != ensemble.key:
             continue
         del watched[uid]
-        if uid in ctx.state.evicted:
+        if uid in ctx.state.drain.evicted:
             continue
         pod = pods.get(uid)
         if pod is None or pod.is_terminating:
-            update = ctx.state.surroundings.outdated.get(uid, "")
+            update = ctx.state.observed.surroundings.outdated.get(uid, "")
             kind = UnplannedKind.UPDATE if update else UnplannedKind.MEMBER_DOWN
             text = f"The rolling update of {update} restarts {member.name}" if update else ""
             _report(ctx, UnplannedEvent(kind, update, (member.name,)), text)
@@ -91,7 +91,7 @@ def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
         if not pod.is_terminating and uid in ctx.snapshot.reports and ctx.snapshot.reports[uid].has_serving_role:
             name = ctx.name_pod(pod)
             watched[uid] = WatchedMember(name, ensemble.key, _get_start_time(ensemble, pod))
-    ctx.update(surroundings=replace(ctx.state.surroundings, members=watched))
+    ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, members=watched))
 
 
 def _get_start_time(ensemble: Ensemble, pod: Pod) -> float | None:
@@ -104,7 +104,7 @@ def _follow_member(ctx: StepContext, ensemble: Ensemble, member: WatchedMember, 
         return None
     report = ctx.snapshot.reports.get(pod.uid)
     mode = report.mode if report is not None else ServerMode.UNKNOWN
-    has_quorum = ctx.state.quorum_observations[ensemble.key].health == QuorumHealth.QUORUM
+    has_quorum = ctx.state.observed.quorums[ensemble.key].health == QuorumHealth.QUORUM
     is_left_out = has_quorum and mode in (ServerMode.LOOKING, ServerMode.READ_ONLY)
     if mode is not ServerMode.UNREACHABLE and not is_left_out:
         return replace(member, down_since=None)
@@ -113,7 +113,7 @@ def _follow_member(ctx: StepContext, ensemble: Ensemble, member: WatchedMember, 
 
 
 def _track_outage(ctx: StepContext, ensemble: Ensemble) -> None:
-    observation, outages = ctx.state.quorum_observations[ensemble.key], dict(ctx.state.surroundings.outages)
+    observation, outages = ctx.state.observed.quorums[ensemble.key], dict(ctx.state.observed.surroundings.outages)
     if observation.health == QuorumHealth.QUORUM:
         outages.pop(ensemble.key, None)
     elif observation.health == QuorumHealth.NO_QUORUM:
@@ -128,23 +128,23 @@ def _track_outage(ctx: StepContext, ensemble: Ensemble) -> None:
         outages[ensemble.key] = outage
     elif (outage := outages.get(ensemble.key)) is not None:  # time in an unknown state is not counted
         outages[ensemble.key] = OpenOutage(ctx.now, ctx.now if outage.counted_until is not None else None)
-    ctx.update(surroundings=replace(ctx.state.surroundings, outages=outages))
+    ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, outages=outages))
 
 
 def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -> bool:
     """Return whether the user accepted the outage, slow polls may feign it, or it is the run's own election."""
     if any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes):
         return True
-    if ctx.state.quorum_observations[ensemble.key].late and seconds < TIMEOUT_OUTAGE_SECONDS:
+    if ctx.state.observed.quorums[ensemble.key].late and seconds < TIMEOUT_OUTAGE_SECONDS:
         return True
-    leader = ctx.state.leaders.get(ensemble.key)  # unknown if the run was resumed during the election
-    evicted_leader = leader.uid in ctx.state.evicted if leader is not None else ctx.run.degraded_since is not None
+    leader = ctx.state.observed.leaders.get(ensemble.key)  # unknown if the run was resumed during the election
+    evicted_leader = leader.uid in ctx.state.drain.evicted if leader is not None else ctx.run.degraded_since is not None
     return evicted_leader and seconds < PLANNED_ELECTION_SECONDS
 
 
 def _track_reboots(ctx: StepContext) -> None:
     targets = (observation.value for observation in ctx.snapshot.target_nodes.values() if observation.value is not None)
-    current, boot_ids = ctx.run.node, dict(ctx.state.surroundings.boot_ids)
+    current, boot_ids = ctx.run.node, dict(ctx.state.observed.surroundings.boot_ids)
     expected = current.uid if current is not None and current.step in TRACKED_STEPS else ""
     rebooted: list[str] = []
     for node in (*(ctx.snapshot.nodes.value or ()), *targets):
@@ -152,7 +152,7 @@ def _track_reboots(ctx: StepContext) -> None:
         if node.info.boot_id and node.info.boot_id not in known:
             boot_ids[node.uid] = known | {node.info.boot_id}
             rebooted += [node.name] if known and node.uid != expected else []
-    ctx.update(surroundings=replace(ctx.state.surroundings, boot_ids=boot_ids))
+    ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, boot_ids=boot_ids))
     if rebooted:
         _report(ctx, UnplannedEvent(UnplannedKind.REBOOT, names=tuple(rebooted)))
 

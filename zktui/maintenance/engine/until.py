@@ -41,13 +41,13 @@ def find_unmet_reason(ctx: StepContext, work: NodeWork) -> str:
 def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
     name, node = ctx.node.name, find_node(ctx.snapshot, ctx.node.name)
     if node is None or not has_taken_effect(ctx, work):
-        ctx.update(reboot_seen=None)
+        ctx.update_hold(reboot_seen=None)
         return f"Waiting for {name} to reboot: its boot ID has not changed"
     # The old kubelet renews its Lease while it shuts down, so only renewals after the new boot ID count.
-    seen = ctx.state.reboot_seen
+    seen = ctx.state.hold.reboot_seen
     if seen is None or seen[0] != node.info.boot_id:
         seen = (node.info.boot_id, ctx.now)
-        ctx.update(reboot_seen=seen)
+        ctx.update_hold(reboot_seen=seen)
     renewals = count_renewals_since(ctx, seen[1])
     if node.ready is not True:
         return f"{name} has rebooted. Waiting for it to become Ready"
@@ -56,7 +56,7 @@ def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
 
 def classify_wait(ctx: StepContext, work: NodeWork, since_command: float) -> WaitKind:
     """Judge the wait for an unmet --until. `since_command` is the number of seconds since the command ended."""
-    health, seen = ctx.node.health, ctx.state.reboot_seen
+    health, seen = ctx.node.health, ctx.state.hold.reboot_seen
     if ctx.run.plan.options.until is not Until.REBOOTED or health is None or health.read_error or not health.ready:
         return WaitKind.ORDINARY
     if has_taken_effect(ctx, work):

@@ -66,7 +66,7 @@ def _list_evictable(ctx: StepContext, pods: Iterable[Pod]) -> list[tuple[Pod, Po
 
 def _split_replacements(ctx: StepContext, pods: Iterable[Pod]) -> tuple[tuple[Pod, ...], tuple[Pod, ...]]:
     """Return the pods that must go, and those that tolerate the cordon and each replace one evicted pod."""
-    evicted = [p for p in ctx.node.pods if not p.member and p.step.is_deleted and p.pod.uid in ctx.state.evicted]
+    evicted = [p for p in ctx.node.pods if not p.member and p.step.is_deleted and p.pod.uid in ctx.state.drain.evicted]
     others: list[Pod] = []
     replacements: list[Pod] = []
     for pod in pods:
@@ -86,7 +86,7 @@ def is_outage_accepted(node: NodeRun, ensemble: Ensemble) -> bool:
 
 def _check_quorums(ctx: StepContext) -> str:
     for ensemble in ctx.state.ensembles:
-        observation = ctx.state.quorum_observations.get(ensemble.key)
+        observation = ctx.state.observed.quorums.get(ensemble.key)
         health = observation.health if observation is not None and not observation.late else QuorumHealth.UNKNOWN
         if health != QuorumHealth.QUORUM and not is_outage_accepted(ctx.node, ensemble):
             is_lost = health == QuorumHealth.NO_QUORUM

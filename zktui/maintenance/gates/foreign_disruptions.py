@@ -84,17 +84,17 @@ def track_foreign_cordons(ctx: StepContext) -> None:
     nodes = ctx.snapshot.nodes
     if not nodes.is_fresh(ctx.now) or ctx.state.closing is not None:
         return
-    own_cordons = {n.name for n in ctx.run.nodes if n.cordoned_by_us} | ctx.state.unconfirmed_cordons
+    own_cordons = {n.name for n in ctx.run.nodes if n.cordoned_by_us} | ctx.state.cordon.unconfirmed
     cordoned = frozenset(n.name for n in nodes.value or () if n.unschedulable and n.name not in own_cordons)
-    initial = ctx.state.initial_cordons
+    initial = ctx.state.cordon.initial
     if initial is None:
-        ctx.update(initial_cordons=cordoned)
+        ctx.update_cordon(initial=cordoned)
         return
     foreign = cordoned - initial
-    for name in sorted(foreign - ctx.state.foreign_cordons):
+    for name in sorted(foreign - ctx.state.cordon.foreign):
         ctx.note("foreign-cordon", _build_cordon_reason(name).text)
     # A node that was uncordoned and then cordoned again counts as a new cordon.
-    ctx.update(foreign_cordons=foreign, initial_cordons=initial & cordoned)
+    ctx.update_cordon(foreign=foreign, initial=initial & cordoned)
 
 
 def _record_notices(ctx: StepContext) -> None:
@@ -114,4 +114,4 @@ def find_foreign_drains(ctx: StepContext) -> tuple[PauseReason, ...]:
     drained_steps = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
     undrained = {n.name for n in ctx.run.nodes[ctx.run.current :] if n.step not in drained_steps}
     member_nodes = {pod.node for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e)}
-    return tuple(_build_cordon_reason(name) for name in sorted(ctx.state.foreign_cordons & (undrained | member_nodes)))
+    return tuple(_build_cordon_reason(name) for name in sorted(ctx.state.cordon.foreign & (undrained | member_nodes)))

@@ -33,7 +33,15 @@ from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.past_evictions import PastEviction
-from zktui.maintenance.state.run_state import MachineState
+from zktui.maintenance.state.run_state import (
+    CordonState,
+    DrainState,
+    LeaseState,
+    MachineState,
+    ObservedState,
+    StartState,
+    UserRequests,
+)
 from zktui.util.text import format_duration, join_names
 
 IN_DOUBT_TIMEOUT = 60.0
@@ -89,24 +97,23 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
     }
     if inputs.snapshot.nodes.value is not None:
         unconfirmed -= {n.name for n in nodes if n.cordoned_by_us}  # just read with the run's id on them
+    message = inputs.message or f"Run {record.run_id} resumed"
     return MachineState(
         run,
         inputs.ensembles,
         inputs.holder,
-        evicted=frozenset(evicted | _get_intended_eviction(record, inputs)),
-        overrides=record.overrides,
-        start_timestamp=record.started,
-        part=record.part + 1,
-        resume_message=inputs.message or f"Run {record.run_id} resumed",
-        takeover_versions=inputs.takeover_versions,
-        abandoning=inputs.abandoning,
-        skipping=record.skipping,
-        unconfirmed_cordons=frozenset(unconfirmed),
-        cordon_ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
-        expected_records=inputs.expected_records,
-        accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
-        up_at_start=record.up_at_start,
-        pools=record.pools,
+        start=StartState(record.started, record.part + 1, message, abandoning=inputs.abandoning),
+        leases=LeaseState(takeover_versions=inputs.takeover_versions, expected_records=inputs.expected_records),
+        cordon=CordonState(
+            unconfirmed=frozenset(unconfirmed),
+            ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
+            accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
+        ),
+        drain=DrainState(
+            evicted=frozenset(evicted | _get_intended_eviction(record, inputs)), overrides=record.overrides
+        ),
+        requests=UserRequests(skipping=record.skipping),
+        observed=ObservedState(up_at_start=record.up_at_start, pools=record.pools),
     )
 
 

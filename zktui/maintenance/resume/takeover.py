@@ -216,7 +216,7 @@ class RunLoader:
             events=run.events,
             message=self._describe_takeover(record, abandoning=inputs.abandoning),
         )
-        return replace(restore_state(record, completed), part=part)
+        return restore_state(replace(record, part=part - 1), completed)
 
     def _describe_takeover(self, record: LeaseRecord, *, abandoning: bool) -> str:
         """Return the first message of the new journal."""

@@ -107,7 +107,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         "v": _choose_version(state),
         "run": run.id,
         "who": state.holder,
-        "started": round(state.start_timestamp, 1) if not comparable else 0,
+        "started": round(state.start.timestamp, 1) if not comparable else 0,
         "status": status.value,
         "at": run.current,
         "ensembles": [list(e.key) for e in state.ensembles],
@@ -119,16 +119,20 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     optional: dict[str, JsonValue] = {
         "crews": [*owner_groups] if any(owner_groups) else None,
         "work": work_record.work_options_to_json(run.plan.options) if has_work else None,
-        "checks": work_record.checks_to_json(run.plan.options, state.pools) if status is not RunStatus.DONE else None,
-        "sent": [*sorted(state.evicted & recorded_uids)],
-        "overrides": [[uid, gate.value] for uid, gate in sorted(state.overrides)],
+        "checks": work_record.checks_to_json(run.plan.options, state.observed.pools)
+        if status is not RunStatus.DONE
+        else None,
+        "sent": [*sorted(state.drain.evicted & recorded_uids)],
+        "overrides": [[uid, gate.value] for uid, gate in sorted(state.drain.overrides)],
         "doing": list(state.intent) if state.intent is not None else None,
-        "skipping": state.skipping,
+        "skipping": state.requests.skipping,
         "note": run.note,
-        "part": state.part if state.part > 1 else None,
+        "part": state.start.part if state.start.part > 1 else None,
         "message": run.message if not comparable else "",
-        "discarded": state.abandoning,
-        "up": [[*sorted(state.up_at_start.get(e.key, ()))] for e in state.ensembles] if state.up_at_start else None,
+        "discarded": state.start.abandoning,
+        "up": [[*sorted(state.observed.up_at_start.get(e.key, ()))] for e in state.ensembles]
+        if state.observed.up_at_start
+        else None,
         "unplanned": _encode_unplanned(run.unplanned, comparable=comparable),
     }
     document.update((key, value) for key, value in optional.items() if value)
@@ -150,7 +154,7 @@ def _choose_version(state: MachineState) -> int:
     if (state.closing or state.run.status) is RunStatus.DONE or not _is_unfinished(state):
         return RECORD_VERSION
     if any(_owes_check(node, has_work=options.has_work) for node in state.run.nodes) or (
-        state.pools is not None and not state.run.is_on_last_node
+        state.observed.pools is not None and not state.run.is_on_last_node
     ):
         return CHECKS_RECORD_VERSION
     return WORK_RECORD_VERSION if options.has_work else RECORD_VERSION
@@ -167,7 +171,9 @@ def _owes_check(node: NodeRun, *, has_work: bool) -> bool:
 
 def _is_unfinished(state: MachineState) -> bool:
     """Return whether the run can be resumed, and has not been ended for good by `zktui abort`."""
-    return not (state.closing or state.run.status).has_ended or (bool(state.run.cordoned) and not state.abandoning)
+    return not (state.closing or state.run.status).has_ended or (
+        bool(state.run.cordoned) and not state.start.abandoning
+    )
 
 
 def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
@@ -275,7 +281,7 @@ def find_plan_size_error(state: MachineState) -> str:
         has_baseline = node.name == fullest_node[0] and state.run.plan.options.node_checks
         worst_case.append(replace(run, baseline=_build_largest_baseline(node.others)) if has_baseline else run)
     evicted = frozenset(pod.pod.uid for node in worst_case for pod in node.pods)
-    worst_state = replace(state.with_nodes(tuple(worst_case)), evicted=evicted)
+    worst_state = replace(state.with_nodes(tuple(worst_case)), drain=replace(state.drain, evicted=evicted))
     return find_record_size_error(encode_record(worst_state), len(worst_case))
 
 

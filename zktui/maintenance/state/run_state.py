@@ -139,6 +139,145 @@ class Surroundings(Struct, frozen=True):
     outages: Mapping[EnsembleKey, OpenOutage] = {}
 
 
+class StartState(Struct, frozen=True):
+    """How this process began the run."""
+
+    timestamp: float = 0.0
+    """The run's start time in epoch seconds, or 0 before the first snapshot."""
+    part: int = 1
+    """The number of times that the run was started or resumed."""
+    resume_message: str = ""
+    """The first journal message of a resumed run, or "" for a new run."""
+    abandoning: bool = False
+    """Whether the run was resumed only to end it."""
+
+
+class LeaseState(Struct, frozen=True):
+    """The run's Leases, which `engine.lease_renewal` maintains. Each mapping is by namespace."""
+
+    held: Mapping[str, Lease] = {}
+    """The Leases that this run holds, as the server last returned them."""
+    renewed_at: Mapping[str, float] = {}
+    """The time at which the last renewal was requested."""
+    acquired: frozenset[str] = frozenset()
+    """The namespaces whose Lease this run has held at any time."""
+    unconfirmed: frozenset[str] = frozenset()
+    """The namespaces whose last Lease write did not succeed, so that only a read can show the holder."""
+    stored_record: str = ""
+    """The comparable form of the record in the Lease, or "" if that is unknown."""
+    pending_record: str = ""
+    """The comparable form of the record that is being written."""
+    retry_at: float = float("-inf")
+    """The earliest time for the next Lease write, after one was rejected or got no response."""
+    forbidden: Mapping[str, tuple[float, float]] = {}
+    """The times of the first and the last 403 since the last successful renewal."""
+    observations: Mapping[str, tuple[str, float]] = {}
+    """The resourceVersion of another holder's Lease and the time since which it has been unchanged."""
+    takeover_versions: Mapping[str, str] = {}
+    """The resourceVersion at which a Lease may be taken over because its holder is considered dead."""
+    expected_records: Mapping[str, str] = {}
+    """The record that the Lease held when the resume was prepared. Another one means another run."""
+    release_checks: int = 0
+    """The number of reads that a closing run has made to find Leases that still need releasing."""
+
+
+class CordonState(Struct, frozen=True):
+    """The state of the cordon and uncordon steps, and the cordons of others."""
+
+    attempts: int = 0
+    retry_at: float = float("-inf")
+    """The earliest time for the next cordon or uncordon, after one was rejected."""
+    unconfirmed: frozenset[str] = frozenset()
+    """The nodes whose cordon request got no response. The node's annotation shows whose cordon it is."""
+    ahead_done: frozenset[str] = frozenset()
+    """The nodes whose early cordon is resolved, because it was either made or not needed."""
+    initial: frozenset[str] | None = None
+    """The nodes that were already cordoned in the run's first snapshot, or None before that snapshot."""
+    foreign: frozenset[str] = frozenset()
+    """The nodes that others have cordoned since the first snapshot and that are still cordoned."""
+    accepted_uncordon: str = ""
+    """The current node, if it lacked the run's cordon at the resume. Resuming permits the run to cordon it again."""
+
+
+class DrainState(Struct, frozen=True):
+    """The state of the drain step."""
+
+    pods_listed: bool = False
+    """Whether the current node's pods have been listed and classified since its cordon."""
+    repeats: int = 0
+    """How often the current node was drained again without its command starting."""
+    evicted: frozenset[str] = frozenset()
+    """The UIDs of the pods whose eviction has been sent."""
+    overrides: frozenset[tuple[str, GateName]] = frozenset()
+    rejections: Mapping[str, tuple[str, str]] = {}
+    """By pod UID, the message of the last rejected eviction and the PDB's resourceVersion at that time."""
+    elections: int = 0
+    """The number of elections caused by this process's evictions."""
+    sibling_periods: Mapping[str, tuple[float, float]] = {}
+    """By UID, the first and last time that a pod was seen continuously Ready, or deleted.
+
+    Only the namespaces of unknown servers are tracked.
+    """
+
+
+class HoldState(Struct, frozen=True):
+    """The state of the hold step, and of the wait for the node that follows it."""
+
+    heartbeat: Heartbeat = Heartbeat()
+    reboot_seen: tuple[str, float] | None = None
+    """The current node's new boot ID, and the time at which it was first read. A pause resets it."""
+    journaled_wait: str = ""
+    """The last wait for --exec or --until that was journaled."""
+    released_at: float | None = None
+    """The time at which the user last ended a hold."""
+
+
+class PauseState(Struct, frozen=True):
+    """The state that decides when a run pauses itself, and when that ends."""
+
+    cause: PauseReason | None = None
+    """The condition for which the run has paused itself."""
+    reported_reasons: frozenset[PauseReason] = frozenset()
+    """The conditions for which the run has already paused, or which it has reported."""
+    has_terminal: bool = True
+    """Whether a user can resume a paused run."""
+
+
+class UserRequests(Struct, frozen=True):
+    """The commands of the user that have yet to be carried out."""
+
+    skipping: str = ""
+    """The node that the user skipped, until it is uncordoned."""
+    action: tuple[Action, str] | None = None
+    """The action that the user requested, with its confirmation. It is prepared from the next snapshot."""
+    remediations: tuple[Remediation, ...] = ()
+    """The remaining changes of the requested action, in order."""
+    extra_uncordon: str = ""
+    """A node other than the current one that the user asked to uncordon."""
+    extra_uncordon_confirmed: bool = False
+    """Whether the user confirmed that the cordon of `extra_uncordon` is lifted even if it is someone else's."""
+
+
+class ObservedState(Struct, frozen=True):
+    """What the run has learned from its snapshots, in any step."""
+
+    stable_periods: Mapping[str, StablePeriod] = {}
+    """The stable period of each member, by pod UID."""
+    leaders: Mapping[EnsembleKey, PodKey] = {}
+    quorums: Mapping[EnsembleKey, QuorumObservation] = {}
+    conditions: tuple[EnsembleCondition, ...] = ()
+    """The state of each ensemble in the latest snapshot."""
+    up_at_start: Mapping[EnsembleKey, frozenset[str]] = {}
+    """The members that were up before the run's first change, as `namespace/name`."""
+    configs: Mapping[EnsembleKey, EnsembleConfig] = {}
+    """The running configurations as last read. They are for display and reports, never for a decision."""
+    budget_counts: Mapping[str, tuple[int, int, int, int]] = {}
+    """The status counts that were last journaled, by PDB UID."""
+    surroundings: Surroundings = Surroundings()
+    pools: PoolRecord | None = None
+    """Set from the first list of nodes, if the `capacity` check applies."""
+
+
 class MachineState(Struct, frozen=True):
     """Everything that a decision depends on, apart from the input. Readers see only `run`."""
 
@@ -151,111 +290,20 @@ class MachineState(Struct, frozen=True):
     """The scope with which `snapshot` was read."""
     pending_effect: Effect | None = None
     """The read or change in flight. There is at most one."""
-    leases: Mapping[str, Lease] = {}
-    """The Leases that this run holds, by namespace, as the server last returned them."""
-    renewed_at: Mapping[str, float] = {}
-    """The time at which the last renewal was requested, by namespace."""
     intent: Intent | None = None
     """The change that is about to be sent. It is recorded in the Lease first."""
-    stored_record: str = ""
-    """The comparable form of the record in the Lease, or "" if that is unknown."""
-    pending_record: str = ""
-    """The comparable form of the record that is being written."""
-    start_timestamp: float = 0.0
-    """The run's start time in epoch seconds, or 0 before the first snapshot."""
-    part: int = 1
-    """The number of times that the run was started or resumed."""
-    resume_message: str = ""
-    """The first journal message of a resumed run, or "" for a new run."""
-    takeover_versions: Mapping[str, str] = {}
-    """By namespace, the resourceVersion at which a Lease may be taken over because its holder is considered dead."""
-    expected_records: Mapping[str, str] = {}
-    """By namespace, the record that the Lease held when the resume was prepared. Another one means another run."""
-    abandoning: bool = False
-    """Whether the run was resumed only to end it."""
-    skipping: str = ""
-    """The node that the user skipped, until it is uncordoned."""
-    acquired_namespaces: frozenset[str] = frozenset()
-    """The namespaces whose Lease this run has held at any time."""
-    lease_retry_at: float = float("-inf")
-    """The earliest time for the next Lease write, after one was rejected or got no response."""
-    lease_forbidden: Mapping[str, tuple[float, float]] = {}
-    """By namespace, the times of the first and the last 403 since the last successful renewal."""
-    lease_observations: Mapping[str, tuple[str, float]] = {}
-    """By namespace, the resourceVersion of another holder's Lease and the time since which it has been unchanged."""
-    stable_periods: Mapping[str, StablePeriod] = {}
-    """The stable period of each member, by pod UID."""
-    sibling_periods: Mapping[str, tuple[float, float]] = {}
-    """By UID, the first and last time that a pod was seen continuously Ready, or deleted.
-
-    Only the namespaces of unknown servers are tracked.
-    """
     wait_started: Mapping[str, float] = {}
     """The start of the current wait, by pod UID or node name. `Options.timeout` counts from here."""
-    overrides: frozenset[tuple[str, GateName]] = frozenset()
-    evicted: frozenset[str] = frozenset()
-    """The UIDs of the pods whose eviction has been sent."""
-    elections: int = 0
-    """The number of elections caused by this process's evictions."""
-    rejections: Mapping[str, tuple[str, str]] = {}
-    """By pod UID, the message of the last rejected eviction and the PDB's resourceVersion at that time."""
-    pods_listed: bool = False
-    """Whether the current node's pods have been listed and classified since its cordon."""
-    unconfirmed_leases: frozenset[str] = frozenset()
-    """The namespaces whose last Lease write did not succeed, so that only a read can show the holder."""
-    release_checks: int = 0
-    """The number of reads that a closing run has made to find Leases that still need releasing."""
-    unconfirmed_cordons: frozenset[str] = frozenset()
-    """The nodes whose cordon request got no response. The node's annotation shows whose cordon it is."""
-    cordon_ahead_done: frozenset[str] = frozenset()
-    """The nodes whose early cordon is resolved, because it was either made or not needed."""
-    initial_cordons: frozenset[str] | None = None
-    """The nodes that were already cordoned in the run's first snapshot, or None before that snapshot."""
-    foreign_cordons: frozenset[str] = frozenset()
-    """The nodes that others have cordoned since the first snapshot and that are still cordoned."""
-    requested_action: tuple[Action, str] | None = None
-    """The action that the user requested, with its confirmation. It is prepared from the next snapshot."""
-    pending_remediations: tuple[Remediation, ...] = ()
-    """The remaining changes of the requested action, in order."""
-    heartbeat: Heartbeat = Heartbeat()
-    reboot_seen: tuple[str, float] | None = None
-    """The current node's new boot ID, and the time at which it was first read. A pause resets it."""
-    pools: PoolRecord | None = None
-    """Set from the first list of nodes, if the `capacity` check applies."""
-    journaled_wait: str = ""
-    """The last wait for --exec or --until that was journaled."""
-    released_at: float | None = None
-    """The time at which the user last ended a hold."""
-    cordon_attempts: int = 0
-    cordon_retry_at: float = float("-inf")
-    """The earliest time for the next cordon or uncordon, after one was rejected."""
-    reported_reasons: frozenset[PauseReason] = frozenset()
-    """The conditions for which the run has already paused, or which it has reported."""
-    pause_cause: PauseReason | None = None
-    """The condition for which the run has paused itself."""
-    has_terminal: bool = True
-    """Whether a user can resume a paused run."""
-    accepted_uncordon: str = ""
-    """The current node, if it lacked the run's cordon at the resume. Resuming permits the run to cordon it again."""
-    repeated_drains: int = 0
-    """How often the current node was drained again without its command starting."""
-    surroundings: Surroundings = Surroundings()
-    up_at_start: Mapping[EnsembleKey, frozenset[str]] = {}
-    """The members that were up before the run's first change, as `namespace/name`."""
-    conditions: tuple[EnsembleCondition, ...] = ()
-    """The state of each ensemble in the latest snapshot."""
-    leaders: Mapping[EnsembleKey, PodKey] = {}
-    budget_counts: Mapping[str, tuple[int, int, int, int]] = {}
-    """The status counts that were last journaled, by PDB UID."""
-    configs: Mapping[EnsembleKey, EnsembleConfig] = {}
-    """The running configurations as last read. They are for display and reports, never for a decision."""
-    quorum_observations: Mapping[EnsembleKey, QuorumObservation] = {}
-    extra_uncordon: str = ""
-    """A node other than the current one that the user asked to uncordon."""
-    extra_uncordon_confirmed: bool = False
-    """Whether the user confirmed that the cordon of `extra_uncordon` is lifted even if it is someone else's."""
     closing: RunStatus | None = None
     """The final status that the run takes once it has released its Leases."""
+    start: StartState = StartState()
+    leases: LeaseState = LeaseState()
+    cordon: CordonState = CordonState()
+    drain: DrainState = DrainState()
+    hold: HoldState = HoldState()
+    pause: PauseState = PauseState()
+    requests: UserRequests = UserRequests()
+    observed: ObservedState = ObservedState()
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -347,13 +395,36 @@ class StepContext:
         return f"{ensemble.namespace}/{ensemble.name}: {text}" if len(self.state.ensembles) > 1 else text
 
     def update(self, **fields: Any) -> None:  # Any: the fields are checked by the struct that receives them
-        # Most snapshots change nothing, and copying the state is the main cost of a step.
-        if any(getattr(self.state, name) != value for name, value in fields.items()):
-            self.state = replace(self.state, **fields)
+        self.state = replace(self.state, **fields)
 
     def update_run(self, **fields: Any) -> None:
-        if any(getattr(self.run, name) != value for name, value in fields.items()):
-            self.update(run=replace(self.run, **fields))
+        self._update_group("run", fields)
+
+    def update_leases(self, **fields: Any) -> None:
+        self._update_group("leases", fields)
+
+    def update_cordon(self, **fields: Any) -> None:
+        self._update_group("cordon", fields)
+
+    def update_drain(self, **fields: Any) -> None:
+        self._update_group("drain", fields)
+
+    def update_hold(self, **fields: Any) -> None:
+        self._update_group("hold", fields)
+
+    def update_pause(self, **fields: Any) -> None:
+        self._update_group("pause", fields)
+
+    def update_requests(self, **fields: Any) -> None:
+        self._update_group("requests", fields)
+
+    def update_observed(self, **fields: Any) -> None:
+        self._update_group("observed", fields)
+
+    def _update_group(self, name: str, fields: Mapping[str, Any]) -> None:
+        group = getattr(self.state, name)
+        if any(getattr(group, key) != value for key, value in fields.items()):  # most snapshots change nothing
+            self.state = replace(self.state, **{name: replace(group, **fields)})
 
     def update_node(self, **fields: Any) -> None:
         """Update the current node."""
@@ -365,7 +436,7 @@ class StepContext:
 
     def move_to_next_node(self) -> None:
         self.update_run(current=self.run.current + 1)
-        self.update(pods_listed=False, repeated_drains=0)
+        self.update_drain(pods_listed=False, repeats=0)
 
     def update_named_node(self, name: str, **fields: Any) -> None:
         """Update the run's node with this name."""
@@ -451,9 +522,9 @@ class StepContext:
 
     def mark_reported(self, reason: PauseReason) -> bool:
         """Mark the reason as reported, and return whether it is new."""
-        if reason in self.state.reported_reasons:
+        if reason in self.state.pause.reported_reasons:
             return False
-        self.update(reported_reasons=self.state.reported_reasons | {reason})
+        self.update_pause(reported_reasons=self.state.pause.reported_reasons | {reason})
         return True
 
     def set_message(self, message: str) -> None:

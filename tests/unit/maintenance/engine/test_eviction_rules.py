@@ -39,11 +39,13 @@ OPEN, CLOSED = (Gate(GateName.QUORUM, status, "", NOW) for status in (GateStatus
 
 
 def overridden(case, gate, name="zk-0"):
-    return case.state(overrides={(f"uid-{name}", gate)})
+    return case.drain_state(overrides={(f"uid-{name}", gate)})
 
 
 def rejected(case, name, version, delay=1.0, message="no"):
-    return case.track(name, PodStep.GATE, retry_at=NOW + delay).state(rejections={f"uid-{name}": (message, version)})
+    return case.track(name, PodStep.GATE, retry_at=NOW + delay).drain_state(
+        rejections={f"uid-{name}": (message, version)}
+    )
 
 
 def after_moving(name, step):
@@ -132,7 +134,7 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
         ),
         "unknown server after a bare one": (AFTER_BARE_SERVER, "drain"),
         "which is overridden": (
-            AFTER_BARE_SERVER.state(overrides={("uid-web-1", name) for name in GateName}),
+            AFTER_BARE_SERVER.drain_state(overrides={("uid-web-1", name) for name in GateName}),
             "evict web-1",
         ),
         "other pod without the gates' reads": (WEB.scoped(for_gates=False, uncached=False), "evict web-1"),
@@ -160,7 +162,7 @@ def test_next_eviction(case, expected):
     ctx = case.apply(evict.advance_drain)
     assert summarize(ctx) == expected
     evictions = [effect.pod.uid for effect in ctx.effects if isinstance(effect, EvictPod)]
-    assert evictions == list(ctx.state.evicted) and len(evictions) == expected.startswith("evict")
+    assert evictions == list(ctx.state.drain.evicted) and len(evictions) == expected.startswith("evict")
 
 
 @pytest.mark.parametrize("step", PodStep)
@@ -282,14 +284,14 @@ def test_gate_of_another_pod(case, expected):
     {
         "member": (MEMBER, None),
         "other pod": (WEB, 0),
-        "unknown server": (AFTER_BARE_SERVER.state(overrides={("uid-web-1", name) for name in GateName}), None),
+        "unknown server": (AFTER_BARE_SERVER.drain_state(overrides={("uid-web-1", name) for name in GateName}), None),
     }
 )
 def test_server_never_gets_a_grace_period_of_zero(case, expected):
     assert case.given(grace_period=0).apply(evict.advance_drain).state.pending_effect.grace == expected
 
 
-SENT = MEMBER.track("web-1", PodStep.DELETED).track("zk-0", PodStep.EVICT, attempts=1).state(evicted={"uid-zk-0"})
+SENT = MEMBER.track("web-1", PodStep.DELETED).track("zk-0", PodStep.EVICT, attempts=1).drain_state(evicted={"uid-zk-0"})
 BY_PDB = (StatusCause("DisruptionBudget", "needs 2"),)
 
 
@@ -307,8 +309,8 @@ BY_PDB = (StatusCause("DisruptionBudget", "needs 2"),)
 def test_reply_to_an_eviction(case, expected):
     """The result is the pod's step, whether it may have been evicted, and the PDB version that keeps it waiting."""
     ctx = SENT.apply(evict.on_reply, EvictPod(SENT.get_pod("zk-0").key), case)
-    _, version = ctx.state.rejections.get("uid-zk-0", ("", None))
-    assert (ctx.node.pods[0].step, bool(ctx.state.evicted), version) == expected
+    _, version = ctx.state.drain.rejections.get("uid-zk-0", ("", None))
+    assert (ctx.node.pods[0].step, bool(ctx.state.drain.evicted), version) == expected
 
 
 @for_each(

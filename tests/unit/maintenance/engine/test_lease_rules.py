@@ -26,15 +26,15 @@ from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeSt
 from zktui.maintenance.state.effects import AppendEvent, CreateLease, UpdateLease
 from zktui.maintenance.state.lease_record import encode_record
 
-NEW = THREE.state(leases={}, renewed_at={}, acquired_namespaces=frozenset())
+NEW = THREE.lease_state(held={}, renewed_at={}, acquired=frozenset())
 MISSING, FREE, TAKEN = NEW.read("leases", ABSENT), NEW.lease_is(holder=""), NEW.lease_is(holder="bob")
-FORGOTTEN = THREE.state(leases={}, renewed_at={})
+FORGOTTEN = THREE.lease_state(held={}, renewed_at={})
 """The run has held the Lease, and its last write failed."""
 FORBIDDEN = Rejection(403, "Forbidden", "no", NOW)
 
 
 def renewed(seconds_ago, case=THREE):
-    return case.state(renewed_at={"default": NOW - seconds_ago})
+    return case.lease_state(renewed_at={"default": NOW - seconds_ago})
 
 
 def with_record(case, run_id):
@@ -46,7 +46,7 @@ def in_two_namespaces(case):
     """Let the run also hold a Lease in "other", which is not the one with its record."""
     other = replace(case.ensemble, statefulset=replace(case.ensemble.statefulset, namespace="other"))
     leases = {"default": LEASE, "other": replace(LEASE, namespace="other")}
-    case = case.state(ensembles=(case.ensemble, other), leases=leases, renewed_at=dict.fromkeys(leases, NOW))
+    case = case.state(ensembles=(case.ensemble, other)).lease_state(held=leases, renewed_at=dict.fromkeys(leases, NOW))
     return case.also_read(leases={namespace: seen(lease) for namespace, lease in leases.items()})
 
 
@@ -66,60 +66,66 @@ def observe(step, case):
         "held": (renewed(10), "go"),
         "renewal due": (renewed(10.1), "wait update default"),
         "after a failed write": (renewed(11).unannounced, "wait"),
-        "which is over": (renewed(11).state(lease_retry_at=NOW), "wait update default"),
+        "which is over": (renewed(11).lease_state(retry_at=NOW), "wait update default"),
         "held, not read": (THREE.read("leases", UNREAD), "go"),
         "held, unreadable": (THREE.read("leases", FAILED), "go"),
         "held, forbidden once": (THREE.read("leases", DENIED), "go"),
         "reply was lost": (FORGOTTEN, "wait update default"),
         "missing": (MISSING, "wait create default"),
         "missing, retry not due": (MISSING.unannounced, "wait"),
-        "missing, retry due": (MISSING.state(lease_retry_at=NOW), "wait create default"),
+        "missing, retry due": (MISSING.lease_state(retry_at=NOW), "wait create default"),
         "unreadable": (NEW.read("leases", FAILED), "wait"),
         "unread": (NEW.read("leases", UNREAD), "wait"),
         "free": (FREE, "wait update default"),
         "released under the run": (THREE.lease_is(holder=""), "wait update default"),
-        "held by another": (TAKEN.state(lease_observations={"default": ("7", NOW - 39)}), "wait"),
+        "held by another": (TAKEN.lease_state(observations={"default": ("7", NOW - 39)}), "wait"),
         "unchanged for its duration": (
-            TAKEN.state(lease_observations={"default": ("7", NOW - 40)}),
+            TAKEN.lease_state(observations={"default": ("7", NOW - 40)}),
             "wait update default",
         ),
         "which is its own": (
-            TAKEN.lease_is(duration=60).state(lease_observations={"default": ("7", NOW - 40)}),
+            TAKEN.lease_is(duration=60).lease_state(observations={"default": ("7", NOW - 40)}),
             "wait",
         ),
-        "or else 40 s": (TAKEN.lease_is(duration=0).state(lease_observations={"default": ("7", NOW - 39)}), "wait"),
-        "renewed since": (TAKEN.state(lease_observations={"default": ("6", NOW - 99)}), "wait"),
+        "or else 40 s": (TAKEN.lease_is(duration=0).lease_state(observations={"default": ("7", NOW - 39)}), "wait"),
+        "renewed since": (TAKEN.lease_state(observations={"default": ("6", NOW - 99)}), "wait"),
         "lost": (THREE.lease_is(holder="bob"), "wait fail lease-lost"),
         "to a takeover": (with_record(THREE.lease_is(holder="bob"), RUN_ID), "wait fail taken-over"),
         "unfinished run": (with_record(FREE, "run-2"), "wait fail unfinished-run"),
         "own unfinished run": (with_record(FREE, RUN_ID), "wait update default"),
-        "takeover": (TAKEN.state(takeover_versions={"default": "7"}), "wait update default"),
-        "of a Lease renewed since": (TAKEN.state(takeover_versions={"default": "6"}), "wait fail lease-lost"),
-        "of a deleted Lease": (MISSING.state(takeover_versions={"default": "7"}), "wait fail lease-lost"),
+        "takeover": (TAKEN.lease_state(takeover_versions={"default": "7"}), "wait update default"),
+        "of a Lease renewed since": (TAKEN.lease_state(takeover_versions={"default": "6"}), "wait fail lease-lost"),
+        "of a deleted Lease": (MISSING.lease_state(takeover_versions={"default": "7"}), "wait fail lease-lost"),
         "only the first time": (
-            FORGOTTEN.lease_is(holder="").state(takeover_versions={"default": "6"}),
+            FORGOTTEN.lease_is(holder="").lease_state(takeover_versions={"default": "6"}),
             "wait update default",
         ),
         "which outranks the record": (
-            TAKEN.state(takeover_versions={"default": "7"}, expected_records={"default": "old"}),
+            TAKEN.lease_state(takeover_versions={"default": "7"}, expected_records={"default": "old"}),
             "wait update default",
         ),
-        "record changed during a resume": (FREE.state(expected_records={"default": "old"}), "wait fail lease-lost"),
-        "record deleted during a resume": (MISSING.state(expected_records={"default": "old"}), "wait fail lease-lost"),
-        "record as expected": (FREE.state(expected_records={"default": ""}), "wait update default"),
+        "record changed during a resume": (
+            FREE.lease_state(expected_records={"default": "old"}),
+            "wait fail lease-lost",
+        ),
+        "record deleted during a resume": (
+            MISSING.lease_state(expected_records={"default": "old"}),
+            "wait fail lease-lost",
+        ),
+        "record as expected": (FREE.lease_state(expected_records={"default": ""}), "wait update default"),
         "record changed by the run": (
-            FORGOTTEN.lease_is(holder="").state(expected_records={"default": "old"}),
+            FORGOTTEN.lease_is(holder="").lease_state(expected_records={"default": "old"}),
             "wait update default",
         ),
         "forbidden for 40 s": (
-            FORGOTTEN.read("leases", DENIED).state(lease_forbidden={"default": (NOW - 40, NOW - 1)}),
+            FORGOTTEN.read("leases", DENIED).lease_state(forbidden={"default": (NOW - 40, NOW - 1)}),
             "wait fail forbidden",
         ),
-        "forbidden, still held": (THREE.read("leases", DENIED).state(lease_forbidden={"default": (NOW, NOW)}), "wait"),
-        "readable again": (FORGOTTEN.state(lease_forbidden={"default": (NOW - 40, NOW - 1)}), "wait update default"),
-        "second Lease is due": (in_two_namespaces(THREE).state(renewed_at={"default": NOW}), "wait update other"),
+        "forbidden, still held": (THREE.read("leases", DENIED).lease_state(forbidden={"default": (NOW, NOW)}), "wait"),
+        "readable again": (FORGOTTEN.lease_state(forbidden={"default": (NOW - 40, NOW - 1)}), "wait update default"),
+        "second Lease is due": (in_two_namespaces(THREE).lease_state(renewed_at={"default": NOW}), "wait update other"),
         "record unchanged during a resume": (
-            FREE.lease_is(annotations={RUN_ANNOTATION: RUN_ID, STATE_ANNOTATION: "old"}).state(
+            FREE.lease_is(annotations={RUN_ANNOTATION: RUN_ID, STATE_ANNOTATION: "old"}).lease_state(
                 expected_records={"default": "old"}
             ),
             "wait update default",
@@ -144,7 +150,7 @@ def test_cordons_belong_to_the_process_that_took_the_run_over(run_id, cordoned):
 
 def announced(case):
     case = case.state(intent=("evict", "uid"))
-    return case.state(stored_record=encode_record(case.context.state, comparable=True))
+    return case.lease_state(stored_record=encode_record(case.context.state, comparable=True))
 
 
 @for_each(
@@ -179,17 +185,17 @@ def test_progress_is_saved_at_most_once_a_second(case, expected):
     {
         "new record": (renewed(11), True),
         "same record": (announced(renewed(11)), False),
-        "second Lease": (in_two_namespaces(THREE).state(renewed_at={"default": NOW}), False),
+        "second Lease": (in_two_namespaces(THREE).lease_state(renewed_at={"default": NOW}), False),
     }
 )
 def test_journal_gets_each_new_record(case, expected):
     ctx = case.context
     lease_renewal.ensure_leases(ctx)
     assert ["state" in e.event.data for e in ctx.effects if isinstance(e, AppendEvent)] == [expected]
-    assert bool(ctx.state.pending_record) is (ctx.state.pending_effect.lease.namespace == "default")
+    assert bool(ctx.state.leases.pending_record) is (ctx.state.pending_effect.lease.namespace == "default")
 
 
-TWO_LEASES = in_two_namespaces(THREE).state(pending_record="new", stored_record="old")
+TWO_LEASES = in_two_namespaces(THREE).lease_state(pending_record="new", stored_record="old")
 
 
 @for_each(
@@ -206,20 +212,20 @@ TWO_LEASES = in_two_namespaces(THREE).state(pending_record="new", stored_record=
 )
 def test_lease_is_held_only_after_a_successful_write(case, expected):
     ctx = TWO_LEASES.apply(lease_renewal.on_reply, UpdateLease(replace(LEASE, namespace=case[0])), case[1])
-    assert (set(ctx.state.leases), ctx.state.stored_record) == expected
-    assert set(ctx.state.renewed_at) == expected[0] == {"default", "other"} - ctx.state.unconfirmed_leases
-    assert (ctx.state.closing, ctx.state.lease_forbidden) == (None, {})
+    assert (set(ctx.state.leases.held), ctx.state.leases.stored_record) == expected
+    assert set(ctx.state.leases.renewed_at) == expected[0] == {"default", "other"} - ctx.state.leases.unconfirmed
+    assert (ctx.state.closing, ctx.state.leases.forbidden) == (None, {})
 
 
 def test_successful_write_ends_the_403s_of_its_own_namespace():
-    case = TWO_LEASES.state(lease_forbidden=dict.fromkeys(("default", "other"), (NOW, NOW)))
-    assert set(case.apply(lease_renewal.on_reply, UpdateLease(LEASE), Success(LEASE, NOW)).state.lease_forbidden) == {
+    case = TWO_LEASES.lease_state(forbidden=dict.fromkeys(("default", "other"), (NOW, NOW)))
+    assert set(case.apply(lease_renewal.on_reply, UpdateLease(LEASE), Success(LEASE, NOW)).state.leases.forbidden) == {
         "other"
     }
 
 
 def forbidden_since(first, last):
-    return THREE.state(lease_forbidden={"default": (NOW - first, NOW - last)})
+    return THREE.lease_state(forbidden={"default": (NOW - first, NOW - last)})
 
 
 @for_each(
@@ -235,7 +241,7 @@ def test_forbidden_write(case, expected):
     assert list_events(case.apply(lease_renewal.on_reply, UpdateLease(LEASE), FORBIDDEN)) == expected
 
 
-IN_DOUBT = NEW.state(unconfirmed_leases=frozenset({"default"}))
+IN_DOUBT = NEW.lease_state(unconfirmed=frozenset({"default"}))
 
 
 @for_each(
@@ -249,18 +255,18 @@ IN_DOUBT = NEW.state(unconfirmed_leases=frozenset({"default"}))
 )
 def test_closing_run_releases_only_a_lease_that_it_reads_as_its_own(case, expected):
     state = case.apply(lease_renewal.resolve_unconfirmed_leases).state
-    assert (bool(state.leases), bool(state.unconfirmed_leases)) == expected
+    assert (bool(state.leases.held), bool(state.leases.unconfirmed)) == expected
 
 
 def test_progress_is_not_written_to_a_lease_that_holds_no_record():
-    ctx = in_two_namespaces(THREE).state(renewed_at={"default": NOW, "other": NOW - 1}).context
+    ctx = in_two_namespaces(THREE).lease_state(renewed_at={"default": NOW, "other": NOW - 1}).context
     lease_renewal.save_progress(ctx)
     assert ctx.state.pending_effect is None
 
 
 def test_unreadable_lease_does_not_keep_the_next_one_from_being_released():
-    case = in_two_namespaces(THREE).state(leases={}, unconfirmed_leases=frozenset({"default", "other"}))
+    case = in_two_namespaces(THREE).lease_state(held={}, unconfirmed=frozenset({"default", "other"}))
     for unreadable, other in (("default", "other"), ("other", "default")):
         ctx = case.read("leases", FAILED, unreadable).context
         lease_renewal.resolve_unconfirmed_leases(ctx)
-        assert set(ctx.state.leases) == {other}
+        assert set(ctx.state.leases.held) == {other}

@@ -56,9 +56,9 @@ def advance(case):
         "closed gate": (NEXT.down("zk-2"), "claim"),
         "without the Lease": ((NEXT, False), "claim"),
         "unannounced": (NEXT.unannounced, "claim"),
-        "retry not due": (NEXT.state(cordon_retry_at=NOW + 1), "claim"),
-        "retry due": (NEXT.state(cordon_retry_at=NOW), "cordon node-1"),
-        "delay of the previous node": (THREE.state(cordon_retry_at=NOW + 1), "cordon node-1"),
+        "retry not due": (NEXT.cordon_state(retry_at=NOW + 1), "claim"),
+        "retry due": (NEXT.cordon_state(retry_at=NOW), "cordon node-1"),
+        "delay of the previous node": (THREE.cordon_state(retry_at=NOW + 1), "cordon node-1"),
         "node not requested": (NEXT.read("target_nodes", UNREAD), "claim"),
         "no scope": (NEXT.change(scope=None), "claim"),
         "drain filters not read": (NEXT.scoped(for_drain_filters=False), "claim"),
@@ -108,8 +108,11 @@ def advance(case):
             .second,
             "claim",
         ),
-        "more elections than planned": (NEXT.state(elections=99), "pause elections"),
-        "accepted in advance": (NEXT.state(elections=99).given(acknowledged=frozenset({"elections"})), "cordon node-1"),
+        "more elections than planned": (NEXT.drain_state(elections=99), "pause elections"),
+        "accepted in advance": (
+            NEXT.drain_state(elections=99).given(acknowledged=frozenset({"elections"})),
+            "cordon node-1",
+        ),
         "pods unreadable, command due": (
             FOREIGN.given(exec=COMMAND).read("target_nodes", FAILED).waited("node-1 cordoned", 1800),
             "claim",
@@ -142,16 +145,16 @@ def test_wait_before_the_cordon_starts_over_once_its_cause_is_gone(key):
 
 
 def test_run_pauses_once_for_the_same_excess_of_elections():
-    paused = advance(NEXT.state(elections=99))
+    paused = advance(NEXT.drain_state(elections=99))
     assert paused.state.intent is None
-    reported = paused.state.reported_reasons
-    assert summarize(advance(NEXT.state(elections=99, reported_reasons=reported))) == "cordon node-1"
+    reported = paused.state.pause.reported_reasons
+    assert summarize(advance(NEXT.drain_state(elections=99).pause_state(reported_reasons=reported))) == "cordon node-1"
 
 
 def test_gates_that_allowed_the_cordon_do_not_carry_over_to_the_drain():
-    ctx = advance(FOREIGN.add(make_other_pod("proxy-1", mirror=True)).state(pods_listed=True))
+    ctx = advance(FOREIGN.add(make_other_pod("proxy-1", mirror=True)).drain_state(pods_listed=True))
     assert [(pod.step, pod.gates) for pod in ctx.node.pods] == [(PodStep.IGNORED, ()), (PodStep.PENDING, ())]
-    assert not ctx.state.pods_listed
+    assert not ctx.state.drain.pods_listed
 
 
 LEADER_FIRST = THREE.at(name="node-3").report("zk-0", ServerMode.LEADER).report("zk-1", ServerMode.FOLLOWER)
@@ -180,7 +183,7 @@ def test_order_of_the_remaining_nodes(case, expected):
         assert summarize(ctx) == "cordon node-1"
 
 
-UNCONFIRMED = THREE.at(NodeStep.CORDON, cordoned_by_us=True).state(unconfirmed_cordons={"node-1"})
+UNCONFIRMED = THREE.at(NodeStep.CORDON, cordoned_by_us=True).cordon_state(unconfirmed={"node-1"})
 
 
 @for_each(
@@ -201,7 +204,7 @@ def test_cordon_without_a_reply_is_resolved_by_reading(case, expected):
     assert (summarize(ctx), ctx.run.nodes[0].cordoned_by_us, list_events(ctx)) == expected
 
 
-CORDONING = THREE.at(NodeStep.CORDON).at(name="node-2").state(extra_uncordon="node-4")
+CORDONING = THREE.at(NodeStep.CORDON).at(name="node-2").request_state(extra_uncordon="node-4")
 UNCORDONING = CORDONING.own_cordon(NodeStep.UNCORDON).at(name="node-2", cordoned_by_us=True)
 DONE, LOST, CONFLICT = Success(None, NOW), NoResponse("timed out", NOW), Rejection(409, "", "modified", NOW)
 
@@ -213,8 +216,8 @@ DONE, LOST, CONFLICT = Success(None, NOW), NoResponse("timed out", NOW), Rejecti
         "lost": ((CORDONING, "node-1", LOST), ("cordon", "1", "1", True)),
         "server error": ((CORDONING, "node-1", Rejection(500, "", "", NOW)), ("cordon", "1", "1", True)),
         "forbidden": ((CORDONING, "node-1", Rejection(403, "", "", NOW)), ("fail cordon-rejected", "", "", True)),
-        "fourth attempt": ((CORDONING.state(cordon_attempts=3), "node-1", CONFLICT), ("claim", "", "", True)),
-        "fifth": ((CORDONING.state(cordon_attempts=4), "node-1", CONFLICT), ("fail cordon-failed", "", "", True)),
+        "fourth attempt": ((CORDONING.cordon_state(attempts=3), "node-1", CONFLICT), ("claim", "", "", True)),
+        "fifth": ((CORDONING.cordon_state(attempts=4), "node-1", CONFLICT), ("fail cordon-failed", "", "", True)),
         "early": ((CORDONING, "node-2", DONE), ("cordon", "2", "", True)),
         "early, conflict": ((CORDONING, "node-2", CONFLICT), ("cordon", "", "", True)),
         "early, lost": ((CORDONING, "node-2", LOST), ("cordon", "2", "2", True)),
@@ -230,14 +233,16 @@ def test_reply_to_a_cordon_or_an_uncordon(case, expected):
     case, name, reply = case
     node = next(node for node in case.nodes if node.name == name)
     ctx = case.apply(node_steps.on_cordon_reply, CordonNode(node, case.node_runs[0].step is NodeStep.CORDON), reply)
-    own, in_doubt = ("".join(name[-1] for name in names) for names in (ctx.run.cordoned, ctx.state.unconfirmed_cordons))
-    assert (summarize(ctx), own, in_doubt, bool(ctx.state.extra_uncordon)) == expected
+    own, in_doubt = ("".join(name[-1] for name in names) for names in (ctx.run.cordoned, ctx.state.cordon.unconfirmed))
+    assert (summarize(ctx), own, in_doubt, bool(ctx.state.requests.extra_uncordon)) == expected
     assert ctx.run.nodes[0].uncordoned is (expected[0] == "verified")
 
 
 def test_cordon_is_followed_by_a_new_list_of_pods():
-    ctx = CORDONING.state(pods_listed=True).apply(node_steps.on_cordon_reply, CordonNode(THREE.nodes[0], True), DONE)
-    assert not ctx.state.pods_listed
+    ctx = CORDONING.drain_state(pods_listed=True).apply(
+        node_steps.on_cordon_reply, CordonNode(THREE.nodes[0], True), DONE
+    )
+    assert not ctx.state.drain.pods_listed
 
 
 @for_each({"current node": (0, ("verified", ("node-2",))), "another": (1, ("uncordon", ("node-1", "node-2")))})
@@ -247,7 +252,7 @@ def test_reply_to_the_removal_of_annotations(case, expected):
 
 
 DRAINING = THREE.own_cordon(NodeStep.DRAIN).track("zk-0")
-UNLISTED = DRAINING.add(make_other_pod("web-1")).state(pods_listed=False)
+UNLISTED = DRAINING.add(make_other_pod("web-1")).drain_state(pods_listed=False)
 MOVED = DRAINING.track("zk-0", PodStep.REJOINED)
 
 
@@ -280,11 +285,14 @@ def test_first_eviction_is_announced_after_the_cordon(case, expected):
         ),
         "stale, nothing to evict": (MOVED.read("target_nodes", STALE), "uncordon node-1"),
         "uncordoned by another": (DRAINING.node(unschedulable=False), "pause foreign-uncordon"),
-        "deleted": (DRAINING.remove("node-1").state(pods_listed=False).scoped(for_drain_filters=False), "verified"),
+        "deleted": (
+            DRAINING.remove("node-1").drain_state(pods_listed=False).scoped(for_drain_filters=False),
+            "verified",
+        ),
         "deleted while a member leaves": (DRAINING.remove("node-1").track("zk-0", PodStep.TERMINATING), "drain"),
         "replaced": (DRAINING.node(uid="new", unschedulable=False), "verified"),
         "pods are listed again": (UNLISTED, "evict web-1"),
-        "only once": (UNLISTED.state(pods_listed=True), "evict zk-0"),
+        "only once": (UNLISTED.drain_state(pods_listed=True), "evict zk-0"),
         "with the drain filters": (UNLISTED.scoped(for_drain_filters=False), "drain"),
         "unless that fails": (UNLISTED.read("pods_by_node", FAILED), "drain"),
         "workloads are counted first": (
@@ -296,7 +304,7 @@ def test_first_eviction_is_announced_after_the_cordon(case, expected):
         "command follows at once": (
             MOVED.pod("zk-0", node="node-4")
             .given(exec=COMMAND)
-            .state(quorum_observations={THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "", (NOW, NOW))}),
+            .observed_state(quorums={THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "", (NOW, NOW))}),
             "exec node-1",
         ),
     }
@@ -331,7 +339,7 @@ UNKNOWN_SERVER = {"unknown_server": ReplacementTracker("owner")}
             REJOINING.at(baseline=Baseline((Agent("default", "cni"),), agents_deferred=True)),
             "rejoin",
         ),
-        "skipped on request": (REJOINING.state(skipping="node-1"), "skipped"),
+        "skipped on request": (REJOINING.request_state(skipping="node-1"), "skipped"),
     }
 )
 def test_wait_for_members_to_rejoin(case, expected):
@@ -365,11 +373,11 @@ def test_hold(case, expected):
 @for_each(
     {
         "first node": (HELD, 0),
-        "repeated key press": (HELD.state(released_at=NOW - 1), 4),
-        "hold only just shown": (HELD.state(released_at=NOW - 9), 2),
-        "both have passed": (HELD.state(released_at=NOW - 9).at(since=NOW - 3), 0),
-        "not held": (DRAINED.state(released_at=NOW), 0),
-        "start unknown": (HELD.state(released_at=NOW).at(since=None), 0),
+        "repeated key press": (HELD.hold_state(released_at=NOW - 1), 4),
+        "hold only just shown": (HELD.hold_state(released_at=NOW - 9), 2),
+        "both have passed": (HELD.hold_state(released_at=NOW - 9).at(since=NOW - 3), 0),
+        "not held": (DRAINED.hold_state(released_at=NOW), 0),
+        "start unknown": (HELD.hold_state(released_at=NOW).at(since=None), 0),
     }
 )
 def test_delay_before_the_user_can_release_a_node(case, expected):
@@ -379,18 +387,18 @@ def test_delay_before_the_user_can_release_a_node(case, expected):
 UNHELD = THREE.own_cordon(NodeStep.UNCORDON).at(durations=((NodeStep.DRAIN, 5.0), (NodeStep.HOLD, 0.0)))
 RETURNING = UNHELD.at(durations=((NodeStep.HOLD, 5.0),))
 AFTER_COMMAND = UNHELD.given(exec=COMMAND).at(work=SUCCEEDED)
-AFTER_REBOOT = AFTER_COMMAND.given(until=Until.REBOOTED).state(reboot_seen=("b", NOW))
+AFTER_REBOOT = AFTER_COMMAND.given(until=Until.REBOOTED).hold_state(reboot_seen=("b", NOW))
 NO_AGENT = Baseline((Agent("default", "cni"),))
 
 
 def renewed(case, count, **fields):
-    return case.state(heartbeat=Heartbeat("node-1", "1", NOW, "1", count, **fields))
+    return case.hold_state(heartbeat=Heartbeat("node-1", "1", NOW, "1", count, **fields))
 
 
 def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
     """Return the case in which the quorum is lost while zk-0 waits for the node."""
     observations = {case.ensemble.key: QuorumObservation(health, 1, "", (NOW, NOW))}
-    return case.track("zk-0", step).track("zk-2", PodStep.REJOINED).state(quorum_observations=observations)
+    return case.track("zk-0", step).track("zk-2", PodStep.REJOINED).observed_state(quorums=observations)
 
 
 @for_each(
@@ -401,8 +409,8 @@ def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
         "unreadable": (UNHELD.read("target_nodes", FAILED), "uncordon"),
         "without the Lease": ((UNHELD, False), "uncordon"),
         "unannounced": (UNHELD.unannounced, "uncordon"),
-        "retry not due": (UNHELD.state(cordon_retry_at=NOW + 1), "uncordon"),
-        "retry due": (UNHELD.state(cordon_retry_at=NOW), "uncordon node-1"),
+        "retry not due": (UNHELD.cordon_state(retry_at=NOW + 1), "uncordon"),
+        "retry due": (UNHELD.cordon_state(retry_at=NOW), "uncordon node-1"),
         "replaced": (UNHELD.node(uid="new"), "verified"),
         "cordoned before the run": (UNHELD.cordoned_by("").at(cordoned_by_us=False), "verified"),
         "which is not awaited": (RETURNING.cordoned_by("").at(cordoned_by_us=False), "verified"),
@@ -411,13 +419,13 @@ def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
         "cordon that the run has given up": (UNHELD.at(cordoned_by_us=False), "annotate node-1"),
         "uncordoned by kubectl": (UNHELD.node(unschedulable=False), "annotate node-1"),
         "annotations, unannounced": (UNHELD.node(unschedulable=False).unannounced, "uncordon"),
-        "annotations, not due": (UNHELD.node(unschedulable=False).state(cordon_retry_at=NOW + 1), "uncordon"),
-        "annotations, due": (UNHELD.node(unschedulable=False).state(cordon_retry_at=NOW), "annotate node-1"),
+        "annotations, not due": (UNHELD.node(unschedulable=False).cordon_state(retry_at=NOW + 1), "uncordon"),
+        "annotations, due": (UNHELD.node(unschedulable=False).cordon_state(retry_at=NOW), "annotate node-1"),
         "uncordoned, but not back": (RETURNING.node(unschedulable=False), "uncordon"),
         "held, no heartbeat": (renewed(RETURNING, 0), "uncordon"),
         "resumed, no heartbeat": (UNHELD.at(durations=()), "uncordon"),
         "heartbeat": (renewed(RETURNING, 1), "uncordon node-1"),
-        "of another node": (RETURNING.state(heartbeat=Heartbeat("node-2", "1", NOW, "1", 1)), "uncordon"),
+        "of another node": (RETURNING.hold_state(heartbeat=Heartbeat("node-2", "1", NOW, "1", 1)), "uncordon"),
         "from before the hold ended": (renewed(RETURNING, 1).at(since=NOW - 1), "uncordon"),
         "but NotReady": (renewed(RETURNING, 1).node(ready=None), "uncordon"),
         "overridden": (renewed(RETURNING, 0, overridden=True).node(ready=False), "uncordon node-1"),
@@ -429,7 +437,7 @@ def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
         "command, two": (renewed(AFTER_COMMAND, 2), "uncordon node-1"),
         "command never started": (renewed(AFTER_COMMAND.at(work=replace(SUCCEEDED, attempts=0)), 1), "uncordon node-1"),
         "verified reboot": (renewed(AFTER_REBOOT, 0), "uncordon node-1"),
-        "then a pause": (renewed(AFTER_REBOOT, 0).state(reboot_seen=None), "uncordon"),
+        "then a pause": (renewed(AFTER_REBOOT, 0).hold_state(reboot_seen=None), "uncordon"),
         "then a hold": (renewed(AFTER_REBOOT, 0).given(hold=TIMED), "uncordon"),
         "and a heartbeat": (renewed(AFTER_REBOOT, 1).given(hold=TIMED), "uncordon node-1"),
         "unverified reboot": (
@@ -438,7 +446,7 @@ def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
         ),
         "needed for quorum, no heartbeat": (needed(renewed(AFTER_COMMAND, 0)), "uncordon"),
         "needed, one": (needed(renewed(AFTER_COMMAND, 1)), "uncordon node-1"),
-        "needed, verified": (needed(renewed(AFTER_REBOOT, 0)).state(reboot_seen=None), "uncordon node-1"),
+        "needed, verified": (needed(renewed(AFTER_REBOOT, 0)).hold_state(reboot_seen=None), "uncordon node-1"),
         "needed, verified, then a hold": (needed(renewed(AFTER_REBOOT, 0)).given(hold=TIMED), "uncordon"),
         "quorum is only unknown": (needed(renewed(AFTER_COMMAND, 1), health=QuorumHealth.UNKNOWN), "uncordon"),
         "no member waits for it": (needed(renewed(AFTER_COMMAND, 1), PodStep.SCHEDULED), "uncordon"),
@@ -526,7 +534,7 @@ def test_lease_of_another_node_is_no_heartbeat():
     assert node_heartbeat.count_renewals_since(ctx, NOW - 1) == 0
     ctx = renewed(RETURNING, 0).scoped(node_lease="node-2").also_read(node_lease=lease_read("2")).context
     node_heartbeat.track_heartbeat(ctx)
-    assert ctx.state.heartbeat == Heartbeat("node-1", "1", NOW, "1", 0)
+    assert ctx.state.hold.heartbeat == Heartbeat("node-1", "1", NOW, "1", 0)
 
 
 INFO = THREE.nodes[0].info
@@ -537,11 +545,11 @@ SEEN_BEFORE = {"heartbeat": Heartbeat("node-1", "0")}
 @for_each(
     {
         "first read": (TRACKED, NOW - 3),
-        "renewal": (TRACKED.state(**SEEN_BEFORE), NOW),
-        "unchanged": (TRACKED.state(heartbeat=Heartbeat("node-1", "1")), None),
+        "renewal": (TRACKED.hold_state(**SEEN_BEFORE), NOW),
+        "unchanged": (TRACKED.hold_state(heartbeat=Heartbeat("node-1", "1")), None),
         "never renewed": (TRACKED.also_read(node_lease=seen(Lease("", "node-1", "", "1"))), None),
         "changed without a time": (
-            TRACKED.also_read(node_lease=seen(Lease("", "", "", "1"))).state(**SEEN_BEFORE),
+            TRACKED.also_read(node_lease=seen(Lease("", "", "", "1"))).hold_state(**SEEN_BEFORE),
             NOW,
         ),
         "node's clock is ahead": (TRACKED.also_read(node_lease=seen(Lease("", "", renewed_at=TIMESTAMP + 9))), NOW),
@@ -592,7 +600,7 @@ def test_new_order_keeps_the_progress_of_a_node_that_stays_current():
 
 
 def test_pods_are_listed_once_after_the_cordon():
-    assert advance(UNLISTED).state.pods_listed
+    assert advance(UNLISTED).state.drain.pods_listed
 
 
 def test_last_node_that_stays_cordoned_is_not_announced_as_held():

@@ -53,12 +53,12 @@ AHEAD = NEXT.at(name="node-3").change(cordon_ahead=("node-3",))
             "cordon node-3",
         ),
         "turned off": (AHEAD.given(cordon_ahead=False), "cordon node-1"),
-        "done": (AHEAD.state(cordon_ahead_done=frozenset({"node-3"})), "cordon node-1"),
+        "done": (AHEAD.cordon_state(ahead_done=frozenset({"node-3"})), "cordon node-1"),
         "after one that is not in the run": (AHEAD.change(cordon_ahead=("node-2", "node-3")), "cordon node-3"),
         "replaced": (AHEAD.node("node-3", uid="new"), "cordon node-1"),
         "stale list": (AHEAD.pod("zk-0", node="node-4").read("nodes", STALE), "claim"),
-        "retry not due": (AHEAD.state(cordon_retry_at=NOW + 1), "claim"),
-        "retry due": (AHEAD.state(cordon_retry_at=NOW), "cordon node-3"),
+        "retry not due": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
+        "retry due": (AHEAD.cordon_state(retry_at=NOW), "cordon node-3"),
         "unannounced": (AHEAD.unannounced, "claim"),
     }
 )
@@ -67,11 +67,11 @@ def test_early_cordon(case, expected):
 
 
 def test_cordon_in_doubt_stays_so_while_the_node_is_schedulable():
-    case = NEXT.state(unconfirmed_cordons=frozenset({"node-1"}))
-    assert case.apply(cordon_ahead.resolve_unconfirmed_cordon, THREE.nodes[0]).state.unconfirmed_cordons
+    case = NEXT.cordon_state(unconfirmed=frozenset({"node-1"}))
+    assert case.apply(cordon_ahead.resolve_unconfirmed_cordon, THREE.nodes[0]).state.cordon.unconfirmed
 
 
-EARLY = NEXT.at(name="node-3", cordoned_by_us=True).state(cordon_ahead_done=frozenset({"node-3"}))
+EARLY = NEXT.at(name="node-3", cordoned_by_us=True).cordon_state(ahead_done=frozenset({"node-3"}))
 
 
 @for_each(
@@ -80,9 +80,9 @@ EARLY = NEXT.at(name="node-3", cordoned_by_us=True).state(cordon_ahead_done=froz
         "uncordoned": (EARLY, ()),
         "stale list": (EARLY.read("nodes", STALE), ("node-3",)),
         "replaced": (EARLY.cordoned_by(RUN_ID, "node-3").node("node-3", uid="new"), ()),
-        "not yet confirmed": (EARLY.state(cordon_ahead_done=frozenset()), ("node-3",)),
-        "left cordoned": (EARLY.state(cordon_ahead_done=frozenset()).at(NodeStep.LEFT_CORDONED, "node-3"), ()),
-        "current node": (NEXT.at(cordoned_by_us=True).state(cordon_ahead_done=frozenset({"node-1"})), ("node-1",)),
+        "not yet confirmed": (EARLY.cordon_state(ahead_done=frozenset()), ("node-3",)),
+        "left cordoned": (EARLY.cordon_state(ahead_done=frozenset()).at(NodeStep.LEFT_CORDONED, "node-3"), ()),
+        "current node": (NEXT.at(cordoned_by_us=True).cordon_state(ahead_done=frozenset({"node-1"})), ("node-1",)),
     }
 )
 def test_other_cordons_of_the_run_are_followed(case, expected):
@@ -106,15 +106,18 @@ AUTOSCALED = {"taints": (Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),)
         "autoscaler on the drained node": (MOVED.node(**AUTOSCALED), False),
         "before its drain": (DRAINING.node(**AUTOSCALED), True),
         "during its cordon": (MOVED.at(NodeStep.CORDON).node(**AUTOSCALED), True),
-        "update before the cordon": (NEXT.state(pods_listed=True, **UPDATING), True),
-        "update before an eviction": (DRAINING.track("zk-2", PodStep.SKIPPED).state(**UPDATING), True),
-        "update before the pods are listed": (MOVED.state(pods_listed=False, **UPDATING), True),
-        "update after the last eviction": (MOVED.state(**UPDATING), False),
-        "update after the drain": (MOVED.at(NodeStep.DRAINED).state(pods_listed=False, **UPDATING), False),
-        "a member waits for the node": (DRAINING.pending("zk-2").state(**UPDATING), False),
-        "that the run has not cordoned": (NEXT.pending("zk-2").state(**UPDATING), True),
-        "a member is being scheduled": (DRAINING.pod("zk-2", node="").state(**UPDATING), True),
-        "a member has been scheduled": (DRAINING.pod("zk-2", reason="Unschedulable").state(**UPDATING), True),
+        "update before the cordon": (NEXT.drain_state(pods_listed=True).observed_state(**UPDATING), True),
+        "update before an eviction": (DRAINING.track("zk-2", PodStep.SKIPPED).observed_state(**UPDATING), True),
+        "update before the pods are listed": (MOVED.drain_state(pods_listed=False).observed_state(**UPDATING), True),
+        "update after the last eviction": (MOVED.observed_state(**UPDATING), False),
+        "update after the drain": (
+            MOVED.at(NodeStep.DRAINED).drain_state(pods_listed=False).observed_state(**UPDATING),
+            False,
+        ),
+        "a member waits for the node": (DRAINING.pending("zk-2").observed_state(**UPDATING), False),
+        "that the run has not cordoned": (NEXT.pending("zk-2").observed_state(**UPDATING), True),
+        "a member is being scheduled": (DRAINING.pod("zk-2", node="").observed_state(**UPDATING), True),
+        "a member has been scheduled": (DRAINING.pod("zk-2", reason="Unschedulable").observed_state(**UPDATING), True),
     }
 )
 def test_pause_for_a_disruption(case, expected):
@@ -128,9 +131,9 @@ def in_two_namespaces(case):
     return case.state(ensembles=(case.ensemble, other))
 
 
-def paused(case, code, subject="node-1", **state):
-    return case.run(status=RunStatus.PAUSED).state(
-        pause_cause=PauseReason(code, subject, ""), **{"has_terminal": False} | state
+def paused(case, code, subject="node-1", has_terminal=False):
+    return case.run(status=RunStatus.PAUSED).pause_state(
+        cause=PauseReason(code, subject, ""), has_terminal=has_terminal
     )
 
 
@@ -158,13 +161,13 @@ STILL_TAINTED = paused(NEXT.node("node-2", **AUTOSCALED), *TAINT)
         "deleted": (paused(NEXT.remove("node-1"), "foreign-uncordon"), "claim"),
         "pod still refused": (paused(NEXT.add(make_other_pod("bare", owner=None)), "pod-not-evictable"), "pause"),
         "pod is gone": (paused(NEXT, "pod-not-evictable"), "claim"),
-        "elections in excess": (paused(NEXT, "elections", elections=99), "pause"),
+        "elections in excess": (paused(NEXT.drain_state(elections=99), "elections"), "pause"),
         "no longer": (paused(NEXT, "elections"), "claim"),
         "for lack of a leader": (paused(NEXT.down("zk-1"), "elections"), "pause"),
-        "update goes on": (paused(NEXT, pause._UPDATE_CODE, "zk", **UPDATING), "pause"),
+        "update goes on": (paused(NEXT, pause._UPDATE_CODE, "zk").observed_state(**UPDATING), "pause"),
         "update is over": (paused(NEXT, pause._UPDATE_CODE, "zk"), "claim"),
         "update waits for the node": (
-            paused(DRAINING.pending("zk-2"), pause._UPDATE_CODE, "zk", has_terminal=True, **UPDATING),
+            paused(DRAINING.pending("zk-2"), pause._UPDATE_CODE, "zk", has_terminal=True).observed_state(**UPDATING),
             "drain",
         ),
         "another cause does not yield to that": (paused(DRAINING.pending("zk-2"), *TAINT, has_terminal=True), "pause"),
@@ -182,7 +185,7 @@ def test_end_of_a_pause(case, expected):
 
 
 def test_pause_by_a_signal_is_limited_by_the_timeout():
-    ctx = NEXT.run(status=RunStatus.PAUSED).state(has_terminal=False).given(timeout=9).context
+    ctx = NEXT.run(status=RunStatus.PAUSED).pause_state(has_terminal=False).given(timeout=9).context
     for ctx.now in (NOW, NOW + 9):
         pause.advance_pause(ctx)
     assert summarize(ctx) == "block timeout"
@@ -190,8 +193,8 @@ def test_pause_by_a_signal_is_limited_by_the_timeout():
 
 @for_each({"not accepted": ("", "pause foreign-uncordon"), "accepted by a resume": ("node-1", "claim")})
 def test_uncordon_by_someone_else(case, expected):
-    ctx = DRAINING.state(accepted_uncordon=case).apply(pause.on_foreign_uncordon, "")
-    assert (summarize(ctx), ctx.state.pods_listed, ctx.state.accepted_uncordon) == (expected, False, "")
+    ctx = DRAINING.cordon_state(accepted_uncordon=case).apply(pause.on_foreign_uncordon, "")
+    assert (summarize(ctx), ctx.state.drain.pods_listed, ctx.state.cordon.accepted_uncordon) == (expected, False, "")
 
 
 def take_step(case, event):
@@ -207,15 +210,15 @@ COMMAND_DUE = HELD.given(exec=ExecCommand("reboot")).at(work=NodeWork())
     {
         "waiting at the gates": (DRAINING, (True, False, False)),
         "eviction announced": (DRAINING.state(intent=("evict", "uid-zk-0")), (True, True, False)),
-        "pods to be listed": (DRAINING.state(pods_listed=False), (True, False, True)),
+        "pods to be listed": (DRAINING.drain_state(pods_listed=False), (True, False, True)),
         "before the cordon": (NEXT, (True, False, False)),
-        "Lease in doubt": (HELD.state(leases={}), (True, True, False)),
+        "Lease in doubt": (HELD.lease_state(held={}), (True, True, False)),
         "command due": (COMMAND_DUE, (True, True, True)),
-        "repair due": (HELD.state(pending_remediations=(None,)), (True, True, False)),
+        "repair due": (HELD.request_state(remediations=(None,)), (True, True, False)),
         "member stranded": (MOVED.track("zk-0", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN), (True, False, False)),
         "during the hold": (HELD.track("zk-0", PodStep.UNSCHEDULABLE), (False, False, False)),
         "member moving": (MOVED, (False, False, False)),
-        "paused": (MOVED.state(pause_cause=PauseReason("", "", "")), (True, False, False)),
+        "paused": (MOVED.pause_state(cause=PauseReason("", "", "")), (True, False, False)),
         "one of two Leases in doubt": (in_two_namespaces(HELD), (True, True, False)),
         "one of two members stranded": (
             MOVED.track("zk-0", PodStep.UNSCHEDULABLE).track("zk-2", PodStep.REJOINED).at(NodeStep.REJOIN),
@@ -238,7 +241,7 @@ def test_next_snapshot(case, expected):
 
 
 def requested(case, kind):
-    return case.state(requested_action=(Action(kind, "node-4", ""), ""))
+    return case.request_state(action=(Action(kind, "node-4", ""), ""))
 
 
 IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True)
@@ -249,7 +252,7 @@ IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=Tru
         "only the current node": (DRAINING, {"nodes": ("node-1",), "namespaces": set(), "count_znodes": False}),
         "PDBs of other pods": (DRAINING.add(WEB).track("web-1"), {"namespaces": {"web"}}),
         "not after the drain": (
-            HELD.add(WEB).track("web-1").state(pods_listed=False),
+            HELD.add(WEB).track("web-1").drain_state(pods_listed=False),
             {"namespaces": set(), "for_drain_filters": False},
         ),
         "before the command": (COMMAND_DUE, {"for_drain_filters": True, "configs": True}),
@@ -272,13 +275,15 @@ def test_further_reads_of_the_next_snapshot(case, expected):
 
 def announcing(case, *intent):
     case = case.state(intent=intent)
-    return case.state(pending_record=encode_record(case.context.state, comparable=True))
+    return case.lease_state(pending_record=encode_record(case.context.state, comparable=True))
 
 
 CORDON = announcing(NEXT.track("zk-0"), "cordon", "node-1")
 UNCORDON = announcing(HELD.at(NodeStep.UNCORDON, durations=((NodeStep.HOLD, 0.0),)), "uncordon", "node-1")
 EXTRA = announcing(
-    DRAINING.cordoned_by(RUN_ID, "node-4").at(name="node-4").state(extra_uncordon="node-4"), "uncordon", "node-4"
+    DRAINING.cordoned_by(RUN_ID, "node-4").at(name="node-4").request_state(extra_uncordon="node-4"),
+    "uncordon",
+    "node-4",
 )
 RENEWED = Success(LEASE, NOW)
 QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
@@ -301,24 +306,24 @@ def aged(case, seconds):
         "renewal failed": ((CORDON, NoResponse("timed out", NOW)), "claim"),
         "aborting": ((CORDON.run(aborting=True), RENEWED), "aborted"),
         "paused": ((CORDON.run(status=RunStatus.PAUSED), RENEWED), "pause"),
-        "skip requested": ((CORDON.state(skipping="node-1"), RENEWED), "claim"),
-        "abandoning": ((CORDON.state(abandoning=True), RENEWED), "claim"),
-        "repair under way": ((CORDON.state(pending_remediations=(None,)), RENEWED), "claim"),
+        "skip requested": ((CORDON.request_state(skipping="node-1"), RENEWED), "claim"),
+        "abandoning": ((CORDON.start_state(abandoning=True), RENEWED), "claim"),
+        "repair under way": ((CORDON.request_state(remediations=(None,)), RENEWED), "claim"),
         "uncordon": ((aged(UNCORDON, 9), RENEWED), "uncordon node-1"),
         "never an eviction": ((announcing(DRAINING, "evict", "uid-zk-0"), RENEWED), "drain"),
         "another node": ((EXTRA, RENEWED), "uncordon node-4"),
         "with someone else's cordon": ((EXTRA.cordoned_by("", "node-4"), RENEWED), "drain"),
         "as confirmed": (
-            (EXTRA.cordoned_by("", "node-4").state(extra_uncordon_confirmed=True), RENEWED),
+            (EXTRA.cordoned_by("", "node-4").request_state(extra_uncordon_confirmed=True), RENEWED),
             "uncordon node-4",
         ),
         "that is schedulable": (
-            (EXTRA.node("node-4", unschedulable=False).state(extra_uncordon_confirmed=True), RENEWED),
+            (EXTRA.node("node-4", unschedulable=False).request_state(extra_uncordon_confirmed=True), RENEWED),
             "drain",
         ),
         "repair requested": ((requested(CORDON, ActionKind.OUT_OF_SERVICE), RENEWED), "claim"),
         "never the command": (
-            (announcing(COMMAND_DUE.state(quorum_observations=QUORUM), "exec", "node-1"), RENEWED),
+            (announcing(COMMAND_DUE.observed_state(quorums=QUORUM), "exec", "node-1"), RENEWED),
             "hold",
         ),
     }
@@ -333,13 +338,13 @@ def test_change_that_follows_its_announcement_without_a_new_snapshot(case, expec
     {
         "aborting": (CORDON.run(aborting=True), []),
         "paused": (CORDON.run(status=RunStatus.PAUSED), []),
-        "skip requested": (CORDON.state(skipping="node-1"), []),
-        "abandoning": (CORDON.state(abandoning=True), []),
+        "skip requested": (CORDON.request_state(skipping="node-1"), []),
+        "abandoning": (CORDON.start_state(abandoning=True), []),
         "repair requested": (requested(CORDON, ActionKind.OUT_OF_SERVICE), []),
         "second Lease not held": (without_second_lease(CORDON), []),
         "nor for another node": (without_second_lease(EXTRA), []),
         "protection is announced": (announcing(UNCORDON, protection.ANNOTATE_INTENT, "node-1"), []),
-        "command is due": (announcing(COMMAND_DUE.state(quorum_observations=QUORUM), "exec", "node-1"), []),
+        "command is due": (announcing(COMMAND_DUE.observed_state(quorums=QUORUM), "exec", "node-1"), []),
     }
 )
 def test_renewal_is_followed_by_no_step(case, expected, monkeypatch):
@@ -373,7 +378,7 @@ def drive(case, steps=4):
 
 
 def without_lease(case):
-    return case.read("leases", FAILED).state(leases={}, renewed_at={})
+    return case.read("leases", FAILED).lease_state(held={}, renewed_at={})
 
 
 UNPROTECTED = HELD.given(until=Until.REBOOTED).at(work=NodeWork("a"))
@@ -383,14 +388,14 @@ UNPROTECTED = HELD.given(until=Until.REBOOTED).at(work=NodeWork("a"))
     {
         "healthy": (NEXT, "cordon node-1"),
         "aborting": (NEXT.run(aborting=True), "aborted"),
-        "abandoning": (NEXT.state(abandoning=True), "aborted"),
-        "only with the Lease": (without_lease(NEXT).state(abandoning=True), "claim"),
-        "resumed": (NEXT.state(resume_message="Resumed"), "cordon node-1"),
+        "abandoning": (NEXT.start_state(abandoning=True), "aborted"),
+        "only with the Lease": (without_lease(NEXT).start_state(abandoning=True), "claim"),
+        "resumed": (NEXT.start_state(resume_message="Resumed"), "cordon node-1"),
         "before it has the Lease": (
-            without_lease(THREE).state(resume_message="Resumed", acquired_namespaces=frozenset()),
+            without_lease(THREE).start_state(resume_message="Resumed").lease_state(acquired=frozenset()),
             "pending",
         ),
-        "a new run may look first": (without_lease(THREE).state(acquired_namespaces=frozenset()), "claim"),
+        "a new run may look first": (without_lease(THREE).lease_state(acquired=frozenset()), "claim"),
         "Lease lost": (THREE.lease_is(holder="bob"), "fail lease-lost"),
         "another node first": (EXTRA, "uncordon node-4"),
         "not without the Lease": (without_lease(EXTRA), "drain"),
@@ -412,12 +417,12 @@ def test_step_that_follows_a_snapshot(case, expected):
 
 @for_each(
     {
-        "closing": (THREE.read("leases", ABSENT).state(closing=RunStatus.FAILED, leases={}), "pending"),
+        "closing": (THREE.read("leases", ABSENT).state(closing=RunStatus.FAILED).lease_state(held={}), "pending"),
         "aborting": (THREE.run(aborting=True), "pending"),
         "Lease lost": (THREE.lease_is(holder="bob"), "pending"),
         "Lease forbidden": (
-            THREE.read("leases", DENIED).state(
-                lease_forbidden={"default": (NOW, NOW)}, renewed_at={"default": NOW - 2}
+            THREE.read("leases", DENIED).lease_state(
+                forbidden={"default": (NOW, NOW)}, renewed_at={"default": NOW - 2}
             ),
             "claim",
         ),
@@ -431,7 +436,7 @@ def test_run_that_ends_or_lacks_its_lease_neither_starts_a_node_nor_renews(case,
 
 def test_repair_and_eviction_follow_the_same_snapshot_as_their_request():
     repair = DeletePod(THREE.get_pod("zk-2").key)
-    assert drive(HELD.state(pending_remediations=(repair,))).state.pending_effect == repair
+    assert drive(HELD.request_state(remediations=(repair,))).state.pending_effect == repair
     assert drive(EXTRA.node("node-4", unschedulable=False), steps=1).state.intent == ("evict", "uid-zk-0")
 
 
@@ -455,7 +460,7 @@ def test_run_completes_right_after_the_reply_for_its_last_node(case, expected, m
         "read in flight": (UNCORDON.state(pending_effect=ReadSnapshot(THREE.scope)), False),
         "closing": (UNCORDON.state(closing=RunStatus.FAILED), False),
         "no snapshot yet": (UNCORDON.state(snapshot=None), False),
-        "Lease in doubt": (UNCORDON.state(renewed_at={}), False),
+        "Lease in doubt": (UNCORDON.lease_state(renewed_at={}), False),
     }
 )
 def test_uncordon_command_uses_the_last_snapshot(case, expected, monkeypatch):

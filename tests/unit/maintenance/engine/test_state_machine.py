@@ -658,8 +658,12 @@ def test_no_snapshot_is_read_right_after_hold_is_stored() -> None:
     read_pending: list[bool] = []
 
     def hook(s: Scenario) -> None:
-        stored = s.state.renewed_at and s.state.stored_record and not isinstance(s.state.pending_effect, UpdateLease)
-        if s.step is NodeStep.HOLD and '"step":"hold"' in s.state.stored_record and stored and not read_pending:
+        stored = (
+            s.state.leases.renewed_at
+            and s.state.leases.stored_record
+            and not isinstance(s.state.pending_effect, UpdateLease)
+        )
+        if s.step is NodeStep.HOLD and '"step":"hold"' in s.state.leases.stored_record and stored and not read_pending:
             read_pending.append(isinstance(s.state.pending_effect, ReadSnapshot))
 
     make_scenario(("node-1",), hook).run()

@@ -53,7 +53,7 @@ DUE = (
     .pod("zk-0", node="node-4")
     .given(exec=ExecCommand("reboot"))
     .at(work=NodeWork("a"), health=NodeHealth(OLD_BOOT, OLD_BOOT))
-    .state(quorum_observations=QUORUM)
+    .observed_state(quorums=QUORUM)
 )
 LANDED = DUE.add(make_other_pod("web-1"))
 ROLE = {"node-role.kubernetes.io/control-plane": ""}
@@ -68,7 +68,7 @@ def ended(case, status, code=None, **fields):
 def rebooted(case, renewals=1):
     """Return the case in which the node has a new boot ID, and its kubelet has sent heartbeats since."""
     case = case.node(info=NEW_BOOT).at(health=NodeHealth(OLD_BOOT, NEW_BOOT))
-    return case.state(reboot_seen=("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", renewals))
+    return case.hold_state(reboot_seen=("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", renewals))
 
 
 RUNNING = ended(DUE, ExecStatus.RUNNING)
@@ -103,12 +103,12 @@ def with_successor(case, step=PodStep.REJOINED):
         "without a scope": (DUE.change(scope=None), "wait"),
         "without the Lease": ((DUE, False), "wait"),
         "unannounced": (DUE.unannounced, "wait"),
-        "without a quorum": (DUE.state(quorum_observations={}), "wait"),
-        "for too long": (DUE.state(quorum_observations={}).waited("node-1 work", 1800), "block hold-timeout"),
+        "without a quorum": (DUE.observed_state(quorums={}), "wait"),
+        "for too long": (DUE.observed_state(quorums={}).waited("node-1 work", 1800), "block hold-timeout"),
         "node unreadable": (DUE.read("target_nodes", FAILED), "wait"),
         "uncordoned": (DUE.node(unschedulable=False), "pause foreign-uncordon"),
-        "a pod has landed": (LANDED.state(repeated_drains=2), "drain"),
-        "for the fourth time": (LANDED.state(repeated_drains=3), "block pods-keep-landing"),
+        "a pod has landed": (LANDED.drain_state(repeats=2), "drain"),
+        "for the fourth time": (LANDED.drain_state(repeats=3), "block pods-keep-landing"),
         "control plane not ready": (CONTROL_PLANE.node("node-2", ready=False), "wait"),
         "which is not checked": (
             CONTROL_PLANE.node("node-2", ready=False).given(no_wait_for={NodeCheck.CONTROL_PLANE}),
@@ -138,7 +138,7 @@ def with_successor(case, step=PodStep.REJOINED):
         "rebooted": (rebooted(REBOOTING), "completed"),
         "without a command": (rebooted(REBOOTING.given(exec=None).at(work=NodeWork("a"))), "completed"),
         "no heartbeat yet": (rebooted(REBOOTING, 0), "wait"),
-        "heartbeats of an earlier boot": (rebooted(REBOOTING).state(reboot_seen=("x", NOW - 5)), "wait"),
+        "heartbeats of an earlier boot": (rebooted(REBOOTING).hold_state(reboot_seen=("x", NOW - 5)), "wait"),
         "rebooted, NotReady": (rebooted(REBOOTING).node(ready=None), "wait"),
         "rebooted, unreadable": (rebooted(REBOOTING).read("target_nodes", FAILED), "wait"),
         "boot ID has vanished": (rebooted(REBOOTING).at(health=NodeHealth(OLD_BOOT, NodeInfo())), "wait"),
@@ -170,13 +170,13 @@ def test_work(case, expected):
 
 
 def test_command_records_the_boot_id_of_its_start_and_gets_the_whole_hold_timeout():
-    ctx = advance(DUE.node(info=NEW_BOOT).waited("node-1 work", 1800).state(repeated_drains=2))
-    assert (ctx.work.boot_id, ctx.work.attempts, ctx.state.repeated_drains, ctx.state.closing) == ("b", 1, 0, None)
+    ctx = advance(DUE.node(info=NEW_BOOT).waited("node-1 work", 1800).drain_state(repeats=2))
+    assert (ctx.work.boot_id, ctx.work.attempts, ctx.state.drain.repeats, ctx.state.closing) == ("b", 1, 0, None)
     assert list_events(ctx) == ["check", "exec"]
 
 
 def test_drain_that_is_repeated_lists_the_pods_again():
-    assert not advance(LANDED).state.pods_listed
+    assert not advance(LANDED).state.drain.pods_listed
 
 
 def test_node_check_does_not_use_up_the_hold_timeout_of_the_command():
@@ -198,7 +198,7 @@ def test_time_left(case, expected):
 def test_hold_timeout_counts_from_a_resume_and_stops_a_running_command(case):
     ctx = advance(case)
     ctx.now += 1800
-    ctx.update(renewed_at={"default": ctx.now})
+    ctx.update_leases(renewed_at={"default": ctx.now})
     node_work.advance_work(ctx, has_leases=False)
     assert (summarize(ctx), StopExec() in ctx.effects) == ("block hold-timeout", case is RUNNING)
     assert list_events(ctx).count("work") == (case is REBOOTING)
@@ -274,8 +274,8 @@ def with_health(case, **fields):
         "command succeeded": ((REBOOTING, 5), WaitKind.ORDINARY),
         "replacing": ((CUT_OFF.given(until=Until.REPLACED), 5), WaitKind.ORDINARY),
         "back": ((rebooted(CUT_OFF), 5), WaitKind.HEARTBEAT),
-        "heartbeat overdue": ((rebooted(CUT_OFF).state(reboot_seen=("b", NOW - 15)), 5), WaitKind.ORDINARY),
-        "heartbeats not yet counted": ((rebooted(CUT_OFF).state(reboot_seen=None), 5), WaitKind.ORDINARY),
+        "heartbeat overdue": ((rebooted(CUT_OFF).hold_state(reboot_seen=("b", NOW - 15)), 5), WaitKind.ORDINARY),
+        "heartbeats not yet counted": ((rebooted(CUT_OFF).hold_state(reboot_seen=None), 5), WaitKind.ORDINARY),
     }
 )
 def test_kind_of_wait(case, expected):
@@ -500,10 +500,10 @@ LEFT_CORDONED = counts(RECOVERING.at(cordoned_by_us=True).add(PENDING_WEB), 2)
         "short": (counts(RECOVERING, 2), "wait unmet"),
         "not requested": (RECOVERING, "wait"),
         "turned off": (counts(RECOVERING, 2).given(no_wait_for={NodeCheck.WORKLOADS}), "go"),
-        "not replaced": (counts(RECOVERING, 3).state(pools=POOLS), "wait unmet"),
-        "capacity turned off": (counts(RECOVERING, 3).state(pools=POOLS).given(until=None), "go passed"),
+        "not replaced": (counts(RECOVERING, 3).observed_state(pools=POOLS), "wait unmet"),
+        "capacity turned off": (counts(RECOVERING, 3).observed_state(pools=POOLS).given(until=None), "go passed"),
         "replaced, but short": (
-            counts(RECOVERING, 2).state(pools=POOLS).change(nodes=(*THREE.nodes, make_node("new"))),
+            counts(RECOVERING, 2).observed_state(pools=POOLS).change(nodes=(*THREE.nodes, make_node("new"))),
             "wait passed unmet",
         ),
         "after the last node": (counts(FINISHED, 2).run(current=1), "go unmet"),
@@ -556,15 +556,17 @@ AWAITED = waiting_for(RETURNED, NodeCheck.AGENTS)
 )
 def test_override_ends_only_the_wait_that_it_names(case, expected):
     case, node, check = case
-    ctx = case.state(pools=POOLS).apply(
+    ctx = case.observed_state(pools=POOLS).apply(
         check_waits.override_wait, RunCommand(CommandKind.CHOOSE, node=node, check=check)
     )
-    assert (ctx.node.checks[0].status, ctx.state.pools) == (expected, POOLS)
+    assert (ctx.node.checks[0].status, ctx.state.observed.pools) == (expected, POOLS)
 
 
 def test_missing_replacement_is_overridden_once():
-    case = RECOVERING.state(pools=replace(POOLS, deleted={"": 2})).change(nodes=(*THREE.nodes, make_node("new")))
-    assert case.apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY).state.pools.deleted == {"": 1}
+    case = RECOVERING.observed_state(pools=replace(POOLS, deleted={"": 2})).change(
+        nodes=(*THREE.nodes, make_node("new"))
+    )
+    assert case.apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY).state.observed.pools.deleted == {"": 1}
 
 
 OTHER = replace(WEB, name="other")
@@ -618,7 +620,7 @@ def test_scope_covers_another_only_in_every_part():
 
 
 def test_failed_read_does_not_restart_the_count_of_heartbeats():
-    assert advance(rebooted(REBOOTING).read("target_nodes", FAILED)).state.reboot_seen is not None
+    assert advance(rebooted(REBOOTING).read("target_nodes", FAILED)).state.hold.reboot_seen is not None
 
 
 def test_wait_for_a_reboot_counts_from_the_end_of_the_command():
@@ -646,7 +648,7 @@ def test_work_is_awaited_only_while_the_node_is_held(case, expected):
 
 
 def test_capacity_can_be_overridden_before_the_nodes_were_listed():
-    assert RECOVERING.apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY).state.pools is None
+    assert RECOVERING.apply(check_waits.override_check, "node-1", NodeCheck.CAPACITY).state.observed.pools is None
 
 
 def test_member_of_an_ensemble_that_is_no_longer_known_has_no_successor():

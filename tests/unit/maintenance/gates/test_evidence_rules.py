@@ -255,7 +255,7 @@ def test_notice_of_a_later_disruption_is_journaled_once(case, expected):
     assert list_events(ctx) == ["disruption-notice"] * len(expected)
 
 
-STARTED = THREE.state(initial_cordons=frozenset())
+STARTED = THREE.cordon_state(initial=frozenset())
 SPARE_CORDONED = STARTED.cordoned_by("", "node-4")
 
 
@@ -263,11 +263,11 @@ SPARE_CORDONED = STARTED.cordoned_by("", "node-4")
     {
         "member's node": (STARTED.cordoned_by("", "node-2"), ["node-2"]),
         "in the first snapshot": (THREE.cordoned_by("", "node-2"), []),
-        "before the run": (THREE.cordoned_by("", "node-2").state(initial_cordons=frozenset({"node-2"})), []),
+        "before the run": (THREE.cordoned_by("", "node-2").cordon_state(initial=frozenset({"node-2"})), []),
         "stale list": (STARTED.cordoned_by("", "node-2").read("nodes", STALE), []),
         "while the run ends": (STARTED.cordoned_by("", "node-2").state(closing=RunStatus.DONE), []),
         "own": (STARTED.own_cordon(NodeStep.DRAIN), []),
-        "possibly own": (STARTED.cordoned_by("").state(unconfirmed_cordons=frozenset({"node-1"})), []),
+        "possibly own": (STARTED.cordoned_by("").cordon_state(unconfirmed=frozenset({"node-1"})), []),
         "unrelated node": (SPARE_CORDONED, []),
         "later node": (SPARE_CORDONED.at(name="node-4"), ["node-4"]),
         "drained node": (SPARE_CORDONED.at(NodeStep.HOLD, "node-4"), []),

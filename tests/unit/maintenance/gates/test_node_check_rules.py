@@ -370,7 +370,7 @@ def test_pod_that_only_the_runs_cordon_keeps_pending_is_not_awaited(case, expect
 
 
 def with_quorum(case, health, late=False):
-    return case.state(quorum_observations={case.ensemble.key: QuorumObservation(health, 2, "", (NOW, NOW), late)})
+    return case.observed_state(quorums={case.ensemble.key: QuorumObservation(health, 2, "", (NOW, NOW), late)})
 
 
 HELD = with_quorum(THREE.own_cordon(NodeStep.HOLD).at(work=NodeWork()), QuorumHealth.QUORUM)
@@ -384,7 +384,9 @@ def after_eviction(step=PodStep.DELETED, name="web-1", **fields):
     """Return a case in which the run has evicted a pod that tolerates the cordon, and web-2 has replaced it."""
     case = DRAINED.add(make_other_pod("web-1")).track(name, step, tracker=ReplacementTracker("uid-web"))
     return (
-        case.remove("web-1").state(evicted={f"uid-{name}"}).add(make_other_pod("web-2", **{"spec": TOLERANT} | fields))
+        case.remove("web-1")
+        .drain_state(evicted={f"uid-{name}"})
+        .add(make_other_pod("web-2", **{"spec": TOLERANT} | fields))
     )
 
 
@@ -417,7 +419,7 @@ def after_eviction(step=PodStep.DELETED, name="web-1", **fields):
         "of another owner": (after_eviction(owner=OwnerReference("ReplicaSet", "a", "a")), "drain web-2"),
         "of a skipped pod": (after_eviction(PodStep.SKIPPED), "drain web-2"),
         "of a member": (after_eviction(name="zk-0"), "drain web-2"),
-        "of a pod that another deleted": (after_eviction().state(evicted=frozenset()), "drain web-2"),
+        "of a pod that another deleted": (after_eviction().drain_state(evicted=frozenset()), "drain web-2"),
         "unselected member": (DRAINED.pod("zk-0", node="node-1").given(pod_selector="app=web"), "wait"),
         "unselected server": (DRAINED.add(make_other_pod("x-1", spec=SERVER)).given(pod_selector="app=web"), "wait"),
         "that has finished": (
@@ -427,7 +429,7 @@ def after_eviction(step=PodStep.DELETED, name="web-1", **fields):
         "no quorum": (LOST, "wait"),
         "unknown quorum": (with_quorum(DRAINED, QuorumHealth.UNKNOWN), "wait"),
         "quorum with late replies": (with_quorum(DRAINED, QuorumHealth.QUORUM, late=True), "wait"),
-        "unobserved quorum": (DRAINED.state(quorum_observations={}), "wait"),
+        "unobserved quorum": (DRAINED.observed_state(quorums={}), "wait"),
         "accepted outage": (LOST.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True).track("zk-1"), "start"),
         "outage not accepted": (LOST.track("zk-0", PodStep.UNSCHEDULABLE), "wait"),
         "accepted outage is over": (LOST.track("zk-0", PodStep.REJOINED, outage_accepted=True), "wait"),
@@ -477,8 +479,10 @@ def test_result_names_only_the_first_problems(count, shown):
 def test_member_of_any_ensemble_holds_the_command():
     ensembles = with_second_statefulset(THREE).ensemble.owner_groups
     quorum = QuorumObservation(QuorumHealth.QUORUM, 3, "", (NOW, NOW))
-    case = DRAINED.given(pod_selector="app=web").state(
-        ensembles=ensembles, quorum_observations={e.key: quorum for e in ensembles}
+    case = (
+        DRAINED.given(pod_selector="app=web")
+        .state(ensembles=ensembles)
+        .observed_state(quorums={e.key: quorum for e in ensembles})
     )
     assert not check_exec(case.context).blocker
     assert check_exec(case.pod("zk-0", node="node-1").context).blocker

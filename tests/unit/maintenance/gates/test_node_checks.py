@@ -127,8 +127,8 @@ async def test_record_of_500_nodes_fits_in_the_lease_and_reads_back(tmp_path):
     # Of 5,000 nodes, the 500 replacements of an earlier run are minutes old.
     census = Census.take([Node("n", uid, created_at=86400.0 * (index < 500)) for index, uid in enumerate(uids)])
     state = create_state("run", plan, [harness.world.get_ensemble()], "ann").with_nodes(tuple(nodes))
-    state = replace(state, pools=PoolRecord(census, {baseline.pool: 499}))
+    state = replace(state, observed=replace(state.observed, pools=PoolRecord(census, {baseline.pool: 499})))
     text = encode_record(state)
     assert len(text) < MAX_RECORD_BYTES * 0.6
     record = decode_record(text)
-    assert (record.pools, record.nodes[-2].baseline) == (state.pools, baseline)
+    assert (record.pools, record.nodes[-2].baseline) == (state.observed.pools, baseline)

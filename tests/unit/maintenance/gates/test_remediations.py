@@ -128,7 +128,7 @@ def test_node_dying_during_drain_blocks_until_taken_out_of_service() -> None:
         ]
         if blocked and blocked[0].action is not None:
             s.first_engine.send_command(CommandKind.REMEDIATE, action=blocked[0].action, confirmation="yes")
-            assert s.state.requested_action is None and POWERED_OFF in s.state.run.message
+            assert s.state.requests.action is None and POWERED_OFF in s.state.run.message
             s.first_engine.send_command(CommandKind.REMEDIATE, action=blocked[0].action, confirmation=POWERED_OFF)
 
     kill_hook = trigger_once(has_event("reply", pod="zk-0", outcome="granted"), kill_node)
@@ -310,7 +310,7 @@ async def test_remediation_is_rejected_while_another_run_renews_lease(tmp_path: 
 def test_run_rejects_action_that_it_did_not_offer() -> None:
     def remediate(s: Scenario) -> None:
         s.first_engine.send_command(CommandKind.REMEDIATE, action=Action(ActionKind.ABORT, "", "abort"))
-        requests.append(s.state.requested_action)
+        requests.append(s.state.requests.action)
 
     requests: list[object] = []
     scenario = make_scenario(("node-4",), trigger_once(at_step(NodeStep.HOLD), remediate)).run()

@@ -102,7 +102,7 @@ class AutoscalerTaint(DirectedSchedule):
             self.world.nodes[node.name].version += 1
         blocked_pod = engine.find_blocked_pod(GateName.ALONE)
         if blocked_pod is not None and self.triggered and not engine.is_finished:
-            overridden = (blocked_pod.uid, GateName.ALONE) in engine.state.overrides
+            overridden = (blocked_pod.uid, GateName.ALONE) in engine.state.drain.overrides
             if not overridden:
                 engine.send_command(CommandKind.OVERRIDE, gate=GateName.ALONE, confirmation=blocked_pod.name)
 

@@ -300,9 +300,9 @@ def send_remediation(schedule: Schedule) -> None:
         return
     action = schedule.rng.choice(offers)
     confirmation = schedule.rng.choice((action.confirmation, action.confirmation, "yes"))
-    before = engine.state.requested_action
+    before = engine.state.requests.action
     engine.send_command(CommandKind.REMEDIATE, action=action, confirmation=confirmation)
-    assert confirmation == action.confirmation or engine.state.requested_action == before, (
+    assert confirmation == action.confirmation or engine.state.requests.action == before, (
         f"wrong confirmation {confirmation!r} was accepted for: {action.text}"
     )
 
@@ -324,9 +324,9 @@ def _override_when_blocked(schedule: Schedule, gate_name: GateName) -> None:
     confirmation = schedule.rng.choice(
         (blocked_pod.name, blocked_pod.name, blocked_pod.name, "yes", f"{blocked_pod.name} ", "")
     )
-    before = engine.state.overrides
+    before = engine.state.drain.overrides
     engine.send_command(CommandKind.OVERRIDE, gate=gate_name, confirmation=confirmation)
-    assert confirmation == blocked_pod.name or engine.state.overrides == before, (
+    assert confirmation == blocked_pod.name or engine.state.drain.overrides == before, (
         f"wrong confirmation {confirmation!r} opened the {gate_name} gate of {blocked_pod.name}"
     )
 

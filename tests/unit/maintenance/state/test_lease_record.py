@@ -38,7 +38,7 @@ from zktui.maintenance.state.lease_record import (
     encode_record,
     find_plan_size_error,
 )
-from zktui.maintenance.state.run_state import MachineState
+from zktui.maintenance.state.run_state import DrainState, MachineState, StartState, UserRequests
 
 ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.from_labels({"app": "zk"})), "zk")
 NON_DEFAULT_OPTIONS = Options(
@@ -81,12 +81,12 @@ def make_state(options: Options = NON_DEFAULT_OPTIONS) -> MachineState:
         run,
         (ENSEMBLE,),
         "ann@laptop/1 (run-1)",
-        evicted=frozenset({"u0", "u1", "of-a-node-long-over"}),
-        overrides=frozenset({("u1", GateName.BUDGET)}),
         intent=("evict", "u1"),
-        skipping="node-1",
-        start_timestamp=1_800_000_000.0,
-        part=3,
+        start=StartState(timestamp=1_800_000_000.0, part=3),
+        drain=DrainState(
+            evicted=frozenset({"u0", "u1", "of-a-node-long-over"}), overrides=frozenset({("u1", GateName.BUDGET)})
+        ),
+        requests=UserRequests(skipping="node-1"),
     )
 
 
