@@ -191,8 +191,8 @@ def make_gate(name: GateName, status: GateStatus = GateStatus.OK, evidence: str 
         or {
             GateName.BUDGET: "PDB allows 1 disruption (3 healthy, minimum 2)",
             GateName.QUORUM: "2/3 up without zk-2 (quorum needs 2)",
-            GateName.RECOVERY: "No rollout in progress",
-            GateName.PLACEMENT: "Can be scheduled on node-4",
+            GateName.NO_ROLLOUT: "No rollout in progress",
+            GateName.SCHEDULABLE: "Can be scheduled on node-4",
             GateName.SETTLED: "No member has moved yet",
             GateName.ALONE: "No other drain or eviction in progress",
         }[name]
@@ -276,12 +276,12 @@ def make_blocked_run(name: GateName) -> Run:
             "Waiting for zk-0 to rejoin",
             Action(ActionKind.OVERRIDE, "zk-2", "evict zk-2 anyway"),
         ),
-        GateName.RECOVERY: (
+        GateName.NO_ROLLOUT: (
             "Rolling update in progress (1/3 updated)",
             "Waiting for the rollout to finish: kubectl rollout status statefulset/zk",
             Action(ActionKind.ABORT, "", "abort the run"),
         ),
-        GateName.PLACEMENT: (
+        GateName.SCHEDULABLE: (
             "No node fits zk-2: node-4 is cordoned by ann; zk-0 and zk-1 are on node-1 and node-2",
             "Uncordon node-4",
             Action(ActionKind.UNCORDON, "node-4", "uncordon node-4 so that zk-2 can be scheduled"),
@@ -312,7 +312,7 @@ def make_run_blocked_by_own_cordon() -> Run:
     """Return a run whose member fits on no node, because the run has cordoned one ahead."""
     action = Action(ActionKind.UNCORDON, "node-1", "uncordon node-1 so that zk-2 can be scheduled")
     closed_gate = make_gate(
-        GateName.PLACEMENT, GateStatus.BLOCKED, "No node fits zk-2", action=action, closed_since=NOW - 5
+        GateName.SCHEDULABLE, GateStatus.BLOCKED, "No node fits zk-2", action=action, closed_since=NOW - 5
     )
     run = make_run_at_gate(closed_gate)
     nodes = list(run.nodes)
@@ -323,7 +323,7 @@ def make_run_blocked_by_own_cordon() -> Run:
 def make_run_blocked_without_override() -> Run:
     """Return a run that is blocked by a gate that no confirmation can override."""
     closed_gate = make_gate(
-        GateName.RECOVERY, GateStatus.BLOCKED, "The data of zk-2 is in an emptyDir, and zk-0 is down", final=True
+        GateName.NO_ROLLOUT, GateStatus.BLOCKED, "The data of zk-2 is in an emptyDir, and zk-0 is down", final=True
     )
     return make_run_at_gate(closed_gate)
 
@@ -341,7 +341,7 @@ def make_dead_node_run() -> Run:
     reason = "zk-2 is still terminating after 1m15s (grace period 30s): node-3 is NotReady"
     remedy = OUT_OF_SERVICE.text
     closed_gate = make_gate(
-        GateName.RECOVERY, GateStatus.BLOCKED, reason, remedy=remedy, action=OUT_OF_SERVICE, closed_since=NOW - 15
+        GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, remedy=remedy, action=OUT_OF_SERVICE, closed_since=NOW - 15
     )
     return make_member_down_run(PodStep.TERMINATING, gates=(closed_gate,))
 
@@ -350,7 +350,7 @@ def make_stuck_run() -> Run:
     """Return a run whose evicted member is stuck terminating."""
     reason = "zk-2 is still terminating after 1m15s (grace period 30s)"
     closed_gate = make_gate(
-        GateName.RECOVERY,
+        GateName.NO_ROLLOUT,
         GateStatus.BLOCKED,
         reason,
         remedy="zktui does not force-delete pods. Inspect the pod: kubectl describe pod zk-2",

@@ -61,7 +61,7 @@ def test_override_dialog_lists_every_failing_gate() -> None:
     failing = (
         run_states.make_gate(GateName.QUORUM, GateStatus.BLOCKED, "first"),
         run_states.make_gate(GateName.BUDGET, GateStatus.WAITING, "second"),
-        run_states.make_gate(GateName.RECOVERY, GateStatus.BLOCKED, "third", final=True),
+        run_states.make_gate(GateName.NO_ROLLOUT, GateStatus.BLOCKED, "third", final=True),
         run_states.make_gate(GateName.SETTLED, GateStatus.BLOCKED, "fourth", overridden=True),
     )
     pod = run_states.make_zk2_run(PodStep.GATE, gates=run_states.make_gates(*failing))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import Container, DisruptionBudget, OwnerReference, Pod, PodKey, PodSpec, StatefulSet
+from zktui.core.zookeeper.quorum_reason import QuorumCause
 from zktui.core.zookeeper.types import (
     Disk,
     EnsembleConfig,
@@ -106,3 +107,9 @@ def make_members(*modes: ServerMode, at: float = 1000.0, zxids: tuple[int | None
 def make_storage(free_mib: int, mount: str = "", path: str = "/data") -> MemberStorage:
     """Return an inspection that finds this much free space, beside a snapshot of 10 MiB."""
     return MemberStorage(0.0, Disk(path, mount, 1 << 30, (1024 - free_mib) << 20, free_mib << 20, 50), None, 10 << 20)
+
+
+def get_unreported_pods(verdict):
+    """Return the pods that forbid a removal only because their voter list is unknown."""
+    assert verdict.problem.cause is QuorumCause.VOTER_LIST_UNKNOWN
+    return verdict.problem.pods

@@ -153,7 +153,7 @@ PRECONDITION_RULES = (
     ),
     make_rule(
         "No rollout: no rolling update may be in progress.",
-        f"{GATES}::test_recovery_gate_waits_during_rolling_update",
+        f"{GATES}::test_no_rollout_gate_waits_during_rolling_update",
         "/scenarios/test_rollout.py",
     ),
     make_rule(
@@ -164,13 +164,13 @@ PRECONDITION_RULES = (
     make_rule(
         "No rollout: an eviction that changes the pod's revision needs a typed override.",
         f"{GATES}::test_eviction_that_changes_revision_requires_override",
-        f"{GATES}::test_recovery_gate_opens_for_member_below_partition",
+        f"{GATES}::test_no_rollout_gate_opens_for_member_below_partition",
     ),
     make_rule(
         "Schedulable: candidate nodes follow the scheduler's required rules.",
         f"{PLACEMENT}::test_each_node_filter_in_isolation",
         f"{PLACEMENT}::test_anti_affinity_is_symmetric_and_uses_any_topology",
-        f"{GATES}::test_placement_gate_names_target_node",
+        f"{GATES}::test_schedulable_gate_names_target_node",
     ),
     make_rule(
         "Schedulable: if no node fits, the member stays Pending until the uncordon, and the review says so.",
@@ -367,7 +367,7 @@ NODE_RULES = (
     make_rule(
         'A NotReady node is not drained. It is taken out of service only after the user types "powered off".',
         f"{STATE_MACHINE}::test_run_fails_when_next_node_is_not_ready",
-        f"{GATES}::test_not_ready_node_blocks_recovery_gate_and_offers_out_of_service",
+        f"{GATES}::test_not_ready_node_blocks_no_rollout_gate_and_offers_out_of_service",
         f"{REMEDIATIONS}::test_nothing_is_evicted_after_node_becomes_not_ready",
         f"{REMEDIATIONS}::test_out_of_service_requires_confirmation_and_dead_node",
         f"{REMEDIATIONS}::test_node_dying_during_drain_blocks_until_taken_out_of_service",

@@ -37,6 +37,7 @@ from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
 from zktui.core.kube.owners import is_statefulset
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport
 
 ObjectsByUid = dict[str, WatchedObject]
@@ -246,7 +247,8 @@ class Store:
         remote_voters, quorum = with_remote or ((), evaluate_quorum(members, config, now))
         pods = self._sources.get(SourceKind.PODS)
         if not members and pods is not None and pods.error and quorum.health is QuorumHealth.NO_QUORUM:
-            quorum = replace(quorum, health=QuorumHealth.UNKNOWN, reason="cannot list pods")
+            problem = QuorumReason(QuorumCause.PODS_UNREAD, detail="cannot list pods")
+            quorum = replace(quorum, health=QuorumHealth.UNKNOWN, problem=problem)
         return EnsembleView(
             ensemble.with_timing(config),
             members,

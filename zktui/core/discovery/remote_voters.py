@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from zktui.core.discovery.merge_groups import MergedEnsemble, is_same_ensemble, merge_configs
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.quorum_verifier import compute_margin
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, Server, VoterView
 from zktui.util.text import join_names
@@ -118,8 +119,8 @@ def _adjust_for_unseen(
     ):
         return quorum
     ids = [str(myid) for myid in sorted(unseen)]
-    reason = f"{_format_servers(ids)} {_conjugate_run(ids)} in another namespace (use --all-namespaces)"
-    return replace(quorum, health=QuorumHealth.UNKNOWN, reason=reason)
+    problem = QuorumReason(QuorumCause.VOTERS_UNSEEN, detail=f"{_format_servers(ids)} {_conjugate_run(ids)}")
+    return replace(quorum, health=QuorumHealth.UNKNOWN, problem=problem)
 
 
 def _format_servers(ids: Sequence[str]) -> str:

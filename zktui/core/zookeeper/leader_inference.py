@@ -49,7 +49,7 @@ def infer_leader(
     follower_ids = {servers[uid].myid for uid in recent_followers if uid in servers}
     running_ids = {servers[pod.uid].myid for pod in pods if pod.uid in servers and _may_be_running(pod)}
     stopped_ids = _collect_known_ids(pods, config) - running_ids
-    remaining_ids = {server.myid for server in config.voters} - follower_ids - stopped_ids
+    remaining_ids = set(config.voter_ids) - follower_ids - stopped_ids
     candidates = [uid for uid in looking if uid in servers and remaining_ids == {servers[uid].myid}]
     if len(candidates) != 1:
         return reports

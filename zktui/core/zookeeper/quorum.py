@@ -1,6 +1,7 @@
 """The quorum rules: whether an ensemble has a quorum, and whether a member can be removed.
 
-Both are decided from the members' own replies, under the voter view of each member.
+Both are decided from the members' own replies, under the voter view of each member. docs/maintenance.md states them
+under "Member state" and "Quorum", and `core.zookeeper.quorum_reason` words their results.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.leader_inference import infer_leader
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.quorum_verifier import (
     compute_margin,
     format_voters,
@@ -20,10 +22,10 @@ from zktui.core.zookeeper.quorum_verifier import (
     majority_size,
     min_quorum_size,
 )
-from zktui.core.zookeeper.separate_data import describe_separate_servers
+from zktui.core.zookeeper.separate_data import find_separate_servers
 from zktui.core.zookeeper.standalone import mark_standalone
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, VoterView, Zxid
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count
 
 _LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
 
@@ -60,14 +62,18 @@ class QuorumStatus(Struct, frozen=True):
     leader: str = ""
     """The pod name of the serving leader, or "" if there is none or more than one."""
     epoch: int | None = None
-    reason: str = ""
-    """A phrase that describes the problem, or "" if there is none."""
+    problem: QuorumReason | None = None
     min_margin: int | None = None
     """The smallest margin under the voter view of any serving member. None if the margin follows from `voters`."""
     weighted: WeightedQuorum | None = None
     """None if all voters have equal weight."""
     late: tuple[str, ...] = ()
     """The pods whose requests timed out, if the ensemble may have a quorum with them and has none without them."""
+
+    @property
+    def reason(self) -> str:
+        """A phrase that describes the problem, or "" if there is none."""
+        return self.problem.describe() if self.problem else ""
 
     @property
     def majority(self) -> int:
@@ -103,7 +109,7 @@ class QuorumStatus(Struct, frozen=True):
         return max(0, self.margin)
 
     def describe_late(self) -> str:
-        return f"requests timed out for {join_names(self.late)}"
+        return QuorumReason(QuorumCause.TIMED_OUT, self.late).describe()
 
     def describe(self) -> str:
         """Return a lowercase phrase with the number of tolerated failures, or why the quorum is lost or unknown."""
@@ -142,10 +148,7 @@ class QuorumVerdict(Struct, frozen=True):
 
     margin: int
     """How many of the remaining voters could be lost afterwards. Negative if the member cannot be removed."""
-    reason: str = ""
-    """Why the member cannot be removed, or "" if it can."""
-    unreported_pod: str = ""
-    """The name of a pod that blocks the removal only because it does not report its voter view."""
+    problem: QuorumReason | None = None
 
     @property
     def ok(self) -> bool:
@@ -167,13 +170,14 @@ def check_removal(
     combination of voter lists that the members were started with.
     """
     if config is None:
-        return QuorumVerdict(-1, "the voter list has not been read")
-    if duplicates := config.find_duplicate_id_error(m.pod for m in members):
+        return QuorumVerdict(-1, QuorumReason(QuorumCause.VOTERS_UNREAD))
+    if duplicates := _find_duplicate_ids(members, config):
         return QuorumVerdict(-1, duplicates)
     leaders = [m for m in members if m.report.mode is ServerMode.LEADER and m.report.is_serving(now)]
-    if len(leaders) != 1:
-        names = ", ".join(sorted(m.pod.name for m in leaders))
-        return QuorumVerdict(-1, f"multiple leaders ({names})" if leaders else "no leader")
+    if not leaders:
+        return QuorumVerdict(-1, QuorumReason(QuorumCause.NO_LEADER))
+    if multiple := _find_multiple_leaders(leaders):
+        return QuorumVerdict(-1, multiple)
     remaining = [
         m for m in members if m.pod.uid != pod_uid and m.pod.uid not in leaving and _is_serving_voter(m, config, now)
     ]
@@ -184,27 +188,42 @@ def _is_serving_voter(member: Member, config: EnsembleConfig, now: float) -> boo
     """Return whether the member is serving and listed as a voter. A removed server keeps reporting that it follows."""
     if not member.report.is_serving(now) or member.report.mode is ServerMode.OBSERVER or member.replaced:
         return False
-    return any(server.myid == member.myid for server in config.voters)
+    return member.myid in config.voter_ids
 
 
 def _check_remaining(remaining: Sequence[Member], config: EnsembleConfig) -> QuorumVerdict:
-    if not remaining:
-        return QuorumVerdict(-1, "no other voter is up")
-    ids = {m.myid for m in remaining if m.myid is not None}
-    verdicts: list[QuorumVerdict] = []
-    for member in remaining:
-        view = resolve_voter_view(member, config)
-        if not view.servers:
-            reason = f"the voter list of {member.pod.name} is unknown ({view.error})"
-            verdicts.append(QuorumVerdict(-1, reason, member.pod.name))
-            continue
-        margin = compute_margin(view, ids)
-        total = len(view.voters)
-        reason = f"only {len(view.voters & ids)}/{total} voters in the voter list of {member.pod.name} would be up"
-        if view.has_groups:
-            reason += " (no quorum by its groups and weights)"
-        verdicts.append(QuorumVerdict(margin, reason if margin < 0 else ""))
-    return min(verdicts, key=lambda verdict: verdict.margin)
+    """Return the verdict under the strictest voter list of the remaining voters."""
+    ids = _collect_ids(remaining)
+    verdicts = (_check_voter_list(member, resolve_voter_view(member, config), ids) for member in remaining)
+    return min(verdicts, key=lambda v: v.margin, default=QuorumVerdict(-1, QuorumReason(QuorumCause.NO_OTHER_VOTER)))
+
+
+def _check_voter_list(member: Member, view: VoterView, ids: set[int]) -> QuorumVerdict:
+    pods = (member.pod.name,)
+    if not view.servers:
+        return QuorumVerdict(-1, QuorumReason(QuorumCause.VOTER_LIST_UNKNOWN, pods, view.error))
+    if (margin := compute_margin(view, ids)) >= 0:
+        return QuorumVerdict(margin)
+    return QuorumVerdict(
+        margin, QuorumReason(QuorumCause.TOO_FEW_REMAINING, pods, up=len(view.voters & ids), view=view)
+    )
+
+
+def _find_duplicate_ids(members: Sequence[Member], config: EnsembleConfig) -> QuorumReason | None:
+    error = config.find_duplicate_id_error(m.pod for m in members)
+    return QuorumReason(QuorumCause.DUPLICATE_IDS, detail=error) if error else None
+
+
+def _find_multiple_leaders(leaders: Sequence[Member]) -> QuorumReason | None:
+    return QuorumReason(QuorumCause.MULTIPLE_LEADERS, tuple(sorted(_list_names(leaders)))) if len(leaders) > 1 else None
+
+
+def _list_names(members: Sequence[Member]) -> tuple[str, ...]:
+    return tuple(member.pod.name for member in members)
+
+
+def _collect_ids(members: Sequence[Member]) -> set[int]:
+    return {member.myid for member in members if member.myid is not None}
 
 
 def is_indispensable(config: EnsembleConfig, myid: int | None) -> bool:
@@ -268,13 +287,13 @@ def evaluate_quorum(members: Sequence[Member], config: EnsembleConfig | None, no
     late = [m for m in members if m.report.has_timed_out and not m.pod.is_terminating]
     if status.health is not QuorumHealth.NO_QUORUM or not _may_complete_quorum(late, members, config, now):
         return status
-    status = replace(status, late=tuple(m.pod.name for m in late))
+    status = replace(status, late=_list_names(late))
     replies = [m.report for m in members if m.role not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)]
     if replies and not any(report.has_serving_role for report in replies):
         return status
     if not _may_complete_quorum([m for m in late if m.pod.ready], members, config, now):
         return status
-    return replace(status, health=QuorumHealth.UNKNOWN, reason=status.describe_late())
+    return replace(status, health=QuorumHealth.UNKNOWN, problem=QuorumReason(QuorumCause.TIMED_OUT, status.late))
 
 
 def _may_complete_quorum(
@@ -300,10 +319,9 @@ def _evaluate_weighted(
     view = _resolve_leader_view(next((m for m in serving if m.pod.name == status.leader), None), config)
     dispensable = (m for m in serving if _check_remaining([o for o in serving if o is not m], config).ok)
     removable = [m.myid for m in dispensable if m.myid is not None]
-    ids = {m.myid for m in serving if m.myid is not None}
     return WeightedQuorum(
         min_quorum_size(view),
-        compute_margin(view, ids),
+        compute_margin(view, _collect_ids(serving)),
         tuple(sorted(removable)) if status.health is QuorumHealth.QUORUM else (),
     )
 
@@ -315,55 +333,57 @@ def _resolve_leader_view(leader: Member | None, config: EnsembleConfig) -> Voter
 
 
 def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now: float) -> QuorumStatus:
-    voters = config.voters
-    ids = {server.myid for server in voters}
-    voting_members = [m for m in members if m.server is not None and m.server.myid in ids]
-    serving = [m for m in voting_members if m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER]
-    leaders = [m for m in serving if m.report.mode in _LEADER_MODES]
-    serving = [m for m in serving if not m.replaced]
-    serving_ids = {m.server.myid for m in serving if m.server}
-    count = len(serving_ids)
-    leader_reached = any(m.report.has_live_leader(now) for m in serving)
-    # With `leaderServes=no`, a leader replies like a server without quorum. See `core.zookeeper.leader_inference`.
-    unknown = [
-        m
-        for m in voting_members
-        if not is_conclusive(m.report, now) or (leader_reached and m.report.mode is ServerMode.LOOKING)
-    ]
-    duplicates = config.find_duplicate_id_error(m.pod for m in members)
-    if duplicates and any(m.report.mode in _LEADER_MODES or not is_conclusive(m.report, now) for m in members):
-        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=duplicates)
-    if len(leaders) > 1:
-        names = ", ".join(sorted(m.pod.name for m in leaders))
-        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=f"multiple leaders ({names})")
-    leader = leaders[0] if leaders else None
-    unmatched_leaders = [m.pod.name for m in members if m.server is None and m.report.mode is ServerMode.LEADER]
-    if leader is None and unmatched_leaders:
-        ids_known = all(m.pod.uid in config.server_ids for m in members if m.pod.name in unmatched_leaders)
-        problem = "matches no server.N line" if ids_known else "has an unknown server id"
-        reason = f"leader {', '.join(unmatched_leaders)} {problem}"
-        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=reason)
+    voters = [m for m in members if m.myid in config.voter_ids]
+    leaders = [m for m in voters if m.role in _LEADER_MODES and m.report.is_serving(now)]
+    up = [m for m in voters if _is_serving_voter(m, config, now)]
+    status = QuorumStatus(QuorumHealth.UNKNOWN, len(config.voters), len(_collect_ids(up)))
+    if ambiguity := _find_ambiguity(members, leaders, config, now):
+        return replace(status, problem=ambiguity)
+    leader = next(iter(leaders), None)
+    if leader is not None:
+        status = replace(status, leader=leader.pod.name, epoch=_get_epoch(leader.report.zxid))
     view = _resolve_leader_view(leader, config)
-    if leader is None or compute_margin(view, serving_ids) < 0:
-        name, epoch = (leader.pod.name, _get_epoch(leader.report.zxid)) if leader else ("", None)
-        if leader is None and unknown and leader_reached and compute_margin(view, serving_ids) >= 0:
-            # The followers alone form a quorum and one has reached the leader, so only zktui's connection is slow.
-            min_margin = max(0, _check_remaining(serving, config).margin)
-            return QuorumStatus(QuorumHealth.QUORUM, len(voters), count, min_margin=min_margin)
-        if unknown and compute_margin(view, serving_ids | {m.server.myid for m in unknown if m.server}) >= 0:
-            names = ", ".join(m.pod.name for m in unknown)
-            error_suffix = next((f" ({m.report.error})" for m in unknown if m.report.error), "")
-            reason = f"no recent response from {names}{error_suffix}"
-            if leader is None and leader_reached:
-                reason = f"one of {names} is the leader, but none reports it{error_suffix}"
-            return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, name, epoch, reason)
-        # A leader without its followers steps down within a tick, so its own reply does not prove a quorum.
-        weights_suffix = " (too few by groups and weights)" if view.has_groups else ""
-        reason = f"only {count}/{len(view.voters)} voters up{weights_suffix}" if leader else "no leader"
-        return QuorumStatus(QuorumHealth.NO_QUORUM, len(voters), count, name, epoch, reason)
-    epoch = _get_epoch(leader.report.zxid)
-    min_margin = max(0, _check_remaining(serving, config).margin)
-    return QuorumStatus(QuorumHealth.QUORUM, len(voters), count, leader.pod.name, epoch, min_margin=min_margin)
+    unknown = _list_unknown_voters(voters, up, now)
+    is_leader_hidden = leader is None and bool(unknown) and _has_reached_leader(up, now)
+    # Only the leader's response proves a quorum, or a `sync` through a follower if the leader may be an unknown voter.
+    # A leader without its followers steps down within a tick, so enough voters must be up too.
+    if (leader is not None or is_leader_hidden) and is_quorum(view, _collect_ids(up)):
+        return replace(status, health=QuorumHealth.QUORUM, min_margin=max(0, _check_remaining(up, config).margin))
+    # The quorum is not lost while the unknown voters could complete it.
+    if unknown and is_quorum(view, _collect_ids(up + unknown)):
+        cause = QuorumCause.LEADER_HIDDEN if is_leader_hidden else QuorumCause.NO_RECENT_RESPONSE
+        error = next(filter(None, (m.report.error for m in unknown)), "")
+        return replace(status, problem=QuorumReason(cause, _list_names(unknown), error))
+    too_few = QuorumReason(QuorumCause.TOO_FEW_UP, up=status.serving, view=view)
+    return replace(
+        status, health=QuorumHealth.NO_QUORUM, problem=too_few if leader else QuorumReason(QuorumCause.NO_LEADER)
+    )
+
+
+def _find_ambiguity(
+    members: Sequence[Member], leaders: Sequence[Member], config: EnsembleConfig, now: float
+) -> QuorumReason | None:
+    """Return why the replies do not show which voter leads, so that counting them proves nothing."""
+    may_have_leader = any(m.role in _LEADER_MODES or not is_conclusive(m.report, now) for m in members)
+    if may_have_leader and (duplicates := _find_duplicate_ids(members, config)):
+        return duplicates
+    unmatched = [m for m in members if m.server is None and m.role is ServerMode.LEADER]
+    if unmatched and not leaders:
+        has_ids = all(m.pod.uid in config.server_ids for m in unmatched)
+        return QuorumReason(
+            QuorumCause.LEADER_NOT_LISTED if has_ids else QuorumCause.LEADER_ID_UNKNOWN, _list_names(unmatched)
+        )
+    return _find_multiple_leaders(leaders)
+
+
+def _has_reached_leader(up: Sequence[Member], now: float) -> bool:
+    return any(member.report.has_live_leader(now) for member in up)
+
+
+def _list_unknown_voters(voters: Sequence[Member], up: Sequence[Member], now: float) -> list[Member]:
+    # With `leaderServes=no`, a leader replies like a server without a quorum. See `core.zookeeper.leader_inference`.
+    may_lead = (ServerMode.LOOKING,) if _has_reached_leader(up, now) else ()
+    return [m for m in voters if not is_conclusive(m.report, now) or m.role in may_lead]
 
 
 def _evaluate_without_config(members: Sequence[Member], now: float) -> QuorumStatus:
@@ -376,9 +396,9 @@ def _evaluate_without_config(members: Sequence[Member], now: float) -> QuorumSta
     if len(members) == 1 and standalone:
         return QuorumStatus(QuorumHealth.QUORUM, 1, 1, members[0].pod.name, _get_epoch(standalone[0].report.zxid))
     if members and all(is_conclusive(m.report, now) and not m.report.mode.is_serving for m in members):
-        return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no leader")
-    reason = describe_separate_servers(members) or "the voter list has not been read"
-    return QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=reason)
+        return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, problem=QuorumReason(QuorumCause.NO_LEADER))
+    problem = find_separate_servers(members) or QuorumReason(QuorumCause.VOTERS_UNREAD)
+    return QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, problem=problem)
 
 
 def is_conclusive(report: MemberReport, now: float) -> bool:

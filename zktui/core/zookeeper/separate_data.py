@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.text import join_names
 
 
-def describe_separate_servers(members: Sequence[Member]) -> str:
-    """Return a warning if several members are standalone and no membership makes them an ensemble, else ""."""
+def find_separate_servers(members: Sequence[Member]) -> QuorumReason | None:
+    """Return a reason if several members are standalone and no membership makes them an ensemble."""
     active = (member for member in members if not (member.pod.is_terminating or member.pod.is_finished))
     names = [m.pod.name for m in active if m.role is ServerMode.STANDALONE and not m.report.separate]
-    if len(names) < 2:
-        return ""
-    return f"{join_names(names)} run in standalone mode with separate data, and are not an ensemble"
+    return QuorumReason(QuorumCause.SEPARATE_SERVERS, tuple(names)) if len(names) > 1 else None
+
+
+def describe_separate_servers(members: Sequence[Member]) -> str:
+    return reason.describe() if (reason := find_separate_servers(members)) else ""
 
 
 def describe_separate_data(members: Sequence[Member]) -> str:

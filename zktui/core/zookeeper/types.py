@@ -299,6 +299,10 @@ class EnsembleConfig(Struct, frozen=True):
         return tuple(server for server in self.servers if server.role is ServerRole.PARTICIPANT)
 
     @property
+    def voter_ids(self) -> frozenset[int]:
+        return VoterView(self.servers).voters
+
+    @property
     def has_pending_views(self) -> bool:
         """Whether a query for a member's voter view is still in progress."""
         return any(view.pending for view in (self.voter_views or {}).values())

@@ -22,20 +22,26 @@ def report_causes(ctx: StepContext, causes: Sequence[AbsenceCause]) -> None:
     causes = [*dead_nodes, *(entry for entry in causes if entry.absence.name not in explained)]
     unexpected = [entry for entry in causes if not any(_is_replacement(entry.absence, pod) for pod in planned)]
     for entry in unexpected:
-        absence = entry.absence
-        key = absence.pod.key if absence.pod is not None else None
-        text = f"{absence.name} {_describe_state(absence)}: {entry.cause}"
-        if ctx.mark_reported(PauseReason("cause", f"{key.uid if key else node.name} {text}", text)):
-            ctx.note("member-down", text, key)
+        _journal_cause(ctx, entry)
     for pod in evicted:
         matches = (entry.cause for entry in unexpected if _is_replacement(entry.absence, pod))
-        cause = next(matches, "") if pod.step.is_down else ""
-        if cause and cause not in pod.note:
-            # The note of an unscheduled pod only repeats the scheduler's message.
-            is_unscheduled = pod.successor is not None and not pod.successor_node
-            ctx.update_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}: {cause}")
-        if cause != pod.cause:
-            ctx.update_pod(pod.pod.uid, cause=cause)
+        _set_cause(ctx, pod, next(matches, "") if pod.step.is_down else "")
+
+
+def _journal_cause(ctx: StepContext, entry: AbsenceCause) -> None:
+    key = entry.absence.pod.key if entry.absence.pod is not None else None
+    text = f"{entry.absence.name} {_describe_state(entry.absence)}: {entry.cause}"
+    if ctx.mark_reported(PauseReason("cause", f"{key.uid if key else ctx.node.name} {text}", text)):
+        ctx.note("member-down", text, key)
+
+
+def _set_cause(ctx: StepContext, pod: PodRun, cause: str) -> None:
+    if cause and cause not in pod.note:
+        # The note of an unscheduled pod only repeats the scheduler's message.
+        is_unscheduled = pod.successor is not None and not pod.successor_node
+        ctx.update_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}: {cause}")
+    if cause != pod.cause:
+        ctx.update_pod(pod.pod.uid, cause=cause)
 
 
 def _describe_state(absence: Absence) -> str:

@@ -14,8 +14,9 @@ from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_evi
 from zktui.core.zookeeper.types import ServerMode, ServerRole
 from zktui.maintenance.engine import lease_renewal, unknown_servers
 from zktui.maintenance.engine.finish import fail_run
-from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, is_unavoidable_outage
-from zktui.maintenance.gates.recovery import check_node_ready
+from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
+from zktui.maintenance.gates.no_rollout import check_node_ready
+from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
 from zktui.maintenance.model.grace_period import resolve_grace_period
@@ -400,7 +401,7 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
         command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
         remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
         gate = Gate(
-            GateName.RECOVERY,
+            GateName.NO_ROLLOUT,
             GateStatus.BLOCKED,
             reason,
             ctx.snapshot.at,

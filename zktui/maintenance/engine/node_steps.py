@@ -25,7 +25,7 @@ from zktui.maintenance.engine.baseline import record_baseline
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
 from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run
-from zktui.maintenance.engine.pod_list import PodListing, list_pods
+from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, PodListing, list_pods
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
@@ -202,14 +202,14 @@ def announce_first_eviction(ctx: StepContext) -> None:
 def _refresh_pods(ctx: StepContext) -> bool:
     """List and classify the node's pods. If that is not possible, fail, pause or wait, and return False."""
     listing = list_pods(ctx.state, ctx.snapshot, ctx.node)
-    if listing.error:
-        if listing.final:
-            fail_run(ctx, "unreviewed-ensemble", listing.error)
-        elif listing.needs_user and ctx.run.status is RunStatus.RUNNING:
-            cause = PauseReason(NOT_EVICTABLE_CODE, ctx.node.name, listing.error)
+    if isinstance(listing, ListingError):
+        if listing.failure is ListingFailure.NEEDS_REVIEW:
+            fail_run(ctx, "unreviewed-ensemble", listing.text)
+        elif listing.failure is ListingFailure.NEEDS_USER and ctx.run.status is RunStatus.RUNNING:
+            cause = PauseReason(NOT_EVICTABLE_CODE, ctx.node.name, listing.text)
             pause_run(ctx, cause, "Move or delete that pod, then resume")
         else:
-            _wait_for_snapshot(ctx, listing.error)
+            _wait_for_snapshot(ctx, listing.text)
         return False
     _end_snapshot_wait(ctx)
     _record_new_pods(ctx, listing)
@@ -556,7 +556,7 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
         reason = f"{ctx.name_pod(pod.pod)} is Pending: its volume is bound to a deleted node"
         at = ctx.snapshot.volumes.at
         gate = Gate(
-            GateName.PLACEMENT, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, closed_since=since
+            GateName.SCHEDULABLE, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, closed_since=since
         )
         gates = (gate,)
     if gates != pod.gates:

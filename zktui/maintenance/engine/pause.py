@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import election_budget
 from zktui.maintenance.engine.finish import fail_run
-from zktui.maintenance.engine.pod_list import list_pods
+from zktui.maintenance.engine.pod_list import PodListing, list_pods
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
 from zktui.maintenance.model.options import ELECTIONS_CODE
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
@@ -73,7 +73,7 @@ def _is_gone(ctx: StepContext, cause: PauseReason) -> bool:
         node = find_node(snapshot, ctx.node.name)
         return is_node_gone(ctx) or (node is not None and node.unschedulable)
     if cause.code == NOT_EVICTABLE_CODE:
-        return not list_pods(ctx.state, snapshot, ctx.node).error
+        return isinstance(list_pods(ctx.state, snapshot, ctx.node), PodListing)
     if cause.code == ELECTIONS_CODE:
         has_leaders = all(snapshot.find_leader(ensemble) is not None for ensemble in ctx.state.ensembles)
         return has_leaders and election_budget.find_excess_elections(ctx) is None

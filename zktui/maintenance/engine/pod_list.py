@@ -6,6 +6,8 @@ from another node. A pod that the review did not list is journaled before it is 
 
 from __future__ import annotations
 
+import enum
+
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -14,56 +16,44 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.grace_period import without_zero_grace
 from zktui.maintenance.model.run import DrainAction, NodeRun, Options, PodDrainVerdict, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import create_tracker, format_unknown_server_code, is_related
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.collect import discover_ensembles
-from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, classify_pods
+from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, DrainSelection, classify_pods
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker
 from zktui.maintenance.state.run_state import MachineState
 
 
+class ListingFailure(enum.Enum):
+    UNREAD = enum.auto()
+    """A read failed, and may succeed next time."""
+    NEEDS_USER = enum.auto()
+    NEEDS_REVIEW = enum.auto()
+
+
+class ListingError(Struct, frozen=True):
+    """Why a node's pods could not be listed."""
+
+    failure: ListingFailure
+    text: str
+
+
 class PodListing(Struct, frozen=True):
-    """The classified pods of a node, or the reason why they could not be listed."""
-
-    pods: tuple[PodRun, ...] = ()
+    pods: tuple[PodRun, ...]
     """The pods in eviction order, with members last."""
-    new_pods: tuple[PodKey, ...] = ()
-    error: str = ""
-    """The reason why there is no list."""
-    needs_user: bool = False
-    """Whether the user must act to resolve `error`."""
-    final: bool = False
-    """Whether only a new review can resolve `error`."""
+    new_pods: tuple[PodKey, ...]
 
 
-def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> PodListing:
+def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> PodListing | ListingError:
     """List and classify the node's pods, keeping the progress that the run has already made on them."""
-    node_pods = snapshot.pods_by_node.get(node.name)
-    if node_pods is None or node_pods.value is None:
-        return PodListing(error=f"Cannot list the pods on {node.name}: {node_pods.reason if node_pods else 'not read'}")
+    node_pods = snapshot.pods_by_node.get(node.name, Observation[Pods]())
+    if node_pods.value is None:
+        return ListingError(ListingFailure.UNREAD, f"Cannot list the pods on {node.name}: {node_pods.reason}")
     options = without_zero_grace(_acknowledge_successors(state, node_pods.value))
     selected = classify_pods(snapshot, node.name, state.ensembles, options)
-    known_keys = {group.key for ensemble in state.ensembles for group in ensemble.parts}
-    unreviewed = {e.key for e in discover_ensembles(snapshot)} - known_keys
-    for pod, verdict in selected.others:
-        if pod.owner is not None and any(key.uid == pod.owner.uid for key in unreviewed):
-            text = f"{pod.name} on {node.name} belongs to an ensemble that is not in the plan. Review the plan again"
-            return PodListing(error=text, final=True)
-        maybe_member = (
-            pod.owner is not None and pod.owner.kind == "StatefulSet" and verdict.action is not DrainAction.SKIP
-        )
-        statefulsets = snapshot.statefulsets.get(pod.namespace)
-        if maybe_member and (statefulsets is None or statefulsets.value is None):
-            reason = statefulsets.reason if statefulsets is not None else "not read"
-            return PodListing(error=f"Cannot tell whether {pod.name} belongs to an ensemble: {reason}")
-    refused = [v for _, v in selected.others if v.action is DrainAction.REFUSE]
-    refused += [v for _, _, v in selected.members if v.action is DrainAction.REFUSE]
-    if refused:
-        finding = refused[0].findings[0] if refused[0].findings else None
-        text = f"Cannot evict {refused[0].pod.name} from {node.name}: {finding.text if finding else 'not allowed'}"
-        # A failed read may succeed next time, so involve the user only if they can change something.
-        read_failed = finding is not None and finding.code == DAEMONSET_UNKNOWN_CODE
-        needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
-        return PodListing(error=text, needs_user=needs_user)
+    if error := _find_unreviewed_pod(state, snapshot, node.name, selected) or _find_refused_pod(
+        snapshot, node.name, selected
+    ):
+        return error
     previous = {pod.pod.uid: pod for pod in node.pods}
     others = [
         _build_other_run(previous, pod, verdict)
@@ -81,6 +71,37 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     deleted = [pod for pod in node.pods if pod.pod.uid not in present]  # deleted in the meantime, but still tracked
     pods = (*(p for p in deleted if not p.member), *others, *(p for p in deleted if p.member), *members)
     return PodListing(tuple(pods), _find_new_pods(state, node, (*others, *members), previous))
+
+
+def _find_unreviewed_pod(
+    state: MachineState, snapshot: ClusterSnapshot, node: str, selected: DrainSelection
+) -> ListingError | None:
+    """Return an error if a pod is, or may be, a member of an ensemble that the plan does not have."""
+    known_keys = {group.key for ensemble in state.ensembles for group in ensemble.parts}
+    unreviewed = {e.key.uid for e in discover_ensembles(snapshot) if e.key not in known_keys}
+    for pod, verdict in selected.others:
+        if pod.owner is None:
+            continue
+        if pod.owner.uid in unreviewed:
+            text = f"{pod.name} on {node} belongs to an ensemble that is not in the plan. Review the plan again"
+            return ListingError(ListingFailure.NEEDS_REVIEW, text)
+        statefulsets = snapshot.statefulsets.get(pod.namespace, Observation[object]())
+        if pod.owner.kind == "StatefulSet" and verdict.action is not DrainAction.SKIP and statefulsets.value is None:
+            text = f"Cannot tell whether {pod.name} belongs to an ensemble: {statefulsets.reason}"
+            return ListingError(ListingFailure.UNREAD, text)
+    return None
+
+
+def _find_refused_pod(snapshot: ClusterSnapshot, node: str, selected: DrainSelection) -> ListingError | None:
+    verdicts = (entry[-1] for entry in (*selected.others, *selected.members))
+    if (refused := next((v for v in verdicts if v.action is DrainAction.REFUSE), None)) is None:
+        return None
+    finding = next(iter(refused.findings), None)
+    # A failed read may succeed next time, so involve the user only if they can change something.
+    read_failed = finding is not None and finding.code == DAEMONSET_UNKNOWN_CODE
+    needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
+    text = f"Cannot evict {refused.pod.name} from {node}: {finding.text if finding else 'not allowed'}"
+    return ListingError(ListingFailure.NEEDS_USER if needs_user else ListingFailure.UNREAD, text)
 
 
 def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:

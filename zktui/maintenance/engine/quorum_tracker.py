@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from zktui.core.crowding import find_crowded_nodes
 from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import JsonValue, NodeStep
@@ -44,7 +45,9 @@ def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
     if ensemble_pods is None or ensemble_pods.value is None:
         voters = len(config.voters) if config is not None else 0
         reason = ensemble_pods.reason if ensemble_pods is not None else "not read"
-        return QuorumStatus(QuorumHealth.UNKNOWN, voters, 0, reason=reason)
+        return QuorumStatus(
+            QuorumHealth.UNKNOWN, voters, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, detail=reason)
+        )
     pods = ctx.snapshot.get_member_pods(ensemble)
     return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)
 
@@ -75,19 +78,22 @@ def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus)
         expected = min(expected, statefulset.replicas - len(waiting))  # it may have been scaled down since
     has_no_quorum = quorum.health is QuorumHealth.NO_QUORUM
     is_accepted = quorum.health is not QuorumHealth.QUORUM and any(pod.outage_accepted for pod in waiting)
-    description = describe_quorum(quorum)
-    down = sorted((names.keys() | at_start if ensemble.is_statefulset else names.keys()) - up)
-    if down and quorum.health is not QuorumHealth.UNKNOWN and not quorum.is_fully_serving:
-        description += f"; not up: {summarize_names(name.partition('/')[2] for name in down)}"
+    down = (names.keys() | at_start if ensemble.is_statefulset else names.keys()) - up
     config = ctx.state.observed.configs.get(ensemble.key)
     is_spread = len({pod.node for pod in pods}) == len(pods)
     return EnsembleCondition(
         ctx.qualify_name(ensemble.namespace, ensemble.name),
-        description,
+        _describe_condition(quorum, down),
         is_degraded=not is_accepted and (has_no_quorum or len(up) < expected),
         has_accepted_outage=is_accepted,
         crowded=() if is_spread else find_crowded_nodes(assemble_members(pods, reports, config), config),
     )
+
+
+def _describe_condition(quorum: QuorumStatus, down: set[str]) -> str:
+    if not down or quorum.health is QuorumHealth.UNKNOWN or quorum.is_fully_serving:
+        return describe_quorum(quorum)
+    return f"{describe_quorum(quorum)}; not up: {summarize_names(name.partition('/')[2] for name in sorted(down))}"
 
 
 def _update_start_state(ctx: StepContext, ensemble: Ensemble, up: set[str]) -> frozenset[str]:

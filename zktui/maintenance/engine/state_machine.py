@@ -198,58 +198,52 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
     """Return the scope of the next snapshot, based on the run's current step."""
     state, node = ctx.state, ctx.run.node
     lacks_lease = any(namespace not in state.leases.held for namespace in state.namespaces)
-    other_namespaces = (
-        frozenset(p.pod.namespace for p in node.pods if not p.member) if node is not None else frozenset[str]()
-    )
-    needs_pod_list = node is not None and (
-        node.step.is_untouched or (node.step is NodeStep.DRAIN and not state.drain.pods_listed)
-    )
     remediating = remediate.has_pending_remediation(state)
     action = state.requests.action[0] if state.requests.action is not None else None
-    # A held node's member waits only for the uncordon. Skip the configuration query, which takes seconds without a
-    # quorum and would delay the uncordon.
-    stuck = (
-        node is not None
-        and node.step not in HELD_STEPS
-        and any(p.member and p.step is PodStep.UNSCHEDULABLE for p in node.pods)
-    )
     starting = exec_steps.is_start_due(state) and ctx.run.check_wait is None
-    # The command must be able to start during an accepted outage, in which that query would outdate all other evidence.
+    # The command must be able to start during an accepted outage, in which the configuration query takes seconds and
+    # would outdate all other evidence.
     in_outage = starting and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles)
+    decides_change = lacks_lease or remediating or starting
+    uncached = decides_change or evict.is_eviction_imminent(ctx)
     names = (node.name if node is not None else "", state.requests.extra_uncordon, *until.list_successor_nodes(state))
-    uncached = lacks_lease or remediating or starting or evict.is_eviction_imminent(ctx)
     scope = SnapshotScope(
         state.ensembles,
-        tuple(dict.fromkeys(name for name in names if name)),
-        for_gates=lacks_lease
-        or remediating
-        or stuck
-        or starting
-        or state.pause.cause is not None
-        or (node is not None and _has_gate_ahead(state, node)),
+        tuple(dict.fromkeys(filter(None, names))),
+        for_gates=decides_change or state.pause.cause is not None,
         uncached=uncached,
-        preferred_nodes=_list_preferred_nodes(state, node),
         configs=remediate.needs_quorum(action) if remediating else not in_outage,
-        for_drain_filters=needs_pod_list or starting,
-        namespaces=other_namespaces if node is not None and node.step is NodeStep.DRAIN else frozenset(),
+        for_drain_filters=starting,
         leaders=frozenset(leader.uid for leader in state.observed.leaders.values()),
         caught_up=frozenset(state.observed.stable_periods),
         sync_uids=list_unproven_successors(ctx) if state.snapshot is not None else frozenset(),
-        count_znodes=node is not None and any(pod.watermark is not None for pod in node.pods),
         node_lease=find_node_to_watch(state),
-        uncached_node_pods=starting or (needs_pod_list and node is not None and node.step is NodeStep.DRAIN),
+        uncached_node_pods=starting,
         statefulsets=True,
-        all_nodes=node is None or node.step in HELD_STEPS or node.step is NodeStep.REJOIN,
+        all_nodes=True,
         checks=check_waits.build_check_scope(ctx),
         storage_max_age=evict.get_storage_max_age(ctx, uncached=uncached),
     )
-    return unknown_servers.widen_scope(state, scope)
+    return unknown_servers.widen_scope(state, scope if node is None else _build_scope_for_node(state, node, scope))
 
 
-def _list_preferred_nodes(state: MachineState, node: NodeRun | None) -> tuple[str, ...]:
-    """Return the nodes on which the plan found capacity for this node's members."""
-    planned = (state.find_planned_member(pod, node.name) for pod in node.pods if pod.member) if node is not None else ()
-    return tuple(dict.fromkeys(name for member in planned if member is not None for name in member.placement.nodes))
+def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotScope) -> SnapshotScope:
+    """Adapt the run's scope to the step of its current node."""
+    is_draining, is_held = node.step is NodeStep.DRAIN, node.step in HELD_STEPS
+    needs_pod_list = is_draining and not state.drain.pods_listed
+    # A held node's member waits only for the uncordon, which the configuration query would delay.
+    is_stuck = not is_held and any(pod.member and pod.step is PodStep.UNSCHEDULABLE for pod in node.pods)
+    planned = (state.find_planned_member(pod, node.name) for pod in node.pods if pod.member)
+    return replace(
+        scope,
+        for_gates=scope.for_gates or is_stuck or _has_gate_ahead(state, node),
+        preferred_nodes=tuple(dict.fromkeys(n for member in filter(None, planned) for n in member.placement.nodes)),
+        for_drain_filters=scope.for_drain_filters or needs_pod_list or node.step.is_untouched,
+        namespaces=frozenset(pod.pod.namespace for pod in node.pods if is_draining and not pod.member),
+        count_znodes=any(pod.watermark is not None for pod in node.pods),
+        uncached_node_pods=scope.uncached_node_pods or needs_pod_list,
+        all_nodes=is_held or node.step is NodeStep.REJOIN,
+    )
 
 
 def _has_gate_ahead(state: MachineState, node: NodeRun) -> bool:

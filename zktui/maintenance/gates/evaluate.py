@@ -13,22 +13,15 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
-from zktui.core.zookeeper.quorum import (
-    QuorumHealth,
-    check_removal,
-    compute_max_margin_without,
-    find_voters_without_pod,
-    is_indispensable,
-)
-from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
-from zktui.core.zookeeper.separate_data import describe_separate_servers
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode, VoterView
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
+from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates import phrases, quorum_rule
 from zktui.maintenance.gates.disk_space import find_shortage_gate
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
-from zktui.maintenance.gates.phrases import describe_mode, describe_stabilization, describe_stale
-from zktui.maintenance.gates.recovery import evaluate_placement_gate, evaluate_recovery_gate
+from zktui.maintenance.gates.no_rollout import evaluate_no_rollout_gate
 from zktui.maintenance.gates.rejoin import not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
+from zktui.maintenance.gates.schedulable import evaluate_schedulable_gate
 from zktui.maintenance.model.run import (
     Action,
     ActionKind,
@@ -42,7 +35,7 @@ from zktui.maintenance.model.run import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.placement import find_uncordon_candidates
-from zktui.util.text import format_count, format_duration, summarize_names
+from zktui.util.text import format_count, format_duration
 
 RECENT_START_WINDOW = 60.0
 """Seconds for which a Ready member counts as newly started.
@@ -100,8 +93,8 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
     gates = (
         evaluate_budget_gate(snapshot, request, pod, now),
         quorum,
-        evaluate_recovery_gate(snapshot, request.ensemble, pod, now, recovering=_is_recovering(request)),
-        evaluate_placement_gate(
+        evaluate_no_rollout_gate(snapshot, request.ensemble, pod, now, recovering=_is_recovering(request)),
+        evaluate_schedulable_gate(
             snapshot,
             request.ensemble,
             pod,
@@ -155,7 +148,7 @@ def _mark_stale(gate: Gate) -> Gate:
     """Turn an OK gate into a waiting one, because the pod list is too old to decide on."""
     if gate.status is not GateStatus.OK:
         return gate
-    return replace(gate, status=GateStatus.WAITING, evidence=describe_stale("Pod"))
+    return replace(gate, status=GateStatus.WAITING, evidence=phrases.describe_stale("Pod"))
 
 
 def _build_unknown_gate(name: GateName, observation: Observation[object], subject: str) -> Gate:
@@ -168,7 +161,7 @@ def _build_unknown_gate(name: GateName, observation: Observation[object], subjec
             remedy="Ask for permission to read this resource",
             remedy_kind=RemedyKind.PERMISSION,
         )
-    reason = observation.reason or describe_stale(subject)
+    reason = observation.reason or phrases.describe_stale(subject)
     return Gate(name, GateStatus.WAITING, reason, observation.at)
 
 
@@ -219,191 +212,50 @@ def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     return Gate(name, GateStatus.WAITING, reason, at, remedy="Waiting for more of the PDB's pods to become Ready")
 
 
-def _list_remaining_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
-    """Return the other members, except those that are terminating or about to be."""
-    budgets = (budget for part in ensemble.parts for budget in snapshot.get_budgets(part.namespace).value or ())
-    disrupted = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted_pods.items()}
-
-    def is_leaving(member: Member) -> bool:
-        # The eviction was granted, but the deletion is still to come. This does not apply to a newer pod of that name.
-        granted_at = disrupted.get((member.pod.namespace, member.pod.name))
-        return member.pod.is_terminating or (granted_at is not None and (member.pod.created_at or 0.0) <= granted_at)
-
-    return tuple(m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid and not is_leaving(m))
-
-
-def _is_single_server(snapshot: ClusterSnapshot, ensemble: Ensemble) -> bool:
-    observation = snapshot.configs.get(ensemble.key)
-    return observation is not None and observation.value is None and len(snapshot.get_member_pods(ensemble)) == 1
-
-
-def is_unavoidable_outage(snapshot: ClusterSnapshot, ensemble: Ensemble, uid: str) -> bool:
-    """Return whether the ensemble has no quorum without this pod, even if all its other voters serve."""
-    config = snapshot.get_config(ensemble)
-    myid = next((member.myid for member in snapshot.list_members(ensemble) if member.pod.uid == uid), None)
-    return _is_single_server(snapshot, ensemble) or (config is not None and is_indispensable(config, myid))
-
-
 def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
-    """Require the remaining serving members to form a quorum under each one's voter list (see `core.zookeeper.quorum`).
-
-    With five or more voters, the default also requires one spare voter if the healthy ensemble could provide it. Only
-    the other members are counted, so evicting a broken member costs nothing. Evicting a voter that is needed even when
-    all voters serve is an outage, and requires --accept-outage.
-    """
-    name = GateName.QUORUM
-    ensemble = request.ensemble
-    observation = snapshot.configs.get(ensemble.key)
-    is_single = _is_single_server(snapshot, ensemble)
-    members = snapshot.list_members(ensemble)
-    if separate := describe_separate_servers(members):
-        return Gate(name, GateStatus.BLOCKED, separate, snapshot.at, remedy="Add the server.N lines to zoo.cfg")
-    if not is_single and (observation is None or not observation.is_fresh(now)):
-        return _build_unknown_gate(name, observation or Observation(snapshot.at), "Voter list")
+    """Require the remaining serving members to form a quorum. See `gates.quorum_rule`."""
+    name, members = GateName.QUORUM, snapshot.list_members(request.ensemble)
     at = min((m.report.at for m in members if m.report.at > float("-inf")), default=snapshot.at)
-    config = snapshot.get_config(ensemble)
-    target = next((m for m in members if m.pod.uid == pod.uid), None)
-    myid = target.myid if target is not None else None
-    if is_unavoidable_outage(snapshot, ensemble, pod.uid):
-        return _build_outage_gate(request, pod, config, at)
-    assert config is not None, "a single pod without one is judged above"
-    voter_ids = {server.myid for server in config.voters}
-    remaining = _list_remaining_members(snapshot, ensemble, pod)
-    serving = {
-        m.myid
-        for m in remaining
-        if m.myid in voter_ids and m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER
-    }
-    leaving = {m.pod.uid for m in members} - {m.pod.uid for m in remaining}
-    verdict = check_removal(members, config, pod.uid, now, leaving)
-    voter_count, serving_count = len(voter_ids), len(serving)
-    loses_voter = target is not None and myid in voter_ids and _is_possibly_serving(target)
-    spare = (
-        min(_resolve_spare(request.options, voter_count), compute_max_margin_without(config, myid))
-        if loses_voter
-        else 0
-    )
-    margin = compute_margin(VoterView(config.servers), serving)
-    requirement = _describe_requirement(config, margin, spare)
-    summary = f"{serving_count}/{voter_count} up without {pod.name} ({requirement})"
-    if verdict.margin >= spare:
-        veto = _unsynced_followers_reason(snapshot, ensemble, voter_ids, now)
-        if veto:
-            return Gate(name, GateStatus.WAITING, f"{summary}, but {veto}", at)
-        return Gate(name, GateStatus.OK, summary, at)
-    quorum = snapshot.evaluate_quorum(ensemble, now)
-    missing = _find_missing_members(snapshot, ensemble, pod, now)
-    details = f": {', '.join(f'{name} {state}' for name, state in missing.items())}" if missing else ""
-    if quorum.health is QuorumHealth.UNKNOWN:
-        reason, details = f"Quorum unknown: {quorum.reason}", ""
-    elif margin >= spare:
-        reason = f"{summary}, but {verdict.reason}"
-    else:
-        result = "lose quorum" if margin < 0 and missing else f"leave {serving_count}/{voter_count} up ({requirement})"
-        mood = "could" if any(member.is_unknown for member in remaining) else "would"
-        reason = f"{'Evicting' if request.node else 'Stopping'} {pod.name} {mood} {result}"
-    action = find_uncordon_action(snapshot, ensemble, request.node)
-    if action is not None:
+    match result := quorum_rule.check_quorum(snapshot, request.ensemble, pod, request.options.spare, now):
+        case quorum_rule.RemainingVoters():
+            return Gate(name, GateStatus.OK, phrases.describe_remaining(result, pod), at)
+        case quorum_rule.UnsyncedFollowers():
+            return Gate(name, GateStatus.WAITING, phrases.describe_unsynced(result, pod), at)
+        case quorum_rule.TooFewVoters():
+            return _build_shortfall_gate(snapshot, request, pod, result, at, now)
+        case quorum_rule.Outage():
+            return _build_outage_gate(request, pod, result, at)
+        case QuorumReason():
+            remedy = "Add the server.N lines to zoo.cfg"
+            return Gate(name, GateStatus.BLOCKED, result.describe(), snapshot.at, remedy=remedy)
+        case Observation():
+            return _build_unknown_gate(name, result, "Voter list")
+
+
+def _build_shortfall_gate(
+    snapshot: ClusterSnapshot, request: GateInput, pod: Pod, result: quorum_rule.TooFewVoters, at: float, now: float
+) -> Gate:
+    name, ensemble, problem = GateName.QUORUM, request.ensemble, result.verdict.problem
+    missing = phrases.describe_missing_members(snapshot.list_members(ensemble), result.voters, pod, now)
+    reason, details = phrases.describe_shortfall(result, pod, missing, "Evicting" if request.node else "Stopping")
+    if action := find_uncordon_action(snapshot, ensemble, request.node):
         return Gate(name, GateStatus.BLOCKED, reason + details, at, remedy=action.text, action=action)
-    if verdict.unreported_pod:
-        remedy = _describe_voter_list_remedy(verdict.unreported_pod, snapshot, ensemble)
+    if problem is not None and problem.cause is QuorumCause.VOTER_LIST_UNKNOWN:
+        remedy = phrases.describe_voter_list_remedy(problem.pods[0], snapshot.find_leader(ensemble))
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
-    status = GateStatus.WAITING if quorum.health is not QuorumHealth.QUORUM else GateStatus.BLOCKED
-    if _is_member_expected(snapshot, ensemble, pod, now):
-        status = GateStatus.WAITING
-    shortfall = max(1, spare - (verdict.margin if verdict.margin >= 0 else margin))
-    spare_hint = f", or use --spare {verdict.margin}" if verdict.ok and request.has_options else ""
-    remedy = _describe_quorum_remedy(status, tuple(missing), shortfall) + spare_hint
-    return Gate(name, status, reason + details, at, remedy=remedy)
+    remedy = phrases.describe_shortfall_remedy(result, tuple(missing), has_options=request.has_options)
+    return Gate(name, GateStatus.WAITING if result.may_recover else GateStatus.BLOCKED, reason + details, at, remedy)
 
 
-def _describe_quorum_remedy(status: GateStatus, missing: tuple[str, ...], shortfall: int) -> str:
-    """Describe how many more voters must be up, and name the candidates."""
-    voters = summarize_names(missing) if missing else format_count(shortfall, "more voter")
-    if shortfall < len(missing):
-        voters = f"{shortfall} of {voters}"
-    return f"Waiting for {voters} to rejoin" if status is GateStatus.WAITING else f"Restore {voters}"
-
-
-def _describe_requirement(config: EnsembleConfig, margin: int, spare: int) -> str:
-    """Describe the quorum requirement that the remaining voters must meet."""
-    if not config.is_hierarchical:
-        return f"quorum needs {majority_size(len(config.voters))}" + (f", plus {spare} spare" if spare else "")
-    if margin < 0:
-        return "no quorum by groups and weights"
-    return "quorum by groups and weights" + (f"; {margin} spare, {spare} required" if spare else "")
-
-
-def _build_outage_gate(request: GateInput, pod: Pod, config: EnsembleConfig | None, at: float) -> Gate:
+def _build_outage_gate(request: GateInput, pod: Pod, outage: quorum_rule.Outage, at: float) -> Gate:
     """Return the gate for a member whose eviction is an unavoidable outage, which the user must accept."""
-    name, summary = GateName.QUORUM, format_count(len(config.voters) if config is not None else 1, "voter")
-    if config is not None and config.is_hierarchical:
-        summary += " with groups and weights"
+    name, reason = GateName.QUORUM, phrases.describe_outage(outage, pod, is_accepted=request.options.accept_outage)
     if request.options.accept_outage:
-        return Gate(name, GateStatus.OK, f"{summary}: outage accepted until {pod.name} rejoins", at)
-    reason = f"{summary}: stopping {pod.name} causes an outage until it rejoins (usually 5s to 40s)"
+        return Gate(name, GateStatus.OK, reason, at)
     if not request.has_options:
         return Gate(name, GateStatus.BLOCKED, reason, at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and accept the outage")
-    return Gate(
-        name, GateStatus.BLOCKED, reason, at, remedy="--accept-outage", action=action, remedy_kind=RemedyKind.OPTION
-    )
-
-
-def _describe_voter_list_remedy(name: str, snapshot: ClusterSnapshot, ensemble: Ensemble) -> str:
-    """Describe how to get a member to report its voter list."""
-    leader = snapshot.find_leader(ensemble)
-    if leader is not None and leader.pod.name == name:
-        return f"Evict {name} first, or add conf to its 4lw.commands.whitelist"
-    return f"Add conf to 4lw.commands.whitelist on {name}"
-
-
-def _unsynced_followers_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, voter_ids: set[int], now: float) -> str:
-    """Return a reason if the leader's `mntr` counts fewer synced followers than claim to follow, else "".
-
-    The count is only a veto, and only if `mntr` is enabled. With a follower frozen in mid-sync, ZooKeeper 3.9.4 kept
-    reporting 2 for 14 s.
-    """
-    leader = snapshot.find_leader(ensemble)
-    synced = leader.detail.synced_followers if leader is not None and leader.detail is not None else None
-    if leader is None or synced is None or synced < 0:
-        return ""
-    other_voters = [m for m in snapshot.list_members(ensemble) if m.myid in voter_ids and m.pod.uid != leader.pod.uid]
-    followers = sum(1 for m in other_voters if m.report.mode is ServerMode.FOLLOWER and m.report.is_serving(now))
-    return f"leader {leader.pod.name} reports {synced}/{followers} followers in sync" if synced < followers else ""
-
-
-def _is_possibly_serving(member: Member) -> bool:
-    """Return whether the member reports serving, or is Ready but unreachable from here, so its peers may reach it."""
-    mode = member.report.mode
-    return member.report.has_serving_role or (mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and member.pod.ready)
-
-
-def _resolve_spare(options: Options, voter_count: int) -> int:
-    return options.spare if options.spare is not None else (1 if voter_count >= 5 else 0)
-
-
-def _find_missing_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> dict[str, str]:
-    """Return the state, by name, of the other members that are down or terminating, and of voters without a pod."""
-    remaining = {m.pod.uid for m in _list_remaining_members(snapshot, ensemble, pod)}
-    missing: dict[str, str] = {}
-    for member in snapshot.list_members(ensemble):
-        if member.pod.uid == pod.uid:
-            continue
-        if member.pod.uid not in remaining:
-            missing[member.pod.name] = "is terminating"
-        elif not member.report.is_serving(now):
-            missing[member.pod.name] = f"is {describe_mode(member.report, now) if member.pod.node else 'Pending'}"
-    absent = find_voters_without_pod(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
-    return missing | {server.host: "has no pod in this cluster" for server in absent}
-
-
-def _is_member_expected(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> bool:
-    """Return whether another member is starting on a node, is being replaced, or has yet to be created."""
-    others = [m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid]
-    leaving = len(others) > len(_list_remaining_members(snapshot, ensemble, pod))
-    starting = any(not m.report.is_serving(now) and not m.report.separate and m.pod.node for m in others)
-    return leaving or starting or len(others) < ensemble.statefulset.replicas - 1
+    return Gate(name, GateStatus.BLOCKED, reason, at, "--accept-outage", action, remedy_kind=RemedyKind.OPTION)
 
 
 def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
@@ -420,10 +272,10 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
             return _build_unsettled_gate(snapshot, request, moved, period, now)
     waiting: list[tuple[float, str]] = []
     is_down = any(
-        member.pod.uid == pod.uid and not _is_possibly_serving(member)
+        member.pod.uid == pod.uid and not quorum_rule.is_possibly_serving(member)
         for member in snapshot.list_members(request.ensemble)
     )
-    for member in () if is_down else _list_remaining_members(snapshot, request.ensemble, pod):
+    for member in () if is_down else quorum_rule.list_remaining_members(snapshot, request.ensemble, pod):
         since = request.stable_since.get(member.pod.uid)
         ready_since = member.pod.ready_since
         is_recent = ready_since is None or snapshot.timestamp - ready_since < RECENT_START_WINDOW
@@ -431,7 +283,7 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
             waiting.append((now - since, member.pod.name))
     if waiting:
         elapsed, pod_name = min(waiting)
-        reason = f"{pod_name} started recently and is {describe_stabilization(elapsed, period)}"
+        reason = f"{pod_name} started recently and is {phrases.describe_stabilization(elapsed, period)}"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
     moved_count = sum(1 for m in request.moved if m.ensemble_uid == request.ensemble.key.uid)
     evidence = f"{format_count(moved_count, 'moved member')} in sync" if moved_count else "No member moved yet"
@@ -461,7 +313,7 @@ def _build_unsettled_gate(
         reason = f"{moved.name} is {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at)
     elapsed = min(now - since, period)
-    reason = f"{moved.name} is {describe_stabilization(elapsed, period)}"
+    reason = f"{moved.name} is {phrases.describe_stabilization(elapsed, period)}"
     return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
 
 

@@ -1,9 +1,15 @@
-"""Phrases that several gates and steps of a run share."""
+"""The wording of the Quorum check's results, and the phrases that several gates and steps of a run share."""
 
 from __future__ import annotations
 
-from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.util.text import format_duration
+from collections.abc import Mapping, Sequence
+
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod
+from zktui.core.zookeeper.quorum_verifier import majority_size
+from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
+from zktui.maintenance.gates.quorum_rule import Outage, RemainingVoters, TooFewVoters, UnsyncedFollowers
+from zktui.util.text import format_count, format_duration, summarize_names
 
 _DOWN_MODES = {
     ServerMode.UNREACHABLE: "unreachable",
@@ -31,3 +37,74 @@ def describe_stale(subject: str) -> str:
 
 def describe_not_ready_node(name: str) -> str:
     return f"{name} is NotReady, so its kubelet cannot terminate evicted pods"
+
+
+def describe_remaining(voters: RemainingVoters, pod: Pod) -> str:
+    return f"{voters.up}/{len(voters.config.voters)} up without {pod.name} ({_describe_requirement(voters)})"
+
+
+def _describe_requirement(voters: RemainingVoters) -> str:
+    config, spare = voters.config, voters.spare
+    if not config.is_hierarchical:
+        return f"quorum needs {majority_size(len(config.voters))}" + (f", plus {spare} spare" if spare else "")
+    if voters.margin < 0:
+        return "no quorum by groups and weights"
+    return "quorum by groups and weights" + (f"; {voters.margin} spare, {spare} required" if spare else "")
+
+
+def describe_unsynced(result: UnsyncedFollowers, pod: Pod) -> str:
+    veto = f"leader {result.leader} reports {result.synced}/{result.followers} followers in sync"
+    return f"{describe_remaining(result.voters, pod)}, but {veto}"
+
+
+def describe_outage(outage: Outage, pod: Pod, *, is_accepted: bool) -> str:
+    voters = format_count(len(outage.config.voters) if outage.config is not None else 1, "voter")
+    if outage.config is not None and outage.config.is_hierarchical:
+        voters += " with groups and weights"
+    if is_accepted:
+        return f"{voters}: outage accepted until {pod.name} rejoins"
+    return f"{voters}: stopping {pod.name} causes an outage until it rejoins (usually 5s to 40s)"
+
+
+def describe_missing_members(
+    members: Sequence[Member], voters: RemainingVoters, pod: Pod, now: float
+) -> dict[str, str]:
+    """Return the state, by name, of the other members that are down or terminating, and of voters without a pod."""
+    missing: dict[str, str] = {}
+    for member in (member for member in members if member.pod.uid != pod.uid):
+        if member not in voters.members:
+            missing[member.pod.name] = "is terminating"
+        elif not member.report.is_serving(now):
+            missing[member.pod.name] = f"is {describe_mode(member.report, now) if member.pod.node else 'Pending'}"
+    absent = find_voters_without_pod(members, voters.config)
+    return missing | {server.host: "has no pod in this cluster" for server in absent}
+
+
+def describe_shortfall(result: TooFewVoters, pod: Pod, missing: Mapping[str, str], verb: str) -> tuple[str, str]:
+    """Return why `verb` (Evicting or Stopping) the pod is unsafe, and a suffix with the missing members."""
+    voters, problem = result.voters, result.verdict.problem
+    details = f": {', '.join(f'{name} {state}' for name, state in missing.items())}" if missing else ""
+    if result.quorum.health is QuorumHealth.UNKNOWN:
+        return f"Quorum unknown: {result.quorum.reason}", ""
+    if voters.margin >= voters.spare:
+        return f"{describe_remaining(voters, pod)}, but {problem.describe() if problem else ''}", details
+    effect = f"leave {voters.up}/{len(voters.config.voters)} up ({_describe_requirement(voters)})"
+    mood = "could" if any(member.is_unknown for member in voters.members) else "would"
+    return f"{verb} {pod.name} {mood} {'lose quorum' if voters.margin < 0 and missing else effect}", details
+
+
+def describe_shortfall_remedy(result: TooFewVoters, missing: Sequence[str], *, has_options: bool) -> str:
+    """Describe how many more voters must be up, and name the candidates."""
+    verdict = result.verdict
+    shortfall = max(1, result.voters.spare - (verdict.margin if verdict.ok else result.voters.margin))
+    voters = summarize_names(missing) if missing else format_count(shortfall, "more voter")
+    if shortfall < len(missing):
+        voters = f"{shortfall} of {voters}"
+    spare_hint = f", or use --spare {verdict.margin}" if verdict.ok and has_options else ""
+    return (f"Waiting for {voters} to rejoin" if result.may_recover else f"Restore {voters}") + spare_hint
+
+
+def describe_voter_list_remedy(name: str, leader: MemberReport | None) -> str:
+    if leader is not None and leader.pod.name == name:
+        return f"Evict {name} first, or add conf to its 4lw.commands.whitelist"
+    return f"Add conf to 4lw.commands.whitelist on {name}"

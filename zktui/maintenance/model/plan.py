@@ -318,9 +318,8 @@ class Plan(Struct, frozen=True):
 class GateName(enum.StrEnum):
     BUDGET = "budget"
     QUORUM = "quorum"
-    RECOVERY = "return"
-    """The pod can be recreated after its eviction."""
-    PLACEMENT = "landing"
+    NO_ROLLOUT = "return"
+    SCHEDULABLE = "landing"
     SETTLED = "settled"
     ALONE = "alone"
 
@@ -333,8 +332,8 @@ class GateName(enum.StrEnum):
 _GATE_LABELS = {
     GateName.BUDGET: "PDB",
     GateName.QUORUM: "Quorum",
-    GateName.RECOVERY: "No rollout",
-    GateName.PLACEMENT: "Schedulable",
+    GateName.NO_ROLLOUT: "No rollout",
+    GateName.SCHEDULABLE: "Schedulable",
     GateName.SETTLED: "Previous member in sync",
     GateName.ALONE: "No other maintenance",
 }

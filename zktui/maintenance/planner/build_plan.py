@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import Ensemble, Member, ServerRole
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerRole
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.run import (
@@ -35,7 +35,7 @@ from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
 from zktui.maintenance.planner.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
 from zktui.maintenance.planner.failure_domains import check_crowding, check_zones
 from zktui.maintenance.planner.gate_forecast import find_closed_gate
-from zktui.maintenance.planner.node_order import NodeOrder, count_elections, order_nodes
+from zktui.maintenance.planner.node_order import NodeOrder, count_elections, describe_order_reason, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks
 from zktui.maintenance.planner.preflight import (
     check_autoscalers,
@@ -68,26 +68,17 @@ def build_plan(
         selections = {name: classify_pods(snapshot, name, ensembles, options) for name in requested}
     except ValueError as error:
         stop = Finding(FindingLevel.STOP, f"--pod-selector: {error}", code="selector")
-        return Plan((), (), options, (stop,), timestamp, 0, 0)
+        return Plan((), (), options, (stop,), timestamp, evictions=0, elections=0)
     affected_keys = {e.key for selection in selections.values() for e, _, _ in selection.members}
     plan_ensembles = tuple(e for e in ensembles if e.key in affected_keys) or tuple(ensembles)
     findings = list(_check_request(requested, options))
     findings += () if plan_ensembles else (_describe_no_ensemble(snapshot, selections),)
-    findings += check_permissions(snapshot)
-    if snapshot.nodes.value is None:
-        findings.append(Finding(FindingLevel.STOP, snapshot.nodes.reason, code="nodes-unknown"))
-    for ensemble in plan_ensembles:
-        findings += check_ensemble(snapshot, ensemble, options, has_moves=ensemble.key in affected_keys)
-    findings += check_autoscalers(snapshot, plan_ensembles, options)
+    findings += _check_cluster(snapshot, plan_ensembles, affected_keys, options)
     order = order_nodes(snapshot, requested, plan_ensembles)
     simulation = _find_best_simulation(snapshot, plan_ensembles, options, selections, order)
     builder = _NodePlanBuilder(snapshot, options, selections, order.names, simulation, plan_ensembles)
     nodes = tuple(builder.build(name) for name in order.names)
-    if repeated := [uid for uid, count in Counter(simulation.evicted).items() if count > 1]:
-        text = f"{format_count(len(repeated), 'member')} will be evicted more than once: no other node has capacity"
-        findings.append(Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, "moves-twice"))
-    findings += check_crowding(simulation)
-    findings += check_zones(simulation)
+    findings += (*_check_repeated_moves(simulation), *check_crowding(simulation), *check_zones(simulation))
     moved_uids = {member.pod.uid for node in nodes for member in node.members}
     moved = [
         (ensemble, pods)
@@ -97,18 +88,18 @@ def build_plan(
     for ensemble, pods in moved:
         findings += check_sessions(snapshot, ensemble, assess_client_impact(pods, options))
     plan = Plan(
-        tuple(e.key for e in plan_ensembles),
-        nodes,
-        options,
-        tuple(findings),
-        timestamp,
-        len(simulation.evicted),
-        count_elections(snapshot, plan_ensembles, simulation.evicted),
-        order.reasons,
-        tuple(simulation.steps),
-        _describe_savings(simulation, snapshot, plan_ensembles, options, selections, requested),
-        assess_client_impact([pod for _, pods in moved for pod in pods], options) if moved else None,
-        min((find_shortest_session_timeout(snapshot, e)[0] for e, _ in moved), default=None),
+        ensembles=tuple(e.key for e in plan_ensembles),
+        nodes=nodes,
+        options=options,
+        findings=tuple(findings),
+        timestamp=timestamp,
+        evictions=len(simulation.evicted),
+        elections=count_elections(snapshot, plan_ensembles, simulation.evicted),
+        order_reasons=tuple(map(describe_order_reason, order.reasons)),
+        steps=tuple(simulation.steps),
+        savings=_describe_savings(simulation, snapshot, plan_ensembles, options, selections, requested),
+        client_impact=assess_client_impact([pod for _, pods in moved for pod in pods], options) if moved else None,
+        session_timeout=min((find_shortest_session_timeout(snapshot, e)[0] for e, _ in moved), default=None),
     )
     gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, options) if plan.can_start else None
     return plan if gate_finding is None else replace(plan, findings=(*plan.findings, gate_finding))
@@ -120,6 +111,23 @@ def _check_request(names: Sequence[str], options: Options) -> Iterable[Finding]:
     if options.hold.kind is HoldKind.LEAVE and len(names) > 1:
         text = "Only the last node is left cordoned. Each earlier node is held until you uncordon it"
         yield Finding(FindingLevel.INFO, text, code="hold-leave")
+
+
+def _check_cluster(
+    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], affected: set[EnsembleKey], options: Options
+) -> Iterable[Finding]:
+    yield from check_permissions(snapshot)
+    if snapshot.nodes.value is None:
+        yield Finding(FindingLevel.STOP, snapshot.nodes.reason, code="nodes-unknown")
+    for ensemble in ensembles:
+        yield from check_ensemble(snapshot, ensemble, options, has_moves=ensemble.key in affected)
+    yield from check_autoscalers(snapshot, ensembles, options)
+
+
+def _check_repeated_moves(simulation: Simulation) -> Iterable[Finding]:
+    if repeated := sum(count > 1 for count in Counter(simulation.evicted).values()):
+        text = f"{format_count(repeated, 'member')} will be evicted more than once: no other node has capacity"
+        yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, "moves-twice")
 
 
 def _describe_no_ensemble(snapshot: ClusterSnapshot, selections: dict[str, DrainSelection]) -> Finding:

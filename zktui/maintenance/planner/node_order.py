@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import enum
+from collections.abc import Iterator, Sequence
 from itertools import permutations
 
 from msgspec import Struct
@@ -18,11 +19,49 @@ MAX_PERMUTED_NODES = 7
 """Every order is tried for up to this many nodes with members (5,040 orders). Above it, a heuristic decides."""
 
 
-class NodeOrder(Struct, frozen=True):
-    """The node names in drain order, with the explanations to show to the user."""
+class OrderRule(enum.Enum):
+    """The rules of "Node order" in docs/maintenance.md, from the strongest to the weakest."""
 
+    EMPTY_FIRST = enum.auto()
+    DOWN_FIRST = enum.auto()
+    UNKNOWN_FIRST = enum.auto()
+    BLOCKING_LEADER_FIRST = enum.auto()
+    LEADERS_LAST = enum.auto()
+
+
+class OrderReason(Struct, frozen=True):
+    """A rule that has shaped the order, with the nodes and the leaders to which it applies."""
+
+    rule: OrderRule
+    nodes: Sequence[str] = ()
+    leaders: Sequence[str] = ()
+
+
+class NodeOrder(Struct, frozen=True):
     names: tuple[str, ...]
-    reasons: tuple[str, ...]
+    reasons: tuple[OrderReason, ...]
+
+
+class _NodeMembers(Struct, frozen=True):
+    """A node and the members on it."""
+
+    name: str
+    pods: list[Pod]
+    """In the order of their eviction, with the leaders last."""
+    leaders: list[str]
+    blocking_leaders: list[str]
+    """The leaders whose voter view blocks the removal of all other members."""
+    down: list[Member]
+
+    @property
+    def is_degraded(self) -> bool:
+        """Whether a member is down or unknown. No other member can be evicted while it is, so its node comes first."""
+        return not self.leaders and any(not member.pod.is_finished for member in self.down)
+
+    @property
+    def sort_key(self) -> tuple[object, ...]:
+        ranks = (bool(self.pods), not self.is_degraded, not self.blocking_leaders, len(self.leaders), len(self.pods))
+        return (*ranks, natural_sort_key(self.name))
 
 
 def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequence[Ensemble]) -> NodeOrder:
@@ -31,71 +70,71 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
     Ties go to the order that takes nodes without a leader first, by name. The exception is a leader whose voter view
     blocks the removal of all others: its node comes before theirs, at the cost of an election.
     """
-    pods = [(e, p) for e in ensembles for p in snapshot.get_member_pods(e) if not p.is_finished]
-    members = {name: [p for _, p in pods if p.node == name] for name in names}
-    leaders = {leader.pod.uid for e in ensembles if (leader := snapshot.find_leader(e)) is not None}
-    leader_counts = {name: sum(1 for p in members[name] if p.uid in leaders) for name in names}
-    now = max((r.at for r in snapshot.reports.values()), default=snapshot.at)
-    blocking_leaders = {m.pod.uid: m for e in ensembles if (m := snapshot.find_blocking_leader(e, now)) is not None}
-    blocking_nodes = {name for name in names if any(p.uid in blocking_leaders for p in members[name])}
-    down = {m.pod.uid: m for e in ensembles for m in snapshot.list_members(e) if not m.report.has_serving_role}
-    # No other member can be evicted while one is down or unknown, so its node comes first.
-    degraded_nodes = {name for name in names if not leader_counts[name] and any(p.uid in down for p in members[name])}
 
-    def heuristic_key(name: str) -> tuple[object, ...]:
+    def compute_cost(order: Sequence[_NodeMembers]) -> tuple[int, int, int]:
         return (
-            bool(members[name]),
-            name not in degraded_nodes,
-            name not in blocking_nodes,
-            leader_counts[name],
-            len(members[name]),
-            natural_sort_key(name),
+            sum(position for position, node in enumerate(order) if node.is_degraded),
+            sum(position for position, node in enumerate(order) if node.blocking_leaders),
+            count_elections(snapshot, ensembles, [pod.uid for node in order for pod in node.pods]),
         )
 
-    heuristic_order = sorted(names, key=heuristic_key)
-    empty = [name for name in heuristic_order if not members[name]]
-    occupied = [name for name in heuristic_order if members[name]]
-    best = tuple(occupied)
-    if 1 < len(occupied) <= MAX_PERMUTED_NODES and leaders:
+    nodes = sorted(_iter_node_members(snapshot, names, ensembles), key=lambda node: node.sort_key)
+    empty, occupied = [node for node in nodes if not node.pods], [node for node in nodes if node.pods]
+    if 1 < len(occupied) <= MAX_PERMUTED_NODES and any(map(snapshot.find_leader, ensembles)):
+        occupied = list(min(permutations(occupied), key=compute_cost))
+    return NodeOrder(tuple(node.name for node in empty + occupied), tuple(_iter_reasons(empty, occupied)))
 
-        def cost_key(candidate: tuple[str, ...]) -> tuple[int, int, int]:
-            elections = _count_elections_for_order(snapshot, ensembles, candidate, members, leaders)
-            return sum(map(candidate.index, degraded_nodes)), sum(map(candidate.index, blocking_nodes)), elections
 
-        best = min(permutations(occupied), key=cost_key)
-    reasons: list[str] = []
+def _iter_node_members(
+    snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequence[Ensemble]
+) -> Iterator[_NodeMembers]:
+    now = max((r.at for r in snapshot.reports.values()), default=snapshot.at)
+    leaders = {leader.pod.uid for leader in map(snapshot.find_leader, ensembles) if leader is not None}
+    blocking = {m.pod.uid for e in ensembles if (m := snapshot.find_blocking_leader(e, now)) is not None}
+    members = [member for ensemble in ensembles for member in snapshot.list_members(ensemble)]
+    for name in names:
+        pods = [m.pod for m in members if m.pod.node == name and not m.pod.is_finished]
+        yield _NodeMembers(
+            name,
+            sorted(pods, key=lambda pod: pod.uid in leaders),
+            leaders=[pod.name for pod in pods if pod.uid in leaders],
+            blocking_leaders=[pod.name for pod in pods if pod.uid in blocking],
+            down=[m for m in members if m.pod.node == name and not m.report.has_serving_role],
+        )
+
+
+def _iter_reasons(empty: Sequence[_NodeMembers], occupied: Sequence[_NodeMembers]) -> Iterator[OrderReason]:
     if empty and occupied:
-        subject = f"{empty[0]} first: it is empty" if len(empty) == 1 else f"{len(empty)} nodes without members first"
-        reasons.append(f"{subject}, so each member moves only once")
-    order = (*empty, *best)
-    if degraded_nodes and len(degraded_nodes) < len(occupied):
-        degraded_names = summarize_names((name for name in order if name in degraded_nodes), 2)
-        is_unknown = any(member.is_unknown for member in down.values() if member.pod.node in degraded_nodes)
-        state = "the state of a member there is unknown" if is_unknown else "a member there is already down"
-        reasons.append(f"{degraded_names} before other members' nodes: {state}")
-    for name in (name for name in order if name in blocking_nodes):
-        pod_names = ", ".join(p.name for p in members[name] if p.uid in blocking_leaders)
-        reason = "its voter list blocks other evictions until it restarts. This costs an extra election"
-        reasons.append(f"Leader {pod_names} ({name}) first: {reason}")
-    if len(order) > 1 and any(leader_counts[name] and name not in blocking_nodes for name in order):
-        if sum(leader_counts.values()) == 1:
-            leader_name = next(p.name for name in order for p in members[name] if p.uid in leaders)
-            reasons.append(f"Leader {leader_name} last, so there is only one election")
-        else:
-            reasons.append("Leaders as late as possible, to minimize elections")
-    return NodeOrder(order, tuple(reasons))
+        yield OrderReason(OrderRule.EMPTY_FIRST, [node.name for node in empty])
+    degraded = [node for node in occupied if node.is_degraded]
+    if 0 < len(degraded) < len(occupied):
+        is_unknown = any(member.is_unknown for node in degraded for member in node.down)
+        yield OrderReason(OrderRule.UNKNOWN_FIRST if is_unknown else OrderRule.DOWN_FIRST, [n.name for n in degraded])
+    for node in occupied:
+        if node.blocking_leaders:
+            yield OrderReason(OrderRule.BLOCKING_LEADER_FIRST, [node.name], node.blocking_leaders)
+    if len(empty) + len(occupied) > 1 and any(node.leaders and not node.blocking_leaders for node in occupied):
+        yield OrderReason(OrderRule.LEADERS_LAST, leaders=[leader for node in occupied for leader in node.leaders])
 
 
-def _count_elections_for_order(
-    snapshot: ClusterSnapshot,
-    ensembles: Sequence[Ensemble],
-    names: Iterable[str],
-    members: Mapping[str, Sequence[Pod]],
-    leaders: set[str],
-) -> int:
-    """Count the elections for this node order, if each member moves once and a leader leaves its node last."""
-    evicted = [pod.uid for name in names for pod in sorted(members[name], key=lambda p: p.uid in leaders)]
-    return count_elections(snapshot, ensembles, evicted)
+def describe_order_reason(reason: OrderReason) -> str:
+    nodes, leaders = summarize_names(reason.nodes, 2), ", ".join(reason.leaders)
+    match reason.rule:
+        case OrderRule.EMPTY_FIRST if len(reason.nodes) == 1:
+            return f"{nodes} first: it is empty, so each member moves only once"
+        case OrderRule.EMPTY_FIRST:
+            return f"{len(reason.nodes)} nodes without members first, so each member moves only once"
+        case OrderRule.DOWN_FIRST:
+            return f"{nodes} before other members' nodes: a member there is already down"
+        case OrderRule.UNKNOWN_FIRST:
+            return f"{nodes} before other members' nodes: the state of a member there is unknown"
+        case OrderRule.BLOCKING_LEADER_FIRST:
+            cause = "its voter list blocks other evictions until it restarts"
+            return f"Leader {leaders} ({nodes}) first: {cause}. This costs an extra election"
+        case OrderRule.LEADERS_LAST if len(reason.leaders) == 1:
+            return f"Leader {leaders} last, so there is only one election"
+        case OrderRule.LEADERS_LAST:
+            return "Leaders as late as possible, to minimize elections"
 
 
 def count_elections(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], evicted: Sequence[str]) -> int:

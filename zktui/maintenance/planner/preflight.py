@@ -12,7 +12,7 @@ from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.foreign_disruptions import find_disruption_notices, find_foreign_disruptions
-from zktui.maintenance.gates.recovery import get_next_revision, unready_ordinals_reason
+from zktui.maintenance.gates.no_rollout import get_next_revision, unready_ordinals_reason
 from zktui.maintenance.gates.remediations import describe_proposed_limit, find_discard_action
 from zktui.maintenance.gates.rollout_in_progress import check_update
 from zktui.maintenance.model.options import Until

@@ -36,8 +36,22 @@ async def find_ensembles(
     an unknown ensemble.
     """
     known = tuple(displayed)
-    groups = {group.key: group for ensemble in known for group in ensemble.parts}
     node_pods = [pod for observation in snapshot.pods_by_node.values() for pod in observation.value or ()]
+    joined = await _join_groups(cluster, members, known, await _collect_groups(cluster, snapshot, known, node_pods))
+    known_keys = {group.key for ensemble in known for group in ensemble.parts}
+    affected = tuple(
+        ensemble
+        for ensemble in joined
+        if any(group.key in known_keys for group in ensemble.parts) or any(ensemble.owns(pod) for pod in node_pods)
+    )
+    return await _join_namespaces(cluster, members, affected)
+
+
+async def _collect_groups(
+    cluster: KubeClient, snapshot: ClusterSnapshot, known: Sequence[Ensemble], node_pods: Sequence[Pod]
+) -> tuple[Ensemble, ...]:
+    """Return the owner groups of the known ensembles, and those that may share an ensemble with a pod on the nodes."""
+    groups = {group.key: group for ensemble in known for group in ensemble.parts}
     statefulset_groups = discover_ensembles(snapshot)
     # A StatefulSet with no pod on these nodes may be part of an ensemble that has one there.
     namespaces = {
@@ -59,14 +73,7 @@ async def find_ensembles(
     groups.update(
         (group.key, group) for group, pods in group_pods_by_owner(other_pods) if not _is_owned(pods[0], groups.values())
     )
-    joined = await _join_groups(cluster, members, known, tuple(groups.values()))
-    known_keys = {group.key for ensemble in known for group in ensemble.parts}
-    affected = tuple(
-        ensemble
-        for ensemble in joined
-        if any(group.key in known_keys for group in ensemble.parts) or any(ensemble.owns(pod) for pod in node_pods)
-    )
-    return await _join_namespaces(cluster, members, affected)
+    return tuple(groups.values())
 
 
 async def _join_namespaces(

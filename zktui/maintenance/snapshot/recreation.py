@@ -49,7 +49,7 @@ def check_recreation(group: Ensemble, pod: Pod, at: float) -> Gate:
         action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to evict it permanently")
         reason = f"{pod.name} has no controller and will not be recreated"
         return Gate(
-            GateName.RECOVERY,
+            GateName.NO_ROLLOUT,
             GateStatus.BLOCKED,
             reason,
             at,
@@ -57,7 +57,7 @@ def check_recreation(group: Ensemble, pod: Pod, at: float) -> Gate:
             action=action,
             remedy_kind=RemedyKind.CONFIRMATION,
         )
-    return Gate(GateName.RECOVERY, GateStatus.OK, f"{group.owner_names[0]} will recreate the pod", at)
+    return Gate(GateName.NO_ROLLOUT, GateStatus.OK, f"{group.owner_names[0]} will recreate the pod", at)
 
 
 def list_recreation_findings(ensemble: Ensemble) -> list[Finding]:

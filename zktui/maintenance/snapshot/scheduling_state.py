@@ -53,11 +53,6 @@ def build_scheduling_state(
 ) -> SchedulingState:
     """Build the scheduling state of a snapshot, with the node `drained` cordoned and emptied of its pods."""
     by_name = {volume.name: volume for volume in snapshot.volumes.value or ()}
-    volumes: dict[tuple[str, str], PersistentVolume | None] = {}
-    for namespace, claims in snapshot.claims.items():
-        for claim in claims.value or ():
-            if not claim.volume or claim.volume in by_name:
-                volumes[namespace, claim.name] = by_name.get(claim.volume)
     attach_limits = snapshot.attach_limits
     limits = {node_limits.node: node_limits.drivers for node_limits in attach_limits.value or ()}
     return SchedulingState(
@@ -67,7 +62,7 @@ def build_scheduling_state(
         node_errors={name: pods.reason for name, pods in snapshot.pods_by_node.items() if pods.value is None},
         completed_queries=tuple(query for query, pods in snapshot.pods_by_query.items() if pods.value is not None),
         query_errors={query: pods.reason for query, pods in snapshot.pods_by_query.items() if pods.value is None},
-        volumes=volumes,
+        volumes=_map_claims(snapshot, by_name),
         volumes_by_claim_ref={volume.claim: volume for volume in by_name.values() if volume.claim[1]},
         # An API server without the CSINode resource imposes no attach limits.
         attach_limits=limits if attach_limits.value is not None or attach_limits.absent else None,
@@ -75,3 +70,10 @@ def build_scheduling_state(
         drained_node=drained,
         uncordoned=uncordoned,
     )
+
+
+def _map_claims(
+    snapshot: ClusterSnapshot, volumes: Mapping[str, PersistentVolume]
+) -> dict[tuple[str, str], PersistentVolume | None]:
+    claims = ((namespace, claim) for namespace, read in snapshot.claims.items() for claim in read.value or ())
+    return {(ns, c.name): volumes.get(c.volume) for ns, c in claims if not c.volume or c.volume in volumes}

@@ -2,7 +2,7 @@
 
 It implements the tutorial's "Handling process failure". The maintenance gates that apply to a process must pass first:
 there is a quorum without the member, the other members are stable, and no update or other disruption is in progress.
-The PDB and placement gates do not apply, because the pod stays and the kubelet restarts the container (restartPolicy
+The PDB and Schedulable gates do not apply, because the pod stays and the kubelet restarts the container (restartPolicy
 Always).
 """
 
@@ -20,7 +20,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND, Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.recovery import check_node_ready
+from zktui.maintenance.gates.no_rollout import check_node_ready
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update
 from zktui.maintenance.model.errors import RunStartError
@@ -73,7 +73,7 @@ async def _evaluate(
         member,
         pod,
         report is not None and report.mode is ServerMode.LEADER,
-        (quorum, _check_recovery(snapshot, ensemble, pod, clients.clock.now()), *others),
+        (quorum, _check_no_rollout(snapshot, ensemble, pod, clients.clock.now()), *others),
         process if isinstance(process, Process) else None,
         () if isinstance(process, Process) else (process,),
         check_latest_poll(monitor, (pod,), replaces_pod=False),
@@ -96,7 +96,7 @@ async def _find_server_process(clients: DrillClients, ensemble: Ensemble, member
     return servers[0] if len(servers) == 1 else f"Expected 1 ZooKeeper process in {member}, found {len(servers)}"
 
 
-def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
+def _check_no_rollout(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
     """Check that the kubelet can restart the server and that no update, which would delete members, is in progress."""
     node_gate = check_node_ready(snapshot, pod)
     if node_gate is not None:
@@ -113,9 +113,9 @@ def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now
             else:
                 reason = describe_active_update(observation.value, pods)
         if reason:
-            return Gate(GateName.RECOVERY, GateStatus.WAITING, reason, at)
+            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, reason, at)
     evidence = f"none in progress; {pod.node} is Ready"
-    return Gate(GateName.RECOVERY, GateStatus.OK, evidence, snapshot.at)
+    return Gate(GateName.NO_ROLLOUT, GateStatus.OK, evidence, snapshot.at)
 
 
 class ProcessDrill:

@@ -466,7 +466,7 @@ class RollingUpdate:
             return closed
         # The controller would wait for such a member, and then act on a decision as old as that wait.
         if unavailable := describe_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members], pod.uid):
-            return Gate(GateName.RECOVERY, GateStatus.WAITING, unavailable, snapshot.at)
+            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
         try:
             findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,))
             require_acknowledged(findings, waivers.acknowledged)

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
@@ -116,5 +117,5 @@ async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> R
 
 
 def _build_failed_snapshot(cluster_snapshot: ClusterSnapshot, ensemble: Ensemble, error: str) -> RolloutSnapshot:
-    quorum = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=error)
+    quorum = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, detail=error))
     return RolloutSnapshot(cluster_snapshot.at, ensemble, (), quorum, cluster_snapshot, error, failed=True)

@@ -80,8 +80,8 @@ def build_abort_dialog(run: Run) -> ConfirmScreen:
 OVERRIDE_RISKS = {
     GateName.BUDGET: "The API server enforces the PDB too, and may reject the eviction.",
     GateName.QUORUM: "The ensemble may lose quorum.",
-    GateName.RECOVERY: "The pod may not be recreated, or may restart with a different spec.",
-    GateName.PLACEMENT: "The pod may stay Pending until the node is uncordoned, or restart without its data.",
+    GateName.NO_ROLLOUT: "The pod may not be recreated, or may restart with a different spec.",
+    GateName.SCHEDULABLE: "The pod may stay Pending until the node is uncordoned, or restart without its data.",
     GateName.SETTLED: "The previous member may not be in sync. The ensemble may lose quorum.",
     GateName.ALONE: "Other maintenance may take a second member down at the same time.",
 }

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import make_config, make_pod, make_report
+from tests.unit.core.builders import get_unreported_pods, make_config, make_pod, make_report
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberSlot, ServerMode, VoterView
@@ -84,4 +84,4 @@ def test_removal_needs_voter_view_of_inferred_leader() -> None:
     without_leader_view = replace(config, voter_views=views)
     allowed = [check_removal(members, without_leader_view, member.pod.uid, NOW).ok for member in members]
     assert allowed == [True, False, False]
-    assert check_removal(members, without_leader_view, "uid-zk-1", NOW).unreported_pod == "zk-0"
+    assert get_unreported_pods(check_removal(members, without_leader_view, "uid-zk-1", NOW)) == ("zk-0",)

@@ -196,7 +196,7 @@ def test_fully_serving_and_enough_voters(case, expected):
 )
 def test_margin_after_removing_the_first_member(case, expected):
     verdict = quorum.check_removal(assemble(*case), case[1], "uid-0", NOW)
-    assert (verdict.margin, verdict.ok, bool(verdict.reason)) == (expected, expected >= 0, expected < 0)
+    assert (verdict.margin, verdict.ok, bool(verdict.problem)) == (expected, expected >= 0, expected < 0)
 
 
 def test_member_that_is_leaving_does_not_count():

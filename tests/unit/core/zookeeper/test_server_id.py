@@ -76,7 +76,9 @@ def test_duplicate_server_id_is_unresolved_and_blocks_removal(
     quorum = evaluate_quorum(members, config, NOW)
     assert (quorum.health, quorum.failure_tolerance) == (health, 0) and reason in quorum.reason
     verdicts = [check_removal(members, config, p.uid, NOW) for p in PODS]
-    assert {(verdict.ok, verdict.reason) for verdict in verdicts} == {(False, config.find_duplicate_id_error(PODS))}
+    assert {(verdict.ok, verdict.problem.describe()) for verdict in verdicts} == {
+        (False, config.find_duplicate_id_error(PODS))
+    }
 
 
 def test_terminating_pod_and_successor_count_as_one_voter() -> None:

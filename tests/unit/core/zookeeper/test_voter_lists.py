@@ -8,7 +8,7 @@ from itertools import combinations, product
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import make_pod, make_report
+from tests.unit.core.builders import get_unreported_pods, make_pod, make_report
 from zktui.core.zookeeper.quorum import (
     QuorumHealth,
     assemble_members,
@@ -76,7 +76,7 @@ def test_member_without_voter_list_blocks_removal_of_others() -> None:
     voter_lists: dict[int, tuple[int, ...] | None] = {1: THREE_VOTERS, 2: None, 3: THREE_VOTERS}
     assert check_removals(voter_lists, leader=2) == {1: False, 2: True, 3: False}
     members, config = make_ensemble(voter_lists, leader=2)
-    assert check_removal(members, config, members[0].pod.uid, NOW).unreported_pod == "zk-1"
+    assert get_unreported_pods(check_removal(members, config, members[0].pod.uid, NOW)) == ("zk-1",)
     blocking_leader = find_blocking_leader(members, config, NOW)
     assert blocking_leader is not None and blocking_leader.pod.name == "zk-1"
     assert find_blocking_leader(*make_ensemble(dict.fromkeys(THREE_VOTERS, THREE_VOTERS), leader=2), NOW) is None
@@ -102,7 +102,7 @@ def test_each_member_applies_its_own_weights(
     mixed = {**(config.voter_views or {}), members[1].pod.uid: VoterView(make_weighted_servers(*THREE_VOTERS), "conf")}
     config = replace(config, servers=make_weighted_servers(*THREE_VOTERS), voter_views=mixed)
     assert {m.myid: check_removal(members, config, m.pod.uid, NOW).ok for m in members} == {1: False, 2: True, 3: True}
-    assert check_removal(members, config, members[0].pod.uid, NOW).reason == snapshot
+    assert check_removal(members, config, members[0].pod.uid, NOW).problem.describe() == snapshot
     assert describe_voter_conflicts(members, config) == snapshot
 
 
@@ -112,7 +112,7 @@ def test_quorum_size_does_not_substitute_for_weighted_voter_list() -> None:
     config = replace(
         config, servers=make_weighted_servers(*THREE_VOTERS), voter_views={**(config.voter_views or {}), **views}
     )
-    assert check_removal(members, config, members[2].pod.uid, NOW).unreported_pod == "zk-1"
+    assert get_unreported_pods(check_removal(members, config, members[2].pod.uid, NOW)) == ("zk-1",)
     assert check_removal(members, config, members[1].pod.uid, NOW).ok
 
 

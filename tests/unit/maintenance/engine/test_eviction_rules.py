@@ -261,7 +261,7 @@ def test_closed_gate_is_journaled_once_and_keeps_the_time_at_which_it_closed():
         evict.advance_drain(ctx)
     assert list_events(ctx) == ["gate"]
     closed = {gate.name: gate.closed_since for gate in ctx.run.gates if gate.closed_since is not None}
-    assert closed == {GateName.QUORUM: NOW, GateName.PLACEMENT: NOW}
+    assert closed == {GateName.QUORUM: NOW, GateName.SCHEDULABLE: NOW}
 
 
 def test_only_the_member_that_is_next_shows_its_gates():

@@ -446,7 +446,7 @@ async def test_next_member_waits_for_a_node_even_without_the_capacity_check(tmp_
     harness.world.delete_node("node-4", replaced=False)
     await advance_time(harness, 20)
     assert not engine.run.blocked_gates
-    assert [gate.name for gate in engine.run.gates if not gate.is_open] == [GateName.PLACEMENT]
+    assert [gate.name for gate in engine.run.gates if not gate.is_open] == [GateName.SCHEDULABLE]
     assert not is_cordoned(harness, "node-2")
     harness.world.nodes["node-9"] = SimNode("node-9", "node-999")
     await harness.clock.advance_until(lambda: ("node-2", 1) in harness.launcher.processes)

@@ -13,6 +13,7 @@ from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Hold, HoldKind, JournalEvent, Options, RunStatus
@@ -33,8 +34,8 @@ def list_quorum_events(engine: Engine) -> list[JournalEvent]:
     ("quorum", "expected"),
     [
         (QuorumStatus(QuorumHealth.QUORUM, 3, 2, "zk-2", 1), ["2/3"]),
-        (QuorumStatus(QuorumHealth.NO_QUORUM, 3, 1, reason="no leader"), ["1/3"]),
-        (QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="no recent response from zk-0"), []),
+        (QuorumStatus(QuorumHealth.NO_QUORUM, 3, 1, problem=QuorumReason(QuorumCause.NO_LEADER)), ["1/3"]),
+        (QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, problem=QuorumReason(QuorumCause.NO_RECENT_RESPONSE, ("zk-0",))), []),
     ],
 )
 def test_describe_quorum_omits_count_when_health_is_unknown(quorum: QuorumStatus, expected: list[str]) -> None:

@@ -411,19 +411,19 @@ def test_override_requires_pod_name_and_opens_one_gate_for_one_pod(snapshot) -> 
 
     def hook(s: Scenario) -> None:
         blocked = [g.name for g in s.state.run.blocked_gates]
-        if GateName.PLACEMENT in blocked and not messages:
-            s.send_command(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, confirmation="yes")
+        if GateName.SCHEDULABLE in blocked and not messages:
+            s.send_command(CommandKind.OVERRIDE, gate=GateName.SCHEDULABLE, confirmation="yes")
             messages.append(s.state.run.message)
             s.send_command(CommandKind.OVERRIDE, gate=GateName.ALONE, confirmation="zk-0")
             messages.append(s.state.run.message)
-            s.send_command(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, confirmation="zk-0")
+            s.send_command(CommandKind.OVERRIDE, gate=GateName.SCHEDULABLE, confirmation="zk-0")
 
     scenario = make_scenario(("node-1",), hook)
     scenario.world.nodes["node-4"].unschedulable = True
     scenario.run()
     assert messages == snapshot
     (override,) = scenario.find_events("override")
-    assert (override.pod, override.data["gate"]) == ("zk-0", GateName.PLACEMENT)
+    assert (override.pod, override.data["gate"]) == ("zk-0", GateName.SCHEDULABLE)
     assert scenario.state.run.status is RunStatus.DONE
 
 

@@ -39,8 +39,8 @@ def make_plan_with_storage(world, spec, dirs, options=OUTAGE_OPTIONS, edit=lambd
     return make_drain_plan(world, ("node-1",), options, apply_edits)
 
 
-def get_placement_gate(plan):
-    return next(gate for gate in plan.nodes[0].members[0].gates if gate.name is GateName.PLACEMENT)
+def get_schedulable_gate(plan):
+    return next(gate for gate in plan.nodes[0].members[0].gates if gate.name is GateName.SCHEDULABLE)
 
 
 @pytest.mark.parametrize(
@@ -53,11 +53,11 @@ def test_data_loss_on_only_voter_blocks_plan_until_acknowledged(spec, dirs, reas
     (stop,) = plan.stops
     assert (stop.code, stop.needs_acknowledgment) == (DATA_LOSS_CODE, True)
     assert reason in stop.text
-    assert not get_placement_gate(plan).is_open
-    assert get_placement_gate(plan).final
+    assert not get_schedulable_gate(plan).is_open
+    assert get_schedulable_gate(plan).final
     plan = make_plan_with_storage(world, spec, dirs, ACKNOWLEDGED_OPTIONS)
     assert plan.can_start
-    assert get_placement_gate(plan).is_open
+    assert get_schedulable_gate(plan).is_open
 
 
 @pytest.mark.parametrize("until", [*Until])
@@ -77,7 +77,7 @@ def test_replacing_the_node_of_a_pinned_single_server_loses_its_data(storage, un
     plan = make_plan_with_storage(world, spec, ALL_ON_VOLUME, replace(OUTAGE_OPTIONS, until=until), bind_volume)
     is_lost = until is Until.REPLACED and storage != "zone"
     assert [stop.code for stop in plan.stops] == [DATA_LOSS_CODE] * is_lost
-    assert get_placement_gate(plan).is_open != is_lost
+    assert get_schedulable_gate(plan).is_open != is_lost
 
 
 def test_data_that_follows_pod_does_not_block_plan():
@@ -93,10 +93,10 @@ def test_unknown_data_dirs_of_only_voter_warn():
 
 
 def test_losing_one_replica_requires_all_other_voters_up():
-    assert get_placement_gate(make_plan_with_storage(make_world(), PVC_SPEC, LOG_OFF_VOLUME)).is_open
+    assert get_schedulable_gate(make_plan_with_storage(make_world(), PVC_SPEC, LOG_OFF_VOLUME)).is_open
     world = make_world(replicas=5, ordered=False)
     world.remove_pod(world.find_pod("zk-4"))
-    gate = get_placement_gate(make_plan_with_storage(world, PVC_SPEC, LOG_OFF_VOLUME))
+    gate = get_schedulable_gate(make_plan_with_storage(world, PVC_SPEC, LOG_OFF_VOLUME))
     assert not gate.is_open
     assert "zk-4" in gate.remedy, "a voter without a pod must count as down"
 

@@ -105,7 +105,7 @@ def test_gate_waits_when_evidence_is_older_than_two_seconds(name: GateName) -> N
     [
         (GateName.BUDGET, "budgets"),
         (GateName.QUORUM, "configs"),
-        (GateName.RECOVERY, "statefulsets"),
+        (GateName.NO_ROLLOUT, "statefulsets"),
         (GateName.ALONE, "leases"),
     ],
 )
@@ -238,10 +238,10 @@ def test_synced_follower_count_is_only_a_veto(synced: int | None, status: GateSt
     assert ("zk-1" in gate.evidence and "1/2" in gate.evidence) is (status is WAITING)
 
 
-def test_not_ready_node_blocks_recovery_gate_and_offers_out_of_service() -> None:
+def test_not_ready_node_blocks_no_rollout_gate_and_offers_out_of_service() -> None:
     case = GateCase()
     case.world.nodes["node-1"].ready = False
-    gate = case.evaluate(GateName.RECOVERY)
+    gate = case.evaluate(GateName.NO_ROLLOUT)
     assert gate.status is BLOCKED and "node-1" in gate.evidence and "NotReady" in gate.evidence
     assert gate.action is not None and gate.action.kind is ActionKind.OUT_OF_SERVICE
 
@@ -313,43 +313,43 @@ def test_two_voters_require_accept_outage() -> None:
     assert case.evaluate(GateName.QUORUM).status is OK
 
 
-def test_recovery_gate_waits_during_rolling_update() -> None:
+def test_no_rollout_gate_waits_during_rolling_update() -> None:
     case = GateCase()
     case.set_statefulset(updated_replicas=1, update_revision="zk-2")
-    assert case.evaluate(GateName.RECOVERY).status is WAITING
+    assert case.evaluate(GateName.NO_ROLLOUT).status is WAITING
 
 
 def test_eviction_that_changes_revision_requires_override() -> None:
     case = GateCase()
     case.set_statefulset(update_strategy="OnDelete", update_revision="zk-2")
-    gate = case.evaluate(GateName.RECOVERY)
+    gate = case.evaluate(GateName.NO_ROLLOUT)
     assert gate.status is BLOCKED and gate.action is not None
     assert gate.action.kind is ActionKind.OVERRIDE and gate.action.target == "zk-0"
 
 
-def test_recovery_gate_opens_for_member_below_partition() -> None:
+def test_no_rollout_gate_opens_for_member_below_partition() -> None:
     case = GateCase()
     case.set_statefulset(partition=3, update_revision="zk-2")
-    assert case.evaluate(GateName.RECOVERY).status is OK
+    assert case.evaluate(GateName.NO_ROLLOUT).status is OK
 
 
 @pytest.mark.parametrize(("ordered", "status"), [(True, BLOCKED), (False, OK)])
 def test_unready_lower_ordinal_blocks_higher_ones_under_ordered_ready(ordered: bool, status: GateStatus) -> None:
     case = GateCase(ordered=ordered)
     case.get_pod("zk-0").running_at = case.world.now
-    assert case.evaluate(GateName.RECOVERY, "zk-2").status is status
-    assert case.evaluate(GateName.RECOVERY, "zk-0").status is OK
+    assert case.evaluate(GateName.NO_ROLLOUT, "zk-2").status is status
+    assert case.evaluate(GateName.NO_ROLLOUT, "zk-0").status is OK
 
 
-def test_placement_gate_names_target_node() -> None:
-    gate = GateCase().evaluate(GateName.PLACEMENT)
+def test_schedulable_gate_names_target_node() -> None:
+    gate = GateCase().evaluate(GateName.SCHEDULABLE)
     assert re.findall(r"node-\d", gate.evidence) == ["node-4"]
 
 
 def test_placement_lost_since_review_offers_uncordon() -> None:
     case = GateCase()
     case.world.nodes["node-4"].unschedulable = True
-    gate = case.evaluate(GateName.PLACEMENT)
+    gate = case.evaluate(GateName.SCHEDULABLE)
     assert gate.status is BLOCKED and gate.action is not None
     assert (gate.action.kind, gate.action.target) == (ActionKind.UNCORDON, "node-4")
 
@@ -359,10 +359,10 @@ def test_empty_dir_data_requires_override_and_all_others_serving() -> None:
     container = Container("zk", command=("start-zookeeper --data_dir=/var/lib/zookeeper/data",))
     spec = PodSpec(containers=(container,), empty_dirs=("datadir",), mounts=(("datadir", "/var/lib/zookeeper"),))
     case.set_pod_spec(spec)
-    gate = case.evaluate(GateName.PLACEMENT)
+    gate = case.evaluate(GateName.SCHEDULABLE)
     assert gate.status is BLOCKED and not gate.final and gate.action is not None
     case.get_pod("zk-2").frozen_until = 99
-    gate = case.evaluate(GateName.PLACEMENT)
+    gate = case.evaluate(GateName.SCHEDULABLE)
     assert gate.final and "zk-2" in gate.remedy
 
 

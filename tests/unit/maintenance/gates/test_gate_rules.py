@@ -314,16 +314,16 @@ SLOW_START = THREE.statefulset(min_ready_seconds=10, available_replicas=2)
         "terminating pod is not awaited": (SLOW_START.pod("zk-1", ready_since=TIMESTAMP).terminating("zk-1"), "ok"),
     }
 )
-def test_recovery_gate(case, expected):
-    assert summarize(evaluate(GateName.RECOVERY, case)) == expected
+def test_no_rollout_gate(case, expected):
+    assert summarize(evaluate(GateName.NO_ROLLOUT, case)) == expected
 
 
-def test_update_of_another_statefulset_of_the_ensemble_closes_the_recovery_gate():
+def test_update_of_another_statefulset_of_the_ensemble_closes_the_no_rollout_gate():
     case = with_second_statefulset(THREE, update_revision="two")
-    assert summarize(evaluate(GateName.RECOVERY, case)) == "ok"
+    assert summarize(evaluate(GateName.NO_ROLLOUT, case)) == "ok"
     pod = make_pod("zk-b-0", owner_uid="sts-b", labels={"controller-revision-hash": "one"})
-    assert summarize(evaluate(GateName.RECOVERY, case.add(pod))) == "waiting"
-    assert summarize(evaluate(GateName.RECOVERY, with_revision(case.add(pod), "zk-b-0", "two"))) == "ok"
+    assert summarize(evaluate(GateName.NO_ROLLOUT, case.add(pod))) == "waiting"
+    assert summarize(evaluate(GateName.NO_ROLLOUT, with_revision(case.add(pod), "zk-b-0", "two"))) == "ok"
 
 
 NO_ROOM = THREE.remove("node-4")
@@ -405,8 +405,8 @@ def replaced(case):
         "network volume": (replaced(with_claim(ONE, ())), "ok"),
     }
 )
-def test_placement_gate(case, expected):
-    assert summarize(evaluate(GateName.PLACEMENT, case)) == expected
+def test_schedulable_gate(case, expected):
+    assert summarize(evaluate(GateName.SCHEDULABLE, case)) == expected
 
 
 def stable_for(seconds, name="zk-2"):
@@ -496,7 +496,7 @@ def test_alone_gate_is_as_old_as_its_lease():
     }
 )
 def test_gate_of_a_not_ready_node_is_as_old_as_the_read_that_shows_it(case, expected):
-    assert evaluate(GateName.RECOVERY, case.node(ready=False)).at == expected
+    assert evaluate(GateName.NO_ROLLOUT, case.node(ready=False)).at == expected
 
 
 @for_each(

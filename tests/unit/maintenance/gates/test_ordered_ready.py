@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tests.unit.core.builders import make_pod, make_statefulset
-from zktui.maintenance.gates.recovery import unready_ordinals_reason
+from zktui.maintenance.gates.no_rollout import unready_ordinals_reason
 
 
 @pytest.mark.parametrize(

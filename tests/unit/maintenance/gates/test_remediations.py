@@ -148,7 +148,7 @@ def test_nothing_is_evicted_after_node_becomes_not_ready() -> None:
     evidence: list[str] = []
 
     def collect_evidence(s: Scenario) -> None:
-        evidence.extend(g.evidence for g in s.state.run.blocked_gates if g.name is GateName.RECOVERY)
+        evidence.extend(g.evidence for g in s.state.run.blocked_gates if g.name is GateName.NO_ROLLOUT)
 
     scenario = make_scenario(
         ("node-1",), combine_hooks(trigger_once(at_step(NodeStep.DRAIN), kill_node), collect_evidence)

@@ -1,4 +1,4 @@
-"""Tests of the recovery gate during a StatefulSet update: active rollouts, held updates and minReadySeconds."""
+"""Tests of the No rollout gate during a StatefulSet update: active rollouts, held updates and minReadySeconds."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_active_rollout_closes_gate_between_its_steps() -> None:
     case = GateCase()
     set_revisions(case, PARTLY_UPDATED, partition=2)
     case.world.leases[NAMESPACE] = ROLLOUT_LEASE
-    gate = case.evaluate(GateName.RECOVERY)
+    gate = case.evaluate(GateName.NO_ROLLOUT)
     assert gate.status is WAITING and "bob@desk/7" in gate.evidence
     finding = check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble())
     assert finding is not None and finding.level is FindingLevel.WARN
@@ -61,7 +61,7 @@ def test_held_update_without_rollout_warns_and_leaves_gate_open() -> None:
     case = GateCase()
     set_revisions(case, PARTLY_UPDATED, partition=2)
     for name in PARTLY_UPDATED:
-        assert case.evaluate(GateName.RECOVERY, name).status is OK
+        assert case.evaluate(GateName.NO_ROLLOUT, name).status is OK
     finding = check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble())
     assert finding is not None and (finding.level, finding.code) == (FindingLevel.WARN, "update-held")
     assert "partition 2" in finding.text and re.findall(r"zk-\d", finding.text) == ["zk-0", "zk-1"]
@@ -71,16 +71,16 @@ def test_member_that_would_change_revision_requires_override() -> None:
     """After `zktui rollout pause`, zk-2 is below the partition and would return to the old template."""
     case = GateCase()
     set_revisions(case, PARTLY_UPDATED, partition=3)
-    gate = case.evaluate(GateName.RECOVERY, "zk-2")
+    gate = case.evaluate(GateName.NO_ROLLOUT, "zk-2")
     assert gate.status is BLOCKED and gate.action is not None
     assert (gate.action.kind, gate.action.target) == (ActionKind.OVERRIDE, "zk-2")
-    assert case.evaluate(GateName.RECOVERY, "zk-0").status is OK
+    assert case.evaluate(GateName.NO_ROLLOUT, "zk-0").status is OK
 
 
 def test_rollback_counts_as_update_in_progress() -> None:
     case = GateCase()
     set_revisions(case, PARTLY_UPDATED, update_revision=OLD_REVISION)
-    gate = case.evaluate(GateName.RECOVERY)
+    gate = case.evaluate(GateName.NO_ROLLOUT)
     assert gate.status is WAITING and "2/3" in gate.evidence
     finding = check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble())
     assert finding is not None and finding.level is FindingLevel.STOP
@@ -92,14 +92,14 @@ def test_partition_counts_from_first_ordinal() -> None:
     set_revisions(
         case, {"zk-0": NEW_REVISION, "zk-1": OLD_REVISION, "zk-2": NEW_REVISION}, partition=1, first_ordinal=1
     )
-    assert case.evaluate(GateName.RECOVERY, "zk-1").status is OK
+    assert case.evaluate(GateName.NO_ROLLOUT, "zk-1").status is OK
 
 
 def test_no_finding_without_update() -> None:
     case = GateCase()
     case.world.leases[NAMESPACE] = ROLLOUT_LEASE
     assert check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble()) is None
-    assert case.evaluate(GateName.RECOVERY).status is OK
+    assert case.evaluate(GateName.NO_ROLLOUT).status is OK
 
 
 # -- minReadySeconds --
@@ -126,7 +126,7 @@ def test_terminating_pod_is_counted_but_not_awaited() -> None:
     assert [p.name for p in find_pods_not_yet_available(owner, pods)] == ["zk-2"]
 
 
-def test_recovery_gate_waits_for_member_that_is_not_yet_available() -> None:
+def test_no_rollout_gate_waits_for_member_that_is_not_yet_available() -> None:
     case = GateCase()
     case.set_statefulset(min_ready_seconds=30, available_replicas=2)
     previous_edit = case.edit
@@ -138,6 +138,6 @@ def test_recovery_gate_waits_for_member_that_is_not_yet_available() -> None:
         return replace(snapshot, pods={key: Observation(snapshot.at, pods, "")})
 
     case.edit = edit
-    gate = case.evaluate(GateName.RECOVERY)
+    gate = case.evaluate(GateName.NO_ROLLOUT)
     assert gate.status is WAITING and "zk-2" in gate.evidence and "minReadySeconds" in gate.evidence
-    assert case.evaluate(GateName.RECOVERY, "zk-2").status is OK, "the evicted member itself need not be available"
+    assert case.evaluate(GateName.NO_ROLLOUT, "zk-2").status is OK, "the evicted member itself need not be available"

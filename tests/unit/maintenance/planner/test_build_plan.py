@@ -69,7 +69,7 @@ def test_placement_warns_when_attach_limits_are_unreadable() -> None:
     member = plan.nodes[0].members[0]
     assert plan.can_start and member.placement.nodes == ("node-4",)
     assert any(f.code == "landing-unsure" and "forbidden" in f.text for f in member.findings)
-    (gate,) = (g for g in member.gates if g.name is GateName.PLACEMENT)
+    (gate,) = (g for g in member.gates if g.name is GateName.SCHEDULABLE)
     assert "forbidden" in gate.evidence
 
 

@@ -124,7 +124,7 @@ def test_gate_closed_after_first_eviction_needs_acknowledgment():
     cluster.update_revision = cluster.find_pod("zk-1").revision = "zk-2"
     plan = make_drain_plan(cluster, ("node-2", "node-3"))
     assert [finding.code for finding in plan.unacknowledged] == ["later-gate-closed"]
-    assert f"zk-2. {GateName.RECOVERY.label}: " in plan.unacknowledged[0].text
+    assert f"zk-2. {GateName.NO_ROLLOUT.label}: " in plan.unacknowledged[0].text
     accepted = replace(PLAN_OPTIONS, acknowledged=frozenset({"later-gate-closed"}))
     assert get_plan_exit_code(make_drain_plan(cluster, ("node-2", "node-3"), accepted)) == 0
 

@@ -13,6 +13,7 @@ from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import NoResponse, ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
@@ -149,7 +150,9 @@ def test_leader_confirmed_by_follower_is_not_outage() -> None:
 
 
 def test_unknown_voter_count_is_not_zero_of_zero() -> None:
-    assert "0/0" not in describe_quorum(QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads"))
+    assert "0/0" not in describe_quorum(
+        QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, problem=QuorumReason(QuorumCause.NO_LEADER))
+    )
     report = build_report([with_data(replace(QUORUM_LOST_EVENT, seq=1), serving=0, voters=0)])
     assert "0/0" not in to_markdown(report)
 

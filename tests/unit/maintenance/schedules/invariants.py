@@ -342,7 +342,7 @@ class InvariantChecker:
     def _assert_same_revision(self, engine: SimEngine, pod: SimPod) -> None:
         world = self.world.get_owner_world(pod)
         if (
-            self._is_overridden(engine, pod, GateName.RECOVERY)
+            self._is_overridden(engine, pod, GateName.NO_ROLLOUT)
             or self.now - world.template_changed_at <= EVIDENCE_WINDOW
         ):
             return

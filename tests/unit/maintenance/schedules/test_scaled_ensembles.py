@@ -11,7 +11,7 @@ from tests.unit.maintenance.schedules.runner import Schedule
 from tests.unit.maintenance.schedules.test_schedules import make_schedule
 from zktui.core.zookeeper import quorum, quorum_verifier
 from zktui.core.zookeeper.types import EnsembleConfig, Member, VoterView
-from zktui.maintenance.gates import evaluate
+from zktui.maintenance.gates import quorum_rule
 from zktui.maintenance.model.run import RunStatus
 
 MIXES = ("calm", "lossy", "stormy", "worst")
@@ -69,7 +69,7 @@ def test_schedules_detect_ignored_weights(monkeypatch: pytest.MonkeyPatch) -> No
     def compute_unweighted_margin(voter_view: VoterView, ids: Collection[int]) -> int:
         return compute_margin(VoterView(tuple(replace(server, group=None) for server in voter_view.servers)), ids)
 
-    for module in (quorum_verifier, quorum, evaluate):
+    for module in (quorum_verifier, quorum, quorum_rule):
         monkeypatch.setattr(module, "compute_margin", compute_unweighted_margin)
     with pytest.raises(AssertionError, match="zk-2 goes, and those who stay and serve weigh 2 of 12"):
         make_weighted_schedule("node-3").run()

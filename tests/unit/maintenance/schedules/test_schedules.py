@@ -178,7 +178,7 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
     return {
         "quorum": [(evaluate, "evaluate_quorum_gate", _make_open_gate_stub(GateName.QUORUM))],
         "settled": [(evaluate, "evaluate_settled_gate", _make_open_gate_stub(GateName.SETTLED))],
-        "recovery": [(evaluate, "evaluate_recovery_gate", _make_open_gate_stub(GateName.RECOVERY))],
+        "no-rollout": [(evaluate, "evaluate_no_rollout_gate", _make_open_gate_stub(GateName.NO_ROLLOUT))],
         "stale evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
         "lease": [(lease_renewal, "announce_intent", make_stub(True))],
         "abort": [(commands, "_abort", make_stub(None))],
@@ -195,7 +195,7 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
 DETECTING_SEEDS = {
     "quorum": 27,
     "settled": 17,
-    "recovery": 6,
+    "no-rollout": 6,
     "stale evidence": 89,
     "lease": 0,
     "abort": 7,
@@ -209,7 +209,7 @@ DETECTING_SEEDS = {
 
 DETECTING_FAULTS = {
     "quorum": FaultProfile(events=6, kinds=("freeze", "freeze-long")),
-    "recovery": FaultProfile(events=4, kinds=("roll",)),
+    "no-rollout": FaultProfile(events=4, kinds=("roll",)),
     "replaced node": FaultProfile(events=3, kinds=("node-replaced",)),
     "cordon owner": FaultProfile(loss_rate=0.5, events=30, kinds=("cordon-other",)),
     "leftovers at end": FaultProfile(events=2, kinds=("abort",)),

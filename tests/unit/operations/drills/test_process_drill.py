@@ -73,11 +73,11 @@ async def test_server_is_killed_and_watched_in_its_own_container(tmp_path: Path)
     assert "143" in outcome.exit_reason
 
 
-async def test_recovery_gate_passes_for_ensemble_with_several_controllers(tmp_path: Path) -> None:
+async def test_no_rollout_gate_passes_for_ensemble_with_several_controllers(tmp_path: Path) -> None:
     """The ensemble's name comes from the user or a chart, so it must not be taken for a deleted StatefulSet."""
     harness = DrillHarness(tmp_path)
     review = await harness.wait_for(harness.drills.review_process(make_mixed_ensemble(harness), harness.follower))
-    gate = next(gate for gate in review.gates if gate.name is GateName.RECOVERY)
+    gate = next(gate for gate in review.gates if gate.name is GateName.NO_ROLLOUT)
     assert (gate.status, review.process is not None) == (GateStatus.OK, True), gate.evidence
 
 

@@ -15,6 +15,7 @@ from zktui.cli.handlers.rollout_common import get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import MemberStorage
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, FindingLevel, GateName
@@ -237,8 +238,13 @@ async def test_override_does_not_bypass_failed_pod_list(monkeypatch: pytest.Monk
 async def test_unknown_quorum_is_not_described_as_count() -> None:
     sim = RolloutSimulator()
     snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
-    unknown = replace(snapshot, quorum=QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0"))
-    assert "nothing new from zk-0" in describe_quorum(unknown) and "/3" not in describe_quorum(unknown)
+    unknown = replace(
+        snapshot,
+        quorum=QuorumStatus(
+            QuorumHealth.UNKNOWN, 3, 0, problem=QuorumReason(QuorumCause.NO_RECENT_RESPONSE, ("zk-0",))
+        ),
+    )
+    assert "no recent response from zk-0" in describe_quorum(unknown) and "/3" not in describe_quorum(unknown)
 
 
 async def test_disk_space_must_be_acknowledged() -> None:

@@ -83,7 +83,8 @@ class Harness:
         members = assemble_members(self.pods, reports, config)
         now = RealClock().now()
         assert evaluate_quorum(members, config, now).leader == "zk-1"
-        return [check_removal(members, config, pod.uid, now).reason for pod in self.pods]
+        problems = (check_removal(members, config, pod.uid, now).problem for pod in self.pods)
+        return [problem.describe() if problem else "" for problem in problems]
 
 
 @contextlib.contextmanager

@@ -1,0 +1,152 @@
+"""The No rollout gate: the evicted pod is terminated, and is recreated as it was."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zktui.core import command_hints
+from zktui.core.kube.availability import describe_not_yet_available
+from zktui.core.kube.objects import Pod, StatefulSet
+from zktui.core.zookeeper.types import Ensemble, parse_ordinal
+from zktui.maintenance.gates.node_checks import is_up
+from zktui.maintenance.gates.phrases import describe_not_ready_node, describe_stale
+from zktui.maintenance.gates.remediations import build_out_of_service_action
+from zktui.maintenance.gates.rollout_in_progress import (
+    describe_active_update,
+    describe_paused_update,
+    describe_rollout_holder,
+)
+from zktui.maintenance.model.run import (
+    Action,
+    ActionKind,
+    Gate,
+    GateName,
+    GateStatus,
+    RemedyKind,
+)
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.recreation import (
+    check_recreation,
+    describe_update_in_progress,
+    format_rollout_status_command,
+)
+from zktui.util.text import summarize_names
+
+
+def evaluate_no_rollout_gate(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float, *, recovering: bool = False
+) -> Gate:
+    """Require that the member's pod will be recreated as it is.
+
+    No rolling update may be in progress, all other pods must be available, no lower ordinal may be missing under
+    OrderedReady, and the revision must stay the same.
+
+    A rolling update deletes pods without consulting any PDB. Under OrderedReady, Kubernetes 1.37 did not recreate an
+    evicted ordinal 2 while ordinal 0 was unready. That case waits instead of blocking while a member that the run has
+    moved is still `recovering`.
+    """
+    name = GateName.NO_ROLLOUT
+    not_ready_gate = check_node_ready(snapshot, pod)
+    if not_ready_gate is not None:
+        return not_ready_gate
+    all_pods = snapshot.get_member_pods(ensemble)
+    for owner_group in ensemble.parts:
+        group_pods = [p for p in all_pods if owner_group.owns(p)]
+        if closed := _check_group_stable(snapshot, ensemble, owner_group, group_pods, pod, now):
+            return closed
+    group = ensemble.get_owner_group(pod)
+    pods = [p for p in all_pods if group.owns(p)]
+    observation = snapshot.get_statefulset(group)
+    if group.controller is not None or observation.value is None:
+        return check_recreation(group, pod, snapshot.at)
+    statefulset = observation.value
+    missing = unready_ordinals_reason(statefulset, pods, pod)
+    if missing:
+        status = GateStatus.WAITING if recovering else GateStatus.BLOCKED
+        return Gate(name, status, missing, observation.at, remedy="Waiting for the lower ordinals to become Ready")
+    if sum(1 for p in pods if not p.is_terminating) > statefulset.replicas:
+        reason = f"{statefulset.name} is scaling down to {statefulset.replicas}, so {pod.name} may not be recreated"
+        return Gate(name, GateStatus.WAITING, reason, observation.at)
+    revision = get_next_revision(statefulset, pod)
+    if pod.revision and revision and pod.revision != revision:
+        reason = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
+        action = Action(ActionKind.OVERRIDE, pod.name, f"evict and upgrade {pod.name}")
+        return Gate(
+            name,
+            GateStatus.BLOCKED,
+            reason,
+            observation.at,
+            remedy=action.text,
+            action=action,
+            remedy_kind=RemedyKind.CONFIRMATION,
+        )
+    return Gate(name, GateStatus.OK, f"No update in progress (revision {pod.revision or 'unchanged'})", observation.at)
+
+
+def _check_group_stable(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble, pods: Sequence[Pod], pod: Pod, now: float
+) -> Gate | None:
+    """Return a closed gate while an update replaces this group's pods or one of them is unavailable, else None."""
+    name = GateName.NO_ROLLOUT
+    if group.controller is not None:
+        reason = describe_update_in_progress(group, pods)
+        command = format_rollout_status_command(group)
+        return Gate(name, GateStatus.WAITING, reason, snapshot.at, remedy=command, command=command) if reason else None
+    observation = snapshot.get_statefulset(group)
+    if observation.value is None or not observation.is_fresh(now):
+        status = GateStatus.BLOCKED if observation.denied or observation.absent else GateStatus.WAITING
+        reason = observation.reason or describe_stale("StatefulSet")
+        return Gate(name, status, reason, observation.at)
+    statefulset = observation.value
+    if reason := describe_active_update(statefulset, pods) or (
+        describe_paused_update(statefulset, pods) and describe_rollout_holder(snapshot, ensemble)
+    ):
+        command = command_hints.format_kubectl(
+            "rollout", "status", f"sts/{statefulset.name}", namespace=statefulset.namespace
+        )
+        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy=command, command=command)
+    if reason := describe_not_yet_available(statefulset, pods, pod.uid):
+        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy="Waiting for minReadySeconds to pass")
+    return None
+
+
+def check_node_ready(snapshot: ClusterSnapshot, pod: Pod) -> Gate | None:
+    """Return a blocked gate if the pod's node is not Ready, because its kubelet could not terminate the pod.
+
+    Return None if the node is Ready or is not in the snapshot.
+    """
+    observation = snapshot.target_nodes.get(pod.node)
+    node = observation.value if observation is not None else None
+    if node is None:
+        node = next((n for n in snapshot.nodes.value or () if n.name == pod.node), None)
+    if node is None or node.ready is True:
+        return None
+    reason = describe_not_ready_node(node.name)
+    action = build_out_of_service_action(node.name)
+    at = observation.at if observation is not None and observation.value is not None else snapshot.nodes.at
+    remedy = f"Restore the node, or {action.text}"
+    return Gate(GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, at, remedy=remedy, action=action)
+
+
+def unready_ordinals_reason(statefulset: StatefulSet, pods: Sequence[Pod], pod: Pod) -> str:
+    """Return which unready lower ordinals would keep the pod from being recreated under OrderedReady, or ""."""
+    if statefulset.pod_management != "OrderedReady":
+        return ""
+    own_ordinal = parse_ordinal(pod.name)
+    lower = {parse_ordinal(p.name): p for p in pods if parse_ordinal(p.name) < own_ordinal}
+    missing = (n for n in range(statefulset.first_ordinal, own_ordinal) if n not in lower or not is_up(lower[n]))
+    unready = [f"{statefulset.name}-{n}" for n in missing]
+    if not unready:
+        return ""
+    verb = "is" if len(unready) == 1 else "are"
+    return f"With OrderedReady, {pod.name} is not recreated until {summarize_names(unready)} {verb} Ready"
+
+
+def get_next_revision(statefulset: StatefulSet, pod: Pod) -> str:
+    """Return the revision that the pod's successor will get. Below the partition, that is the current revision."""
+    if (
+        statefulset.update_strategy == "RollingUpdate"
+        and parse_ordinal(pod.name) < statefulset.first_ordinal + statefulset.partition
+    ):
+        return statefulset.current_revision
+    return statefulset.update_revision
