@@ -28,13 +28,14 @@ from zktui.operations.rollout.deploy_documents import build_deploy_preview, buil
 from zktui.operations.rollout.diff import Difference
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.member_order import describe_order
-from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode, Waivers
+from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.revisions import Revision
 from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
+from zktui.operations.summary import Obstacle, ObstacleCode
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.widgets.confirm import ConfirmScreen

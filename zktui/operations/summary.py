@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Iterator
 
 from msgspec import Struct
@@ -31,12 +32,56 @@ def to_sentence(text: str) -> str:
     return f"{text.rstrip('.')}."
 
 
-class Problem(Struct, frozen=True):
-    """A reason why an operation cannot start, or starts only with a typed confirmation."""
+class ObstacleCode(enum.StrEnum):
+    NO_CHANGE = "nothing"
+    """The workload is already in the requested state."""
+    INVALID_REQUEST = "request"
+    READ_ONLY = "read-only"
+    MISSING = "missing"
+    FORBIDDEN = "forbidden"
+    READ_FAILED = "unread"
+    """Required information could not be read."""
+    CONFLICT = "conflict"
+    """Another workload has the same name, or the API server rejects an object."""
+    MAINTENANCE = "maintenance"
+    """Another run holds the Lease."""
+    UNKNOWN = "unknown"
+    QUORUM = "quorum"
+    MEMBERS = "members"
+    OUTAGE = "outage"
+    UPDATE_IN_PROGRESS = "update"
+    HELD = "held"
+    DISRUPTED = "disrupted"
+    """Another program is disrupting a member or its node, which closes the alone gate."""
+    DRILL_BLOCKED = "drill"
 
-    code: str
+
+OVERRIDABLE_CODES = frozenset(
+    {
+        ObstacleCode.UNKNOWN,
+        ObstacleCode.QUORUM,
+        ObstacleCode.MEMBERS,
+        ObstacleCode.OUTAGE,
+        ObstacleCode.UPDATE_IN_PROGRESS,
+        ObstacleCode.HELD,
+        ObstacleCode.DISRUPTED,
+    }
+)
+"""The obstacles that the user can override by typing the ensemble's name."""
+
+
+class Obstacle(Struct, frozen=True):
+    """A reason why an operation cannot start, or starts only if the user types a name. Its code sets the exit code."""
+
+    code: ObstacleCode
     text: str
+    """The message, without a final period."""
     hint: str = ""
+
+    @property
+    def is_fatal(self) -> bool:
+        """Whether no confirmation can override this obstacle."""
+        return self.code not in OVERRIDABLE_CODES
 
 
 class OperationPreview(Struct, frozen=True):
@@ -45,13 +90,13 @@ class OperationPreview(Struct, frozen=True):
     summary: str
     """One sentence that says what the operation does, with full names."""
     details: Document = ()
-    problems: tuple[Problem, ...] = ()
+    obstacles: tuple[Obstacle, ...] = ()
     findings: tuple[Finding, ...] = ()
     """The notes, warnings and stops. Each stop has to be acknowledged separately."""
     confirmation: str = ""
     """The text that the user must type, or "" if a key press is enough."""
     can_start: bool = True
-    """False if there is nothing to do, or if no confirmation can override the problems."""
+    """False if there is nothing to do, or if no confirmation can override the obstacles."""
     waiting_checks: int = 0
     """The number of checks that the operation will wait for."""
 
@@ -66,14 +111,14 @@ class OperationPreview(Struct, frozen=True):
     @property
     def is_view_only(self) -> bool:
         """Whether there is nothing to start, although nothing is wrong."""
-        return not self.can_start and not self.problems
+        return not self.can_start and not self.obstacles
 
     @property
     def verdict(self) -> Paragraph:
         """The answer to the question whether the operation can start."""
         if self.is_view_only:
             return Paragraph(Styled(self.summary, TextStyle.STRONG))
-        count = len(self.problems) + len(self.stops)
+        count = len(self.obstacles) + len(self.stops)
         if not self.can_start:
             return Paragraph(Styled(f"Blocked: {format_count(count, 'problem')}.", TextStyle.BAD), FAILED)
         if count:
@@ -92,8 +137,8 @@ class OperationPreview(Struct, frozen=True):
         return (build_section("", self.verdict, self._iter_reasons()), build_section("", summary), *self.details)
 
     def _iter_reasons(self) -> Iterator[Paragraph | Command]:
-        for problem in self.problems:
-            yield Paragraph(f"{to_sentence(problem.text)} {problem.hint}".rstrip(), FAILED, indent=1)
+        for obstacle in self.obstacles:
+            yield Paragraph(f"{to_sentence(obstacle.text)} {obstacle.hint}".rstrip(), FAILED, indent=1)
         for finding in sorted(self.findings, key=lambda finding: not finding.needs_acknowledgment):
             mark = BULLET if finding.level is FindingLevel.INFO else WARNING
             yield Paragraph(to_sentence(finding.text), FAILED if finding.needs_acknowledgment else mark, indent=1)

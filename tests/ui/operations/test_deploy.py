@@ -18,7 +18,7 @@ from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Su
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.rollout.preconditions import ObstacleCode
+from zktui.operations.summary import ObstacleCode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.deploy import DeployOperation
@@ -85,13 +85,13 @@ async def test_field_manager_conflict_blocks_deploy(session: Session) -> None:
     preview = await make_operation(with_simulator(session, api)).prepare()
     assert not preview.can_start
     assert list_codes(preview) == [ObstacleCode.CONFLICT]
-    assert all(part in preview.problems[0].text for part in ("zk-pdb", ".spec.maxUnavailable", "somebody"))
+    assert all(part in preview.obstacles[0].text for part in ("zk-pdb", ".spec.maxUnavailable", "somebody"))
 
 
 async def test_size_mismatch_and_read_only_mode_block_deploy(session: Session, tmp_path: Path) -> None:
     preview = await make_operation(with_simulator(session, FakeObjects()), replace(SPEC, members=5)).prepare()
     assert not preview.can_start
-    assert list_codes(preview) == [ObstacleCode.CONFLICT] and "5" in preview.problems[0].text
+    assert list_codes(preview) == [ObstacleCode.CONFLICT] and "5" in preview.obstacles[0].text
     read_only_session = FakeWorld().make_session(tmp_path / "closed", read_only=True)
     preview = await make_operation(with_simulator(read_only_session, FakeObjects())).prepare()
     assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.READ_ONLY])

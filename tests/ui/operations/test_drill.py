@@ -35,6 +35,7 @@ from zktui.operations.drills.model import (
 )
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
+from zktui.operations.summary import ObstacleCode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation
@@ -113,7 +114,7 @@ async def test_process_drill_shows_preview_progress_and_result() -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = make_process_drill(drills)
     preview = await operation.prepare()
-    assert (preview.confirmation, preview.can_start, preview.problems) == ("zk-0", True, ())
+    assert (preview.confirmation, preview.can_start, preview.obstacles) == ("zk-0", True, ())
     assert OPEN_GATE.evidence in format_document(preview.document)
     assert not operation.can_stop
     result = await operation.execute("zk-0", lambda timestamp, text: lines.append(text))
@@ -127,7 +128,8 @@ async def test_blocked_gate_prevents_process_drill() -> None:
     drills = FakeDrillService()
     drills.gates = (BLOCKED_GATE,)
     preview = await make_process_drill(drills).prepare()
-    assert (preview.can_start, list_codes(preview)) == (False, [GateName.BUDGET])
+    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.DRILL_BLOCKED])
+    assert preview.obstacles[0].text.startswith(GateName.BUDGET.label)
 
 
 async def test_failure_names_error_and_journal() -> None:
@@ -210,7 +212,7 @@ async def test_interrupted_drill_can_be_finished(tmp_path: Path) -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = FinishDrillOperation(cast(DrillService, drills), make_recovery(tmp_path))
     preview = await operation.prepare()
-    assert (preview.confirmation, preview.can_start, preview.problems) == ("", True, ())
+    assert (preview.confirmation, preview.can_start, preview.obstacles) == ("", True, ())
     assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in format_document(preview.document)
     result = await operation.execute("", lambda timestamp, text: lines.append(text))
     assert (drills.confirmations, lines) == (["zk"], ["zk is there again (+0.5s)"])

@@ -17,11 +17,10 @@ from tests.unit.operations.rollout import simulator
 from zktui.cli.handlers.document import format_document
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.errors import RunStartError
-from zktui.operations.rollout.preconditions import ObstacleCode
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction
-from zktui.operations.summary import OperationPreview, OperationResult, Problem
+from zktui.operations.summary import Obstacle, ObstacleCode, OperationPreview, OperationResult
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation import ProgressCallback
@@ -43,7 +42,7 @@ class FakeOperation:
     can_stop = True
 
     def __init__(self, *obstacles: str, can_start: bool = True) -> None:
-        problems = tuple(Problem("members", text) for text in obstacles)
+        problems = tuple(Obstacle(ObstacleCode.MEMBERS, text) for text in obstacles)
         self.preview = OperationPreview("zk-2 goes first", (), problems, (), "zk" if obstacles else "", can_start)
         self.result = OperationResult(True, "3 members were replaced.")
         self.prepare_count = 0
@@ -227,7 +226,7 @@ def make_update(
 
 
 def list_codes(preview: OperationPreview) -> list[str]:
-    return [problem.code for problem in preview.problems]
+    return [obstacle.code for obstacle in preview.obstacles]
 
 
 async def execute_operation(operation: UpdateOperation) -> tuple[OperationResult, list[str]]:
@@ -239,7 +238,7 @@ async def test_restart_previews_then_replaces_all_members(session: Session) -> N
     world = simulator.RolloutSimulator()
     operation = make_update(session, world, UpdateAction.RESTART)
     preview = await operation.prepare()
-    assert (preview.problems, preview.confirmation, preview.can_start) == ((), "", True)
+    assert (preview.obstacles, preview.confirmation, preview.can_start) == ((), "", True)
     assert world.patches == [], "the preview changes nothing"
     result, lines = await execute_operation(operation)
     assert result.succeeded

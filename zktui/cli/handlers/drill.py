@@ -64,9 +64,9 @@ def _check_preview(preview: OperationPreview, request: ProcessDrillRequest | Sto
     if request.output == "text":
         echo(format_document(preview.document))
     if not preview.can_start:
-        problem = preview.problems[0]
-        message = f"Cannot start the drill. {to_sentence(problem.text)} Nothing was changed."
-        raise BlockedError(sanitize(message), sanitize(problem.hint))
+        obstacle = preview.obstacles[0]
+        message = f"Cannot start the drill. {to_sentence(obstacle.text)} Nothing was changed."
+        raise BlockedError(sanitize(message), sanitize(obstacle.hint))
     check_findings(preview.findings, request.acknowledged, previewed=request.output == "text")
 
 

@@ -23,11 +23,11 @@ from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.client_sessions import JSON_KEY
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, FindingLevel, JsonValue
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, Waivers, obstacle_from_reply
+from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
-from zktui.operations.summary import to_sentence
+from zktui.operations.summary import Obstacle, ObstacleCode, to_sentence
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -73,7 +73,7 @@ class ChangeOptions(Struct, frozen=True):
 
 
 def require_workloads(session: Session) -> RolloutService:
-    assert session.rollouts is not None, "a session without an API server changes no workload"
+    assert session.rollouts is not None, "rollouts need a session with an API server"
     return session.rollouts
 
 

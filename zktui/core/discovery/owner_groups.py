@@ -63,7 +63,7 @@ def _build_owner_group(owner: OwnerReference, pods: list[Pod]) -> Ensemble:
         override=last.override,
     )
     detection = detect_server(last)
-    assert detection is not None, "only such pods are taken"
+    assert detection is not None, "the group has only pods that were detected as ZooKeeper"
     return build_ensemble(placeholder, detection, controller=OwnerReference(owner.kind, owner.name, placeholder.uid))
 
 

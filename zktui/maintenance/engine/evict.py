@@ -114,7 +114,7 @@ def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
 def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     """Evaluate the member's gates, and add how long each has been closed and whether it is overridden."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
-    assert ensemble is not None, "members belong to the plan's ensembles"
+    assert ensemble is not None, "every member belongs to one of the plan's ensembles"
     run, node = ctx.run, ctx.node
     moved: dict[tuple[str, str], MovedMember] = {}
     for other in (p for n in run.nodes for p in n.pods if p.member and p.ensemble is not None):

@@ -12,8 +12,8 @@ from zktui.maintenance.gates.exec_checks import check_exec
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.run import JsonValue, NodeStep
 from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
+from zktui.maintenance.state.lease_format import EXEC_INTENT
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
-from zktui.maintenance.state.work_record import EXEC_INTENT
 from zktui.util.text import summarize_names
 
 MAX_REPEATED_DRAINS = 3
@@ -29,7 +29,7 @@ def is_start_due(state: MachineState) -> bool:
 def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
     """Announce the command in the Lease, and start it after the next snapshot. Return why it cannot start, or ""."""
     command, scope, node = ctx.run.plan.options.exec, ctx.state.scope, find_node(ctx.snapshot, ctx.node.name)
-    assert command is not None and command.template, "a run that needs a command is not started without one"
+    assert command is not None and command.template, "a run with --exec must have its command"
     if scope is None or scope.allows_cached or not scope.uncached_node_pods:
         return ""  # that snapshot follows immediately
     verdict = check_exec(ctx)

@@ -153,5 +153,5 @@ def on_released(ctx: StepContext, change: UpdateLease, reply: Reply[Lease]) -> N
 
 def end_run(ctx: StepContext) -> None:
     status = ctx.state.closing
-    assert status is not None, "a run ends only once it is closing"
+    assert status is not None, "a run must be closing before it ends"
     ctx.update_run(status=status, ended_at=ctx.now, in_flight="", pausing=False)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
@@ -37,12 +36,6 @@ LATER_GATE_CLOSED_CODE = "later-gate-closed"
 _SIMULATED_HOLDER = "this run"
 
 
-class _Obstacle(Struct, frozen=True):
-    text: str
-    remedy: str
-    remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
-
-
 def find_closed_gate(
     snapshot: ClusterSnapshot, nodes: Sequence[NodePlan], ensembles: Sequence[Ensemble], options: Options
 ) -> Finding | None:
@@ -58,37 +51,30 @@ def find_closed_gate(
     recovering: set[str] = set()
     for node in nodes:
         node_snapshot = replace(snapshot, target_nodes={node.name: snapshot.target_nodes[node.name]})
-        obstacle = (
+        wait = (
             _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles)
             or _find_blocked_pod(snapshot, node, recovering)
             or _evict_members(node_snapshot, node, ensembles, options, moved)
         )
-        if obstacle is None:
+        if wait is None:
             continue
         if not moved:
-            return Finding(
-                FindingLevel.WARN, obstacle.text, obstacle.remedy, GATE_CLOSED_CODE, remedy_kind=obstacle.remedy_kind
-            )
-        remedy = "; or ".join(filter(None, (obstacle.remedy, f"--acknowledge {LATER_GATE_CLOSED_CODE}")))
-        return Finding(
-            FindingLevel.WARN,
-            obstacle.text,
-            remedy,
-            LATER_GATE_CLOSED_CODE,
-            needs_acknowledgment=True,
-            remedy_kind=RemedyKind.OPTION,
-        )
+            return wait
+        remedy = "; or ".join(filter(None, (wait.remedy, f"--acknowledge {LATER_GATE_CLOSED_CODE}")))
+        later = replace(wait, remedy=remedy, code=LATER_GATE_CLOSED_CODE, remedy_kind=RemedyKind.OPTION)
+        return replace(later, needs_acknowledgment=True)
     return None
 
 
-def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble]) -> _Obstacle | None:
+def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble]) -> Finding | None:
     reasons = (reason for ensemble in ensembles for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()))
     if (reason := next(reasons, None)) is None:
         return None
-    return _Obstacle(f"The run would pause at {node.name}: {reason.text}", "wait for the other disruption to end")
+    text = f"The run would pause at {node.name}: {reason.text}"
+    return Finding(FindingLevel.WARN, text, "wait for the other disruption to end", GATE_CLOSED_CODE)
 
 
-def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set[str]) -> _Obstacle | None:
+def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set[str]) -> Finding | None:
     """Find a non-member pod whose PDB allows no disruption.
 
     `recovering` collects the PDBs whose unready pods get replaced.
@@ -105,13 +91,13 @@ def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set
     for pod, finding, budgets in blocked:
         if not budgets & recovering:
             text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows 0 disruptions"
-            return _Obstacle(text, finding.remedy)
+            return Finding(FindingLevel.WARN, text, finding.remedy, GATE_CLOSED_CODE)
     return None
 
 
 def _evict_members(
     snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble], options: Options, moved: set[str]
-) -> _Obstacle | None:
+) -> Finding | None:
     """Add the node's members to `moved` as the run would evict them: always the first whose gates are all open."""
     by_key = {ensemble.key: ensemble for ensemble in ensembles}
     terminating = {
@@ -127,7 +113,7 @@ def _evict_members(
         ]
         if (gate := closed[0]) is not None and None not in closed:
             text = f"The run would wait before evicting {remaining[0].pod.name}. {gate.summary}"
-            return _Obstacle(text, gate.remedy, gate.remedy_kind)
+            return Finding(FindingLevel.WARN, text, gate.remedy, GATE_CLOSED_CODE, remedy_kind=gate.remedy_kind)
         moved.add(remaining.pop(closed.index(None)).pod.uid)
     moved.update(leaving)
     return None

@@ -13,7 +13,7 @@ from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, JournalM
 from zktui.maintenance.report.node_work import NodeEvidence
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Election, Outage, QuorumPeriod
 from zktui.maintenance.state.journal_metadata import parse_context
-from zktui.maintenance.state.work_record import node_info_to_json
+from zktui.maintenance.state.lease_format import node_info_to_json
 
 JsonObject = dict[str, JsonValue]
 

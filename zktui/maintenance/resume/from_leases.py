@@ -258,7 +258,7 @@ class LeaseObserver:
     def _build_run(
         self, lease: Lease | None, local: dict[str, tuple[JournalEvent, ...]], nodes: tuple[Node, ...] | None
     ) -> LeasedRun:
-        assert lease is not None, "a primary Lease exists"
+        assert lease is not None, "every run has a primary Lease"
         run_id = lease.annotations[RUN_ANNOTATION]
         record, error, newer = _try_decode(lease.annotations[STATE_ANNOTATION])
         events = local.get(run_id, ())

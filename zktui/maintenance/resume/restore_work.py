@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.run import JournalEvent, NodeRun
+from zktui.maintenance.state.lease_format import EXEC_INTENT
 from zktui.maintenance.state.lease_record import LeaseRecord
-from zktui.maintenance.state.work_record import EXEC_INTENT
 
 
 def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEvent]) -> NodeWork | None:

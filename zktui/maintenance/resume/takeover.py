@@ -306,7 +306,13 @@ def _reconstruct_record(run: LeasedRun, ensembles: tuple[EnsembleKey, ...]) -> L
         for node in run.nodes or ()
         if node.name in names
     )
-    started = run.lease.acquired_at or 0.0
     return LeaseRecord(
-        run.run_id, run.lease.holder, started, RunStatus.RUNNING, Options(), ensembles, nodes, len(nodes)
+        run_id=run.run_id,
+        holder=run.lease.holder,
+        started=run.lease.acquired_at or 0.0,
+        status=RunStatus.RUNNING,
+        options=Options(),
+        ensembles=ensembles,
+        nodes=nodes,
+        current=len(nodes),
     )

@@ -8,15 +8,17 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Any, get_type_hints
+from typing import Any
 
-from msgspec import Struct, ValidationError, convert, to_builtins
-from msgspec.structs import replace
+from msgspec import UNSET, Struct, ValidationError, convert, to_builtins
+from msgspec.structs import asdict, astuple, replace
 
-from zktui.core.kube.objects import Lease, PodKey
+from zktui.core.kube.objects import Lease, NodeInfo, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
+from zktui.maintenance.model.node_work import ExecResult, NodeHealth, NodeWork
+from zktui.maintenance.model.options import ExecCommand, NodeCheck
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import (
     PRIMARY_NAMESPACE_ANNOTATION,
@@ -26,7 +28,6 @@ from zktui.maintenance.model.run import (
     GateName,
     Hold,
     HoldKind,
-    JsonValue,
     NodeRun,
     NodeStep,
     Options,
@@ -36,7 +37,17 @@ from zktui.maintenance.model.run import (
     RunStatus,
 )
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
-from zktui.maintenance.state import work_record
+from zktui.maintenance.state.lease_format import (
+    WORK_OPTIONS,
+    StoredChecks,
+    StoredNode,
+    StoredNodeInfo,
+    StoredPod,
+    StoredRun,
+    StoredTracker,
+    StoredWork,
+    StoredWorkOptions,
+)
 from zktui.maintenance.state.run_state import Intent, MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 
@@ -59,7 +70,7 @@ class NewerRecordError(LeaseRecordError):
     """The record was written by a newer zktui, so only that version may continue the run."""
 
 
-class LeaseRecord(Struct, frozen=True):
+class LeaseRecord(Struct, frozen=True, kw_only=True):
     """A record decoded by `decode_record`. Times are seconds since the epoch."""
 
     run_id: str
@@ -100,52 +111,45 @@ class LeaseRecord(Struct, frozen=True):
 
 def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     """Encode the state as one line of JSON. `comparable` omits messages and times, so that records can be compared."""
-    run = state.run
-    status = state.closing or run.status
-    has_work = run.plan.options.has_work and status is not RunStatus.DONE
-    document: dict[str, JsonValue] = {
-        "v": _choose_version(state),
-        "run": run.id,
-        "who": state.holder,
-        "started": round(state.start.timestamp, 1) if not comparable else 0,
-        "status": status.value,
-        "at": run.current,
-        "ensembles": [list(e.key) for e in state.ensembles],
-        "nodes": [_encode_node(state, node, comparable=comparable) for node in run.nodes],
-        "options": _encode_options(run.plan.options),
-    }
+    run, options, status = state.run, state.run.plan.options, state.closing or state.run.status
     recorded_uids = {pod.pod.uid for node in run.nodes for pod in _select_recorded_pods(node)}
-    owner_groups = [owner_groups_to_json(ensemble) for ensemble in state.ensembles]
-    optional: dict[str, JsonValue] = {
-        "crews": [*owner_groups] if any(owner_groups) else None,
-        "work": work_record.work_options_to_json(run.plan.options) if has_work else None,
-        "checks": work_record.checks_to_json(run.plan.options, state.observed.pools)
-        if status is not RunStatus.DONE
-        else None,
-        "sent": [*sorted(state.drain.evicted & recorded_uids)],
-        "overrides": [[uid, gate.value] for uid, gate in sorted(state.drain.overrides)],
-        "doing": list(state.intent) if state.intent is not None else None,
-        "skipping": state.requests.skipping,
-        "note": run.note,
-        "part": state.start.part if state.start.part > 1 else None,
-        "message": run.message if not comparable else "",
-        "discarded": state.start.abandoning,
-        "up": [[*sorted(state.observed.up_at_start.get(e.key, ()))] for e in state.ensembles]
-        if state.observed.up_at_start
-        else None,
-        "unplanned": _encode_unplanned(run.unplanned, comparable=comparable),
-    }
-    document.update((key, value) for key, value in optional.items() if value)
-    return json.dumps(document, ensure_ascii=False, separators=(",", ":"))
+    owner_groups = tuple(map(owner_groups_to_json, state.ensembles))
+    up = state.observed.up_at_start
+    stored = StoredRun(
+        v=_choose_version(state),
+        run=run.id,
+        who=state.holder,
+        started=0 if comparable else round(state.start.timestamp, 1),
+        status=status,
+        current=run.current,
+        ensembles=tuple(e.key for e in state.ensembles),
+        nodes=tuple(_encode_node(state, node, comparable=comparable) for node in run.nodes),
+        options=_encode_options(options),
+        owner_groups=owner_groups if any(owner_groups) else (),
+        evicted=tuple(sorted(state.drain.evicted & recorded_uids)),
+        overrides=tuple(sorted(state.drain.overrides)),
+        intent=state.intent,
+        skipping=state.requests.skipping,
+        note=run.note,
+        part=state.start.part,
+        message="" if comparable else run.message,
+        discarded=state.start.abandoning,
+        up=tuple(tuple(sorted(up.get(e.key, ()))) for e in state.ensembles) if up else (),
+        unplanned=tuple(_encode_unplanned(e, comparable=comparable) for e in run.unplanned[:MAX_RECORDED_UNPLANNED]),
+    )
+    if status is not RunStatus.DONE:
+        checks = StoredChecks(tuple(sorted(options.no_wait_for)), pools=state.observed.pools)
+        if options.has_work:
+            stored.work = StoredWorkOptions(options.exec is not None, options.until, options.hold_timeout)
+        else:
+            checks.timeout = options.hold_timeout
+        stored.checks = to_builtins(checks, order="deterministic")
+    return json.dumps(to_builtins(stored), ensure_ascii=False, separators=(",", ":"))
 
 
-def _encode_unplanned(events: Sequence[UnplannedEvent], *, comparable: bool) -> JsonValue:
-    return [
-        to_builtins(
-            replace(e, names=e.names[:MAX_RECORDED_UNPLANNED], seconds=0.0 if comparable else round(e.seconds, 1))
-        )
-        for e in events[:MAX_RECORDED_UNPLANNED]
-    ]
+def _encode_unplanned(event: UnplannedEvent, *, comparable: bool) -> dict[str, Any]:
+    seconds = 0.0 if comparable else round(event.seconds, 1)
+    return to_builtins(replace(event, names=event.names[:MAX_RECORDED_UNPLANNED], seconds=seconds))
 
 
 def _choose_version(state: MachineState) -> int:
@@ -185,72 +189,57 @@ def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
     return tuple(p for p in pods if p.step is not PodStep.IGNORED)
 
 
-def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> JsonValue:
-    fields: dict[str, JsonValue] = {"node": node.name, "uid": node.uid, "step": node.step.value}
-    if node.cordoned_by_us:
-        fields["cordoned"] = True
-    if node.since is not None and node.step is not NodeStep.PENDING and not comparable:
-        fields["since"] = round(state.to_timestamp(node.since), 1)
+def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> StoredNode:
+    pods = tuple(_encode_pod(state, pod, comparable=comparable) for pod in _select_recorded_pods(node))
+    stored = StoredNode(node.name, node.uid, node.step, node.cordoned_by_us, finished_by=node.finished_by, pods=pods)
+    if not comparable:
+        stored.note = node.note
+        if node.since is not None and node.step is not NodeStep.PENDING:
+            stored.since = round(state.to_timestamp(node.since), 1)
     if node.step is NodeStep.STOPPED and node.durations:
-        fields["stopped"] = node.durations[-1][0].value
-    if node.note and not comparable:
-        fields["note"] = node.note
-    if node.finished_by:
-        fields["finishedBy"] = node.finished_by
+        stored.stopped = node.durations[-1][0]
     if node.health is not None and not node.step.is_finished:
-        fields["before"] = work_record.node_info_to_json(node.health.before)
-    if node.work is not None and not node.step.is_finished:
-        fields["work"] = work_record.work_to_json(node.work)
+        info = node.health.before
+        stored.before = StoredNodeInfo(info.boot_id, info.kernel_version, info.kubelet_version)
+    if (work := node.work) is not None and not node.step.is_finished:
+        stored.work = StoredWork(
+            work.result.status,
+            boot_id=work.boot_id,
+            attempts=work.attempts,
+            exit_code=work.result.exit_code,
+            reason=work.result.reason,
+            failure_accepted=work.failure_accepted,
+            outcome=work.outcome,
+        )
     if node.baseline is not None:
-        fields["baseline"] = work_record.to_json(node.baseline)
-    pods: list[JsonValue] = [_encode_pod(state, pod, comparable=comparable) for pod in _select_recorded_pods(node)]
-    if pods:
-        fields["pods"] = pods
-    return fields
+        stored.baseline = to_builtins(node.baseline, order="deterministic")  # so that equal records have equal text
+    return stored
 
 
-def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> JsonValue:
-    fields: dict[str, JsonValue] = {"ns": pod.pod.namespace, "pod": pod.pod.name, "uid": pod.pod.uid}
-    # Gates are always evaluated again on a fresh snapshot.
-    fields["step"] = (PodStep.PENDING if pod.step is PodStep.GATE else pod.step).value
+def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> StoredPod:
+    step = PodStep.PENDING if pod.step is PodStep.GATE else pod.step  # gates are always evaluated again
+    stored = StoredPod(*pod.pod, step, outage=pod.outage_accepted)
+    stored.server, stored.tracker = (_encode_tracker(t) if t else None for t in (pod.unknown_server, pod.tracker))
     if pod.member:
-        fields["ensemble"] = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
+        stored.ensemble = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
     if pod.successor is not None:
-        fields["successor"] = pod.successor.uid
-        fields["on"] = pod.successor_node
-        if pod.successor.name != pod.pod.name:
-            fields["called"] = pod.successor.name
-    if pod.unknown_server is not None:
-        fields["server"] = _encode_tracker(pod.unknown_server)
-    if pod.tracker is not None:
-        fields["line"] = _encode_tracker(pod.tracker)
-    if pod.outage_accepted:
-        fields["outage"] = True
+        stored.successor, stored.successor_node = pod.successor.uid, pod.successor_node
+        stored.successor_name = pod.successor.name if pod.successor.name != pod.pod.name else None
     if pod.watermark is not None and not comparable:
-        fields["zxid"], fields["znodes"] = pod.watermark.zxid, pod.watermark.znodes
-    return fields
+        stored.zxid, stored.znodes = int(pod.watermark.zxid), pod.watermark.znodes
+    return stored
 
 
-def _encode_tracker(tracker: ReplacementTracker) -> JsonValue:
-    siblings: list[JsonValue] = [*sorted(tracker.siblings)]
-    return {"owner": tracker.owner_uid, "maker": tracker.workload_name, "kin": siblings, "answers": tracker.responds}
+def _encode_tracker(tracker: ReplacementTracker) -> StoredTracker:
+    return StoredTracker(tracker.owner_uid, tracker.workload_name, tuple(sorted(tracker.siblings)), tracker.responds)
 
 
-def _encode_options(options: Options) -> JsonValue:
+def _encode_options(options: Options) -> dict[str, Any]:
     """Encode the options that differ from their defaults."""
-    fields: dict[str, JsonValue] = {}
-    defaults = Options()
-    for name in Options.__struct_fields__:
-        value: JsonValue | Hold | frozenset[str] = getattr(options, name)
-        if name in work_record.WORK_OPTIONS or value == getattr(defaults, name):
-            continue
-        if isinstance(value, Hold):
-            fields[name] = [value.kind.value, value.seconds]
-        elif isinstance(value, frozenset):
-            fields[name] = [*sorted(value)]
-        else:
-            fields[name] = value
-    return fields
+    defaults = asdict(Options())
+    changed = {name: v for name, v in asdict(options).items() if v != defaults[name] and name not in WORK_OPTIONS}
+    special = {"hold": astuple(options.hold), "acknowledged": sorted(options.acknowledged)}
+    return {name: special.get(name, value) for name, value in changed.items()}
 
 
 def build_lease_annotations(state: MachineState, lease: Lease) -> dict[str, str]:
@@ -317,159 +306,101 @@ def decode_record(text: str) -> LeaseRecord:
             raise NewerRecordError(
                 f"it was written by a newer zktui (state version {version}; supported up to {CHECKS_RECORD_VERSION})"
             )
-        is_complete = version == WORK_RECORD_VERSION and "work" in document
+        is_complete = version == WORK_RECORD_VERSION and document.get("work")
         if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION) and not is_complete:
             raise LeaseRecordError(f"unsupported version {version!r}")
-        return _decode_document(document)
+        return _decode_run(convert(document, StoredRun))
     except LeaseRecordError as error:
         raise type(error)(f"Cannot load the run's state: {error}.") from error
-    except (ValueError, ValidationError, KeyError, TypeError, IndexError, AttributeError, RecursionError) as error:
-        reason = f"{type(error).__name__}: {error}"
-        raise LeaseRecordError(f"The run's state is corrupted ({reason[:80]}).") from error
+    except (ValueError, ValidationError, KeyError, TypeError, RecursionError) as error:
+        reason = str(error) if isinstance(error, ValidationError) else f"{type(error).__name__}: {error}"
+        raise LeaseRecordError(f"The run's state is corrupted ({reason[:160]}).") from error
 
 
-def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
-    ensembles = tuple(EnsembleKey(*_expect_strings(key, 3)) for key in document["ensembles"])
-    nodes = tuple(_decode_node(node, ensembles) for node in document["nodes"])
-    current = _expect_int(document["at"])
-    if not 0 <= current <= len(nodes):
-        raise LeaseRecordError(f"node index {current} is out of range ({len(nodes)} nodes)")
-    stopped = document["nodes"][current].get("stopped") if current < len(nodes) else None
-    intent = _expect_strings(document["doing"], 2) if "doing" in document else None
-    options = _decode_options(document["options"])
-    options = work_record.add_work_options(options, document["work"]) if "work" in document else options
-    options, pools = work_record.checks_from_json(options, document.get("checks", {}))
+def _decode_run(stored: StoredRun) -> LeaseRecord:
+    if not 0 <= stored.current <= len(stored.nodes):
+        raise LeaseRecordError(f"node index {stored.current} is out of range ({len(stored.nodes)} nodes)")
+    checks = convert(stored.checks, StoredChecks)
     return LeaseRecord(
-        _expect_str(document["run"]),
-        _expect_str(document["who"]),
-        _expect_number(document["started"]),
-        RunStatus(document["status"]),
-        options,
-        ensembles,
-        nodes,
-        current,
-        NodeStep(stopped) if stopped is not None else None,
-        frozenset(_expect_strings(document.get("sent", []))),
-        frozenset((_expect_str(uid), GateName(gate)) for uid, gate in document.get("overrides", [])),
-        (intent[0], intent[1]) if intent is not None else None,
-        _expect_str(document.get("skipping", "")),
-        _expect_str(document.get("note", "")),
-        _expect_str(document.get("message", "")),
-        _expect_int(document.get("part", 1)),
-        tuple(document.get("crews", ())),
-        discarded=document.get("discarded") is True,
-        up_at_start={
-            key: frozenset(_expect_strings(names))
-            for key, names in zip(ensembles, document.get("up", ()), strict=False)
-        },
-        unplanned=tuple(
-            convert(event, UnplannedEvent)
-            for event in document.get("unplanned", ())
-            if event["kind"] in tuple(UnplannedKind)  # a later release may add kinds
-        ),
-        pools=pools,
+        run_id=stored.run,
+        holder=stored.who,
+        started=stored.started,
+        status=stored.status,
+        options=_decode_options(stored, checks),
+        ensembles=stored.ensembles,
+        nodes=tuple(_decode_node(node, stored.ensembles) for node in stored.nodes),
+        current=stored.current,
+        stopped_step=stored.nodes[stored.current].stopped if stored.current < len(stored.nodes) else None,
+        evicted=frozenset(stored.evicted),
+        overrides=frozenset(stored.overrides),
+        intent=stored.intent,
+        skipping=stored.skipping,
+        note=stored.note,
+        message=stored.message,
+        part=stored.part,
+        owner_groups=stored.owner_groups,
+        discarded=stored.discarded,
+        up_at_start={key: frozenset(names) for key, names in zip(stored.ensembles, stored.up, strict=False)},
+        # A later release may add kinds.
+        unplanned=tuple(convert(e, UnplannedEvent) for e in stored.unplanned if e["kind"] in tuple(UnplannedKind)),
+        pools=checks.pools,
     )
 
 
-def _decode_node(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> NodeRun:
-    since = fields.get("since")
-    return NodeRun(
-        _expect_str(fields["node"]),
-        _expect_str(fields["uid"]),
-        NodeStep(fields["step"]),
-        tuple(_decode_pod(pod, ensembles) for pod in fields.get("pods", [])),
-        cordoned_by_us=fields.get("cordoned", False) is True,
-        since=_expect_number(since) if since is not None else None,
-        note=_expect_str(fields.get("note", "")),
-        health=work_record.health_from_json(fields["before"]) if "before" in fields else None,
-        work=work_record.work_from_json(fields["work"]) if "work" in fields else None,
-        finished_by=_expect_str(fields.get("finishedBy", "")),
-        baseline=convert(fields["baseline"], Baseline) if "baseline" in fields else None,
-    )
-
-
-def _decode_pod(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> PodRun:
-    namespace, name = _expect_str(fields["ns"]), _expect_str(fields["pod"])
-    successor = fields.get("successor")
-    ensemble = fields.get("ensemble")
-    return PodRun(
-        PodKey(namespace, name, _expect_str(fields["uid"])),
-        ensemble is not None,
-        PodStep(fields["step"]),
-        ensembles[_expect_index(ensemble, len(ensembles))] if ensemble is not None else None,
-        successor=PodKey(namespace, _expect_str(fields.get("called", name)), _expect_str(successor))
-        if successor
-        else None,
-        successor_node=_expect_str(fields.get("on", "")),
-        unknown_server=_decode_tracker(fields["server"]) if "server" in fields else None,
-        tracker=_decode_tracker(fields["line"]) if "line" in fields else None,
-        watermark=_decode_watermark(fields) if "zxid" in fields else None,
-        outage_accepted=fields.get("outage") is True,
-    )
-
-
-def _decode_watermark(pod: Mapping[str, Any]) -> Watermark:
-    znodes = pod.get("znodes")
-    return Watermark(_expect_int(pod["zxid"]), _expect_int(znodes) if znodes is not None else None)
-
-
-def _decode_tracker(fields: Mapping[str, Any]) -> ReplacementTracker:
-    siblings = frozenset(_expect_strings(fields["kin"]))
-    return ReplacementTracker(
-        _expect_str(fields["owner"]), _expect_str(fields["maker"]), siblings, fields["answers"] is True
-    )
-
-
-def _decode_options(fields: Mapping[str, Any]) -> Options:
-    """Decode the options. An unknown option is an error, because ignoring it could change what the run may do."""
-    types = get_type_hints(Options)
-    values: dict[str, Any] = {}
-    for name, value in fields.items():
-        option_type = types.get(name)
-        if option_type is None or name in work_record.WORK_OPTIONS:
+def _decode_options(stored: StoredRun, checks: StoredChecks) -> Options:
+    """Decode the options, with an empty command. An unknown one is an error, because it could restrict the run."""
+    for name in stored.options:
+        if name not in Options.__struct_fields__ or name in WORK_OPTIONS:
             raise LeaseRecordError(f"unknown option {name!r}")
-        if option_type is Hold:
-            values[name] = Hold(HoldKind(value[0]), _expect_number(value[1]))
-        elif isinstance(value, list):
-            values[name] = frozenset(_expect_strings(value))
-        elif option_type is not bool and isinstance(value, bool):
-            raise LeaseRecordError(f"invalid value {value} for option {name}")
-        elif option_type in (bool, str, int, int | None) and not isinstance(value, option_type):
-            raise LeaseRecordError(f"invalid value {value!r} for option {name}")
-        elif option_type in (float, float | None):
-            values[name] = _expect_number(value) if value is not None else None
-        else:
-            values[name] = value
-    return Options(**values)
+    hold = Hold(*convert(stored.options.get("hold", astuple(Hold())), tuple[HoldKind, float]))
+    off = frozenset(check for check in NodeCheck if check in checks.off)  # a later release may add checks
+    options = replace(convert(stored.options | {"hold": hold}, Options), no_wait_for=off, hold_timeout=checks.timeout)
+    if not (work := stored.work) or not (work.exec or work.until):
+        return options
+    return replace(options, exec=ExecCommand() if work.exec else None, until=work.until, hold_timeout=work.timeout)
 
 
-def _expect_str(value: Any) -> str:
-    if not isinstance(value, str):
-        raise LeaseRecordError(f"expected a string, got {str(value)[:40]!r}")
-    return value
+def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRun:
+    info = NodeInfo(**asdict(stored.before)) if stored.before else None
+    return NodeRun(
+        stored.node,
+        stored.uid,
+        stored.step,
+        pods=tuple(_decode_pod(pod, ensembles) for pod in stored.pods),
+        cordoned_by_us=stored.cordoned,
+        since=stored.since,
+        note=stored.note,
+        health=NodeHealth(info, info, read_error="not read since the run was resumed") if info else None,
+        work=_decode_work(stored.work) if stored.work else None,
+        finished_by=stored.finished_by,
+        baseline=convert(stored.baseline, Baseline) if stored.baseline is not None else None,
+    )
 
 
-def _expect_strings(value: Any, length: int | None = None) -> list[str]:
-    strings = [_expect_str(item) for item in value]
-    if isinstance(value, str) or (length is not None and len(strings) != length):
-        raise LeaseRecordError(f"expected a list, got {str(value)[:40]!r}")
-    return strings
+def _decode_work(stored: StoredWork) -> NodeWork:
+    result = ExecResult(stored.status, stored.exit_code, stored.reason)
+    return NodeWork(stored.boot_id, stored.attempts, result, stored.failure_accepted, stored.outcome)
 
 
-def _expect_number(value: Any) -> float:
-    if isinstance(value, bool) or not isinstance(value, int | float):
-        raise LeaseRecordError(f"expected a number, got {str(value)[:40]!r}")
-    return float(value)
+def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
+    if stored.ensemble is not None and not 0 <= stored.ensemble < len(ensembles):
+        raise LeaseRecordError(f"ensemble index {stored.ensemble} is out of range")
+    znodes = None if stored.znodes is UNSET else stored.znodes
+    return PodRun(
+        PodKey(stored.ns, stored.pod, stored.uid),
+        member=stored.ensemble is not None,
+        step=stored.step,
+        ensemble=ensembles[stored.ensemble] if stored.ensemble is not None else None,
+        successor=PodKey(stored.ns, stored.successor_name or stored.pod, stored.successor)
+        if stored.successor
+        else None,
+        successor_node=stored.successor_node or "",
+        unknown_server=_decode_tracker(stored.server) if stored.server else None,
+        tracker=_decode_tracker(stored.tracker) if stored.tracker else None,
+        watermark=Watermark(stored.zxid, znodes) if stored.zxid is not None else None,
+        outage_accepted=stored.outage,
+    )
 
 
-def _expect_int(value: Any) -> int:
-    if isinstance(value, bool) or not isinstance(value, int):
-        raise LeaseRecordError(f"expected an integer, got {str(value)[:40]!r}")
-    return value
-
-
-def _expect_index(value: Any, length: int) -> int:
-    index = _expect_int(value)
-    if not 0 <= index < length:
-        raise LeaseRecordError(f"ensemble index {index} is out of range")
-    return index
+def _decode_tracker(stored: StoredTracker) -> ReplacementTracker:
+    return ReplacementTracker(stored.owner, stored.workload_name, frozenset(stored.siblings), stored.responds)

@@ -358,19 +358,19 @@ class StepContext:
 
     @property
     def snapshot(self) -> ClusterSnapshot:
-        assert self.state.snapshot is not None, "only called once something was read"
+        assert self.state.snapshot is not None, "no snapshot has been read yet"
         return self.state.snapshot
 
     @property
     def node(self) -> NodeRun:
         node = self.run.node
-        assert node is not None, "only called while a node is at work"
+        assert node is not None, "the run has no current node"
         return node
 
     @property
     def work(self) -> NodeWork:
         work = self.node.work
-        assert work is not None, "only called once the node's work has begun"
+        assert work is not None, "the current node has no work"
         return work
 
     @property
@@ -504,7 +504,7 @@ class StepContext:
         data: Mapping[str, JsonValue] | None = None,
     ) -> None:
         """Announce a change in the journal, then send it. No other effect may be in flight."""
-        assert self.state.pending_effect is None, "one change at a time"
+        assert self.state.pending_effect is None, "another read or change is in flight"
         self.record(kind, text, pod, {**_change_to_json(change), **(data or {})})
         self.update(pending_effect=change)
         if not isinstance(change, CreateLease | UpdateLease):
@@ -512,7 +512,7 @@ class StepContext:
         self.effects.append(change)
 
     def request_snapshot(self, scope: SnapshotScope) -> None:
-        assert self.state.pending_effect is None, "one thing at a time"
+        assert self.state.pending_effect is None, "another read or change is in flight"
         effect = ReadSnapshot(scope)
         self.update(pending_effect=effect)
         self.effects.append(effect)

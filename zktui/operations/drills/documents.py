@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.maintenance.model.run import Gate, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
-from zktui.operations.summary import WAITING, OperationPreview, OperationResult, Problem, to_sentence
+from zktui.operations.summary import WAITING, Obstacle, ObstacleCode, OperationPreview, OperationResult, to_sentence
 from zktui.util.document import (
     BULLET,
     FAILED,
@@ -27,10 +27,10 @@ def format_event(event: JournalEvent) -> str:
 
 
 def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> OperationPreview:
-    problems = (
-        *(Problem("blocker", reason) for reason in review.blockers),
-        *(Problem(gate.name, gate.summary, gate.remedy) for gate in review.blocked_gates),
-        *_list_read_only_problems(read_only_reason),
+    obstacles = (
+        *(Obstacle(ObstacleCode.DRILL_BLOCKED, reason) for reason in review.blockers),
+        *(Obstacle(ObstacleCode.DRILL_BLOCKED, gate.summary, gate.remedy) for gate in review.blocked_gates),
+        *_list_read_only_obstacles(read_only_reason),
     )
     steps: list[str] = []
     if review.process is not None:
@@ -43,10 +43,10 @@ def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> 
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Checks", map(_build_gate_paragraph, review.gates)),
         ),
-        problems,
+        obstacles,
         review.findings,
         review.confirmation,
-        can_start=not problems,
+        can_start=not obstacles,
         waiting_checks=len(review.waiting_gates),
     )
 
@@ -70,7 +70,10 @@ def build_process_result(outcome: ProcessOutcome) -> OperationResult:
 
 
 def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> OperationPreview:
-    problems = (*(Problem("blocker", text) for text in review.blockers), *_list_read_only_problems(read_only_reason))
+    obstacles = (
+        *(Obstacle(ObstacleCode.DRILL_BLOCKED, text) for text in review.blockers),
+        *_list_read_only_obstacles(read_only_reason),
+    )
     effect = "Its pods keep running." if review.orphan else "All members stop at once, which causes an outage."
     steps = (
         "Save the manifest to a file and create a test znode.",
@@ -83,18 +86,21 @@ def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> 
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Notes", (Paragraph(to_sentence(remark), BULLET) for remark in review.remarks)),
         ),
-        problems,
+        obstacles,
         review.findings,
         review.confirmation,
-        can_start=not problems,
+        can_start=not obstacles,
         waiting_checks=len({gate.name for gate in review.gates if gate.status is GateStatus.WAITING}),
     )
 
 
 def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> OperationPreview:
-    problems = _list_read_only_problems(read_only_reason)
+    obstacles = _list_read_only_obstacles(read_only_reason)
     if drill.is_running:
-        problems = (Problem("running", "The drill is still running on this machine", "Wait for it to end."), *problems)
+        obstacles = (
+            Obstacle(ObstacleCode.DRILL_BLOCKED, "The drill is still running on this machine", "Wait for it to end."),
+            *obstacles,
+        )
     steps = (
         "Recreate the StatefulSet from the saved manifest if it is missing.",
         f"Read the test znode {drill.path} from every member, then delete it.",
@@ -105,8 +111,8 @@ def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> Op
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Equivalent commands", map(Command, drill.format_manual_commands())),
         ),
-        problems,
-        can_start=not problems,
+        obstacles,
+        can_start=not obstacles,
     )
 
 
@@ -133,8 +139,8 @@ def build_storage_result(outcome: StorageOutcome) -> OperationResult:
     return OperationResult(outcome.succeeded, text, details)
 
 
-def _list_read_only_problems(reason: str) -> tuple[Problem, ...]:
-    return (Problem("read-only", reason),) if reason else ()
+def _list_read_only_obstacles(reason: str) -> tuple[Obstacle, ...]:
+    return (Obstacle(ObstacleCode.READ_ONLY, reason),) if reason else ()
 
 
 def _list_times(*milestones: tuple[str, float | None]) -> tuple[tuple[str, str], ...]:

@@ -174,12 +174,12 @@ class ProcessDrill:
 
     async def _kill_and_monitor(self) -> ProcessOutcome:
         pod = self._review.pod
-        assert pod is not None, "a review that may go has a pod"
+        assert pod is not None, "a review that can start has a pod"
         watcher = RestartWatcher(self._clients, self._monitor, pod, self._emit, self._renew_lease)
         await watcher.read_baseline()
         review = await self._wait_for_gates()
         process = review.process
-        assert process is not None, "and its server"
+        assert process is not None, "a review that can start has a server process"
         if review.pod is None or review.pod.uid != pod.uid:
             raise RunStartError(f"Pod {pod.name} was replaced after the preview.", "Nothing was changed.")
         self._emit(

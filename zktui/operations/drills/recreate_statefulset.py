@@ -71,7 +71,7 @@ class StorageDrill:
         on_event: DrillEventCallback,
     ) -> StorageDrill:
         """Create a new drill with its journal. Raises `RunStartError`."""
-        assert review.document is not None, "a review that may go has read it"
+        assert review.document is not None, "a review that can start has the StatefulSet"
         ensemble, drill_id = review.ensemble, generate_run_id(clients.clock.timestamp())
         recovery = DrillRecovery(
             state_dir / "drills" / f"{drill_id}-storage",
@@ -114,7 +114,7 @@ class StorageDrill:
         try:
             await self._lease.acquire()
             latest = await self._wait_for_gates(review, acknowledged, accept_outage=accept_outage)
-            assert latest.document is not None, "it may go"
+            assert latest.document is not None, "a review that can start has the StatefulSet"
             self._recovery = replace(self._recovery, manifest=storage_recovery.to_manifest(latest.document))
             storage_recovery.write_recovery_files(self._recovery)
             await self._create_test_znode(latest)

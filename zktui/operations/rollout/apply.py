@@ -183,7 +183,7 @@ def _build_failure(document: Document, reply: Reply[Document]) -> ApplyResult:
                 warnings=reply.warnings,
             )
         case Success():
-            raise AssertionError("an answer is no failure")
+            raise AssertionError("a successful reply has no failure reason")
         case _:
             return ApplyResult(title, document, ApplyStatus.UNKNOWN, error=reply.error)
 

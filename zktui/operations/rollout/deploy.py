@@ -18,14 +18,7 @@ from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply_objec
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 from zktui.operations.rollout.partition import build_hold_patch
-from zktui.operations.rollout.preconditions import (
-    NO_WAIVERS,
-    Obstacle,
-    ObstacleCode,
-    Waivers,
-    find_obstacles,
-    obstacle_from_reply,
-)
+from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, find_obstacles, obstacle_from_reply
 from zktui.operations.rollout.rolling_update import (
     MEMBER_TIMEOUT,
     STATEFULSETS,
@@ -36,6 +29,7 @@ from zktui.operations.rollout.rolling_update import (
 )
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
+from zktui.operations.summary import Obstacle, ObstacleCode
 from zktui.util.text import format_count
 
 

@@ -14,7 +14,6 @@ from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.documents import (
     build_next_steps,
     build_rollout_result,
-    to_problems,
 )
 from zktui.operations.rollout.manifest import format_connection_string, to_yaml
 from zktui.operations.rollout.member_order import describe_quorum
@@ -48,7 +47,7 @@ def build_deploy_preview(plan: DeployPlan, *, diff_only: bool = False) -> Operat
     return OperationPreview(
         f"{'Dry run. ' if diff_only else ''}{summary}.{restart}",
         (build_section("", objects),),
-        to_problems(plan.obstacles),
+        plan.obstacles,
         (*plan.findings, *warnings),
         plan.confirmation,
         can_start=plan.fatal_obstacle is None and not diff_only,

@@ -6,14 +6,14 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, format_rollout_command
+from zktui.operations.rollout.preconditions import NO_WAIVERS, format_rollout_command
 from zktui.operations.rollout.revisions import Revision
 from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy
-from zktui.operations.summary import OperationPreview, OperationResult, Problem, to_sentence
+from zktui.operations.summary import ObstacleCode, OperationPreview, OperationResult, to_sentence
 from zktui.util.document import (
     Block,
     Command,
@@ -138,10 +138,6 @@ def _build_member_table(snapshot: RolloutSnapshot) -> Table:
 # -- updates -------------------------------------------------------------------------------------------
 
 
-def to_problems(obstacles: Iterable[Obstacle]) -> tuple[Problem, ...]:
-    return tuple(Problem(obstacle.code, obstacle.text, obstacle.hint) for obstacle in obstacles)
-
-
 def build_update_preview(plan: UpdatePlan) -> OperationPreview:
     fatal, snapshot = plan.fatal_obstacle, plan.snapshot
     if fatal is not None and fatal.code is ObstacleCode.NO_CHANGE:
@@ -153,7 +149,7 @@ def build_update_preview(plan: UpdatePlan) -> OperationPreview:
     return OperationPreview(
         _summarize_update(plan),
         tuple(details),
-        to_problems(plan.obstacles),
+        plan.obstacles,
         plan.findings,
         plan.confirmation,
         can_start=fatal is None,

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import enum
 from collections.abc import Callable, Iterator
 
 from msgspec import Struct
@@ -14,61 +13,11 @@ from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
 from zktui.maintenance.state.lease_lock import wait_until_free
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
+from zktui.operations.summary import Obstacle, ObstacleCode
 from zktui.util.text import format_count
 
 SNAPSHOT_MAX_AGE = 10.0
 """Seconds after which the snapshot is read again, if waiting for the Lease took that long."""
-
-
-class ObstacleCode(enum.StrEnum):
-    NO_CHANGE = "nothing"
-    """The workload is already in the requested state."""
-    INVALID_REQUEST = "request"
-    READ_ONLY = "read-only"
-    MISSING = "missing"
-    FORBIDDEN = "forbidden"
-    READ_FAILED = "unread"
-    """Required information could not be read."""
-    CONFLICT = "conflict"
-    """Another workload has the same name, or the API server rejects an object."""
-    MAINTENANCE = "maintenance"
-    """Another run holds the Lease."""
-    UNKNOWN = "unknown"
-    QUORUM = "quorum"
-    MEMBERS = "members"
-    OUTAGE = "outage"
-    UPDATE_IN_PROGRESS = "update"
-    HELD = "held"
-    DISRUPTED = "disrupted"
-    """Another program is disrupting a member or its node, which closes the alone gate."""
-
-
-OVERRIDABLE_CODES = frozenset(
-    {
-        ObstacleCode.UNKNOWN,
-        ObstacleCode.QUORUM,
-        ObstacleCode.MEMBERS,
-        ObstacleCode.OUTAGE,
-        ObstacleCode.UPDATE_IN_PROGRESS,
-        ObstacleCode.HELD,
-        ObstacleCode.DISRUPTED,
-    }
-)
-"""The obstacles that the user can override by typing the ensemble's name."""
-
-
-class Obstacle(Struct, frozen=True):
-    """A reason why a change of the workload may not begin."""
-
-    code: ObstacleCode
-    text: str
-    """The message, without a final period."""
-    hint: str = ""
-
-    @property
-    def is_fatal(self) -> bool:
-        """Whether no confirmation can override this obstacle."""
-        return self.code not in OVERRIDABLE_CODES
 
 
 class Waivers(Struct, frozen=True):

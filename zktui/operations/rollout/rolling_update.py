@@ -61,7 +61,7 @@ from zktui.operations.rollout.partition import (
     is_paused,
     merge_patches,
 )
-from zktui.operations.rollout.preconditions import NO_WAIVERS, ObstacleCode, Waivers, list_resume_obstacles
+from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, list_resume_obstacles
 from zktui.operations.rollout.progress import RolloutProgress
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.operations.rollout.takeover import (
@@ -71,6 +71,7 @@ from zktui.operations.rollout.takeover import (
     partition_lost_reason,
     watch_restarts,
 )
+from zktui.operations.summary import ObstacleCode
 from zktui.util.text import format_count, format_duration, join_names
 
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")

@@ -21,8 +21,6 @@ from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import get_original_partition, is_paused
 from zktui.operations.rollout.preconditions import (
     NO_WAIVERS,
-    Obstacle,
-    ObstacleCode,
     Waivers,
     find_obstacles,
     format_resume_command,
@@ -48,6 +46,7 @@ from zktui.operations.rollout.update_plan import (
     find_foreign_pause,
     is_update_open,
 )
+from zktui.operations.summary import Obstacle, ObstacleCode
 
 
 class RolloutOverview(Struct, frozen=True):

@@ -15,13 +15,7 @@ from zktui.maintenance.model.run import Finding
 from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import describe_order, list_outdated
 from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, get_partition, is_held
-from zktui.operations.rollout.preconditions import (
-    Obstacle,
-    ObstacleCode,
-    format_resume_command,
-    format_rollout_command,
-    obstacle_from_reply,
-)
+from zktui.operations.rollout.preconditions import format_resume_command, format_rollout_command, obstacle_from_reply
 from zktui.operations.rollout.resources import (
     ResourceRequirements,
     build_resources_patch,
@@ -30,6 +24,7 @@ from zktui.operations.rollout.resources import (
 )
 from zktui.operations.rollout.revisions import Revision, is_rollback, select_undo_target
 from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.summary import Obstacle, ObstacleCode
 from zktui.util.text import format_rfc3339
 
 RESTARTED_AT_ANNOTATION = "kubectl.kubernetes.io/restartedAt"

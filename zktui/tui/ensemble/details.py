@@ -209,7 +209,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         get_app(self).push_screen(ConfirmScreen(f"{yes_label.capitalize()} {name}?", lines, yes_label), on_answered)
 
     def _describe_existing_cordon(self) -> list[PageRow]:
-        assert self._raw_node is not None, "only a node is cordoned"
+        assert self._raw_node is not None, "only a node can be cordoned"
         lines = [
             build_row(f"The node was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")
         ]
@@ -218,7 +218,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         return lines
 
     async def _set_cordon(self, cordon: bool) -> None:
-        assert isinstance(self._subject, Node), "only a node is cordoned"
+        assert isinstance(self._subject, Node), "only a node can be cordoned"
         try:
             message = await self._session.maintenance.set_cordon(self._subject, unschedulable=cordon)
         except RunStartError as error:

@@ -32,7 +32,7 @@ class DeployOperation:
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         plan = self._plan
-        assert plan is not None, "it was prepared"
+        assert plan is not None, "the operation must be prepared before it starts"
         clock = self._service.clients.clock
         result = await self._service.execute_deploy(
             plan,

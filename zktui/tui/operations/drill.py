@@ -54,7 +54,7 @@ class ProcessDrillOperation(_DrillOperation):
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         review = self._review
-        assert review is not None, "it was prepared"
+        assert review is not None, "the operation must be prepared before it starts"
         outcome = await self._drills.run_process_drill(
             review, confirmation, _adapt_progress(on_progress), acknowledged=build_process_preview(review).stop_codes
         )
@@ -81,7 +81,7 @@ class StorageDrillOperation(_DrillOperation):
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         review = self._review
-        assert review is not None, "it was prepared"
+        assert review is not None, "the operation must be prepared before it starts"
         outage, codes = not self._orphan, build_storage_preview(review).stop_codes
         outcome = await self._drills.run_storage_drill(
             review, confirmation, _adapt_progress(on_progress), accept_outage=outage, acknowledged=codes

@@ -34,7 +34,7 @@ from zktui.util.text import format_time
 
 REFRESH_INTERVAL = 0.2
 """Seconds between checks for new progress lines."""
-MAX_CONFIRMED_PROBLEMS = 3
+MAX_CONFIRMED_OBSTACLES = 3
 """The number of problems that the confirmation repeats. The preview lists them all."""
 
 
@@ -74,7 +74,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
             runner.active_run if operation is None or runner.active_run is not None else None
         )
         shown = self._run.operation if self._run is not None else operation
-        assert shown is not None, "there is nothing to show"
+        assert shown is not None, "the operation must have a preview or a result"
         self._operation = shown
         self._first_seen = FirstSeenTracker()
         self._preview: OperationPreview | None = None
@@ -177,7 +177,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         rows = build_document_rows(_build_confirmation(preview), full_names=True, margin=0)
         confirmation, title = preview.confirmation, f"{self._operation.title}?"
         dialog = ConfirmScreen(
-            title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.problems or confirmation)
+            title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.obstacles or confirmation)
         )
 
         def on_answered(confirmed: bool | None) -> None:
@@ -209,15 +209,15 @@ def _build_status_span(result: OperationResult | None) -> Span:
 
 
 def _build_confirmation(preview: OperationPreview) -> Document:
-    """Repeat the summary, and the problems that the confirmation overrides."""
-    shown = preview.problems[:MAX_CONFIRMED_PROBLEMS]
-    hidden = len(preview.problems) - len(shown)
+    """Repeat the summary, and the obstacles that the confirmation overrides."""
+    shown = preview.obstacles[:MAX_CONFIRMED_OBSTACLES]
+    hidden = len(preview.obstacles) - len(shown)
     return (
         build_section("", Paragraph(Styled(preview.summary, TextStyle.STRONG))),
         build_section(
             "",
             Paragraph(Styled("You are overriding:", TextStyle.WARNING)) if shown else None,
-            (Paragraph(to_sentence(problem.text), FAILED) for problem in shown),
+            (Paragraph(to_sentence(obstacle.text), FAILED) for obstacle in shown),
             Paragraph(f"and {hidden} more (see the preview)", indent=1) if hidden else None,
         ),
     )

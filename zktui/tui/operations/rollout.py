@@ -86,7 +86,7 @@ class UpdateOperation:
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         plan = self._plan
-        assert plan is not None, "it was prepared"
+        assert plan is not None, "the operation must be prepared before it starts"
         result = await self._service.execute_update(
             plan,
             confirmation,

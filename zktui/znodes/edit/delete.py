@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.text import format_count
-from zktui.znodes.edit.operations import DeleteZnode, Edit, EditKind, PlanBlocker, PlanItem
+from zktui.znodes.edit.operations import DeleteZnode, Edit, EditKind, PlanItem
 from zktui.znodes.edit.single_znode import require_version
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_znode
@@ -42,5 +42,5 @@ def build_delete_edit(path: str, *, recursive: bool = False, version: int | None
 def plan_deletion(znode: ZnodeState) -> Iterator[PlanItem]:
     """Yield the deletion. An unreadable znode blocks the plan: it cannot be backed up, nor its children listed."""
     if znode.read_error:
-        yield PlanBlocker(ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH, "nothing was deleted"))
+        yield ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH, "nothing was deleted")
     yield DeleteZnode(znode._replace(data=None))

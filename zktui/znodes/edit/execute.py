@@ -8,11 +8,11 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from zktui.core.interfaces.znodes import WritableZnodeClient, ZnodeClient
+from zktui.core.interfaces.znodes import WritableZnodeClient, ZnodeClient, ZnodeError
 from zktui.znodes.acl import format_acl, is_masked
 from zktui.znodes.edit.actions import SkippedZnode
 from zktui.znodes.edit.backup import BackupWriter
-from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, Operation, PlanBlocker, PredictedFailure
+from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, Operation, PredictedFailure
 from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.edit.schedule import schedule_steps
 from zktui.znodes.edit.writer import EditOutcome, PlanWriter
@@ -96,8 +96,8 @@ def _populate_plan(plan: EditPlan, reader: ZnodeClient, progress: Progress) -> N
     for item in plan.edit.compute(reader, progress):
         if isinstance(item, SkippedZnode):
             plan.skipped.add(*item)
-        elif isinstance(item, PlanBlocker):
-            plan.blocker = plan.blocker or item.error
+        elif isinstance(item, ChangeRefusedError | ZnodeError):
+            plan.blocker = plan.blocker or item
         elif isinstance(item, PredictedFailure):
             plan.failure = item.error
         else:

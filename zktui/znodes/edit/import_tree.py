@@ -18,7 +18,7 @@ from zktui.znodes.edit.merge import (
     merge_znode,
     pair_with_targets,
 )
-from zktui.znodes.edit.operations import Edit, EditKind, PlanBlocker, PlanItem
+from zktui.znodes.edit.operations import Edit, EditKind, PlanItem
 from zktui.znodes.edit.single_znode import plan_missing_parents
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import fetch_stats
@@ -87,7 +87,7 @@ def _plan_merge(
             yield operation
     if conflicts and not options.overwrite:
         message = f"{format_count(conflicts, 'znode')} would be overwritten with different data or a different ACL."
-        yield PlanBlocker(ChangeRefusedError(message, "Use --overwrite to allow this. A backup is kept."))
+        yield ChangeRefusedError(message, "Use --overwrite to allow this. A backup is kept.")
 
 
 def _plan_surplus_deletions(

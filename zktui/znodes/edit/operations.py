@@ -59,19 +59,14 @@ class DeleteZnode(NamedTuple):
 Operation = CreateZnode | UpdateZnode | DeleteZnode
 
 
-class PlanBlocker(NamedTuple):
-    """A reason to refuse the change, raised after the plan has been shown."""
-
-    error: ChangeRefusedError | ZnodeError
-
-
 class PredictedFailure(NamedTuple):
     """An error that the server is certain to return. It is reported as the outcome, without sending anything."""
 
     error: ZnodeError
 
 
-PlanItem = Operation | SkippedZnode | PlanBlocker | PredictedFailure
+PlanItem = Operation | SkippedZnode | PredictedFailure | ChangeRefusedError | ZnodeError
+"""An error among the items refuses the change. It is raised after the plan has been shown."""
 
 
 class EditKind(enum.Enum):

@@ -156,7 +156,7 @@ class _UndoPlanner:
 
 
 def _get_previous(entry: BackupEntry) -> ZnodeRecord:
-    assert entry.previous is not None, "only a create replaces nothing"
+    assert entry.previous is not None, "every undo entry except a create has the previous znode"
     return entry.previous
 
 

@@ -26,10 +26,10 @@ from zktui.cli.handlers.rollout_common import (
 from zktui.cli.parser import build_parser
 from zktui.config.settings import Settings
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode
 from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
+from zktui.operations.summary import Obstacle, ObstacleCode
 from zktui.util.errors import BlockedError, ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
 
 DEGRADED_OBSTACLES = (Obstacle(ObstacleCode.MEMBERS, "2 of 3 voters serve"),)

@@ -11,15 +11,9 @@ from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.rollout import member_order, partition
 from zktui.operations.rollout.partition import HELD_ANNOTATION
-from zktui.operations.rollout.preconditions import (
-    Obstacle,
-    ObstacleCode,
-    Waivers,
-    find_obstacles,
-    list_resume_obstacles,
-    obstacle_from_reply,
-)
+from zktui.operations.rollout.preconditions import Waivers, find_obstacles, list_resume_obstacles, obstacle_from_reply
 from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.summary import Obstacle, ObstacleCode
 
 
 def take_snapshot(case, **fields):

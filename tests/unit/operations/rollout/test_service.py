@@ -17,11 +17,11 @@ from zktui.operations.rollout.deploy import find_size_conflict
 from zktui.operations.rollout.deploy_documents import build_deploy_preview
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
-from zktui.operations.rollout.preconditions import ObstacleCode
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
+from zktui.operations.summary import ObstacleCode
 
 DEPLOY_SPEC = DeploySpec("default", "zk", 3)
 

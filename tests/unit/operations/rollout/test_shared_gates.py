@@ -24,12 +24,13 @@ from zktui.operations.rollout.documents import build_rollout_result, build_updat
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.partition import HELD_ANNOTATION
-from zktui.operations.rollout.preconditions import ObstacleCode, Waivers
+from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.revisions import Revision, is_rollback
 from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
+from zktui.operations.summary import ObstacleCode
 
 UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
 DATA_LOSS_CODE = "data-loss:default/zk-0"

@@ -20,9 +20,10 @@ from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.zookeeper.types import ServerMode, Zxid
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus
 from zktui.operations.rollout.partition import HELD_ANNOTATION
-from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode, Waivers
+from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.rolling_update import AbortCause, RollingUpdate, RolloutStatus
 from zktui.operations.rollout.takeover import ChangeOutcome
+from zktui.operations.summary import Obstacle, ObstacleCode
 
 
 def reject(code, **fields):

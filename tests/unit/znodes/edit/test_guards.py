@@ -25,7 +25,7 @@ from zktui.znodes.edit.backup import find_last_change, list_backups
 from zktui.znodes.edit.copy_move import build_copy_edit
 from zktui.znodes.edit.delete import build_delete_edit
 from zktui.znodes.edit.execute import WriteAccess, execute_edit
-from zktui.znodes.edit.operations import CreateZnode, Edit, EditKind, PlanBlocker, PredictedFailure, UpdateZnode
+from zktui.znodes.edit.operations import CreateZnode, Edit, EditKind, PredictedFailure, UpdateZnode
 from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.edit.single_znode import build_acl_edit, build_create_edit, build_set_edit
 from zktui.znodes.edit.sizes import MAX_REQUEST_BYTES, compute_request_size
@@ -105,12 +105,12 @@ def get_outcome(client, state_dir, edit, user):
         "first blocker": (
             (
                 "",
-                yielding(PlanBlocker(NO_NODE), PlanBlocker(ChangeRefusedError("no")), CreateZnode("/b", b"", OPEN_ACL)),
+                yielding(NO_NODE, ChangeRefusedError("no"), CreateZnode("/b", b"", OPEN_ACL)),
             ),
             ZnodeError,
         ),
         "blocker beside a failure": (
-            ("", yielding(PredictedFailure(NO_NODE), PlanBlocker(ChangeRefusedError("no")))),
+            ("", yielding(PredictedFailure(NO_NODE), ChangeRefusedError("no"))),
             ChangeRefusedError,
         ),
         "predicted failure": (("", yielding(PredictedFailure(NO_NODE), CreateZnode("/b", b"", OPEN_ACL))), "unchanged"),

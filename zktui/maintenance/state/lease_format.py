@@ -1,0 +1,118 @@
+"""The JSON format of a run's record in its Lease. docs/reference/stored-formats.md describes each key.
+
+The parts for --exec, --until and the node checks have keys of their own, which earlier releases ignore. Those would
+reject a record with an unknown option or step. No part holds the command or its output.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from msgspec import UNSET, Meta, Struct, UnsetType
+
+from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.model.node_checks import PoolRecord
+from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
+from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.run import GateName, NodeStep, PodStep, RunStatus
+
+EXEC_INTENT = "exec"
+"""The verb with which the record announces that the command is about to start."""
+WORK_OPTIONS = ("exec", "until", "hold_timeout", "no_wait_for")
+"""The options that are stored in `work` and `checks`, and never in `options`."""
+
+
+class _Stored(Struct, rename="camel", omit_defaults=True):
+    """A JSON object. Its keys are written in the order of the fields."""
+
+
+class StoredWorkOptions(_Stored, forbid_unknown_fields=True):
+    exec: bool
+    until: Until | None
+    timeout: Annotated[float, Meta(ge=0)]
+
+
+class StoredChecks(_Stored):
+    off: tuple[str, ...] = ()
+    timeout: Annotated[float, Meta(ge=0)] = Options().hold_timeout
+    pools: PoolRecord | None = None
+
+
+class StoredWork(_Stored):
+    status: ExecStatus
+    boot_id: str = ""
+    attempts: Annotated[int, Meta(ge=0, le=1_000_000)] = 0
+    exit_code: int | None = None
+    reason: str = ""
+    failure_accepted: bool = False
+    outcome: WorkOutcome | None = None
+
+
+class StoredNodeInfo(_Stored):
+    boot_id: str
+    kernel_version: str
+    kubelet_version: str
+
+
+class StoredTracker(_Stored, rename={"workload_name": "maker", "siblings": "kin", "responds": "answers"}):
+    owner: str
+    workload_name: str
+    siblings: tuple[str, ...]
+    responds: bool
+
+
+class StoredPod(_Stored, rename={"successor_node": "on", "successor_name": "called", "tracker": "line"}):
+    ns: str
+    pod: str
+    uid: str
+    step: PodStep
+    ensemble: int | None = None
+    successor: str | None = None
+    successor_node: str | None = None
+    successor_name: str | None = None
+    server: StoredTracker | None = None
+    tracker: StoredTracker | None = None
+    outage: bool = False
+    zxid: int | None = None
+    znodes: int | UnsetType | None = UNSET
+    """Written together with `zxid`, even if it is null."""
+
+
+class StoredNode(_Stored):
+    node: str
+    uid: str
+    step: NodeStep
+    cordoned: bool = False
+    since: float | None = None
+    stopped: NodeStep | None = None
+    note: str = ""
+    finished_by: str = ""
+    before: StoredNodeInfo | None = None
+    work: StoredWork | None = None
+    baseline: dict[str, Any] | None = None
+    pods: tuple[StoredPod, ...] = ()
+
+
+class StoredRun(_Stored, rename={"current": "at", "owner_groups": "crews", "evicted": "sent", "intent": "doing"}):
+    v: int
+    run: str
+    who: str
+    started: float
+    status: RunStatus
+    current: int
+    ensembles: tuple[EnsembleKey, ...]
+    nodes: tuple[StoredNode, ...]
+    options: dict[str, Any]
+    owner_groups: tuple[Any, ...] = ()
+    work: StoredWorkOptions | None = None
+    checks: dict[str, Any] = {}
+    evicted: tuple[str, ...] = ()
+    overrides: tuple[tuple[str, GateName], ...] = ()
+    intent: tuple[str, str] | None = None
+    skipping: str = ""
+    note: str = ""
+    part: int = 1
+    message: str = ""
+    discarded: bool = False
+    up: tuple[tuple[str, ...], ...] = ()
+    unplanned: tuple[dict[str, Any], ...] = ()
