@@ -18,20 +18,9 @@ from tests.embedded.faults import EVICTION_FAULTS, WRITE_FAULTS, FaultInjector
 from tests.embedded.schedule_env import AdjustableClock, ScheduleEnv, wait_until, wait_until_async
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import (
-    CommandKind,
-    GateName,
-    Hold,
-    HoldKind,
-    NodeStep,
-    Options,
-    Plan,
-    PodStep,
-    Run,
-    RunCommand,
-    RunStatus,
-    UnfinishedRun,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import GateName, Plan
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, Run, RunCommand, RunStatus, UnfinishedRun
 from zktui.session import Session
 
 RUN_WINDOW = 8.0

@@ -33,7 +33,7 @@ from zktui.maintenance.state.node_annotations import (
 )
 from zktui.operations.drills.storage_recovery import is_cleared, list_unfinished_drills, write_recovery_files
 from zktui.operations.rollout.partition import build_release_patch, is_held
-from zktui.tui.screens.theme_choice import resolve_initial_theme
+from zktui.tui.app import resolve_initial_theme
 from zktui.tui.tour.panel import LessonPanel
 from zktui.tui.znodes.bookmarks import NavigationHistory
 from zktui.znodes.edit.backup import _encode_entry, list_backups, read_entries

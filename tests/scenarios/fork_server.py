@@ -27,7 +27,6 @@ PRELOADED_MODULES = (
     "zktui.clients.zookeeper.status.watcher",
     "zktui.cli.handlers.check",
     "zktui.cli.handlers.maintain",
-    "zktui.cli.handlers.plan_format",
     "zktui.cli.handlers.status",
     "zktui.cli.handlers.where",
     "zktui.maintenance.service",

@@ -19,7 +19,8 @@ from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.cli.handlers.run_follower import format_status
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 
 MANUAL_HOLD = replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK))
 

@@ -17,7 +17,7 @@ from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus
 from zktui.operations.drills import documents as drills
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import DrillRecovery

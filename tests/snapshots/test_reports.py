@@ -23,8 +23,9 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.timestamps import format_log_stamp
+from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import NodeRun, NodeStep, Options, PodRun, PodStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus, UnfinishedRun
 from zktui.maintenance.report.blind_spots import BlindSpot
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import EvictionRecord, JournalMessage, NodeTimeline

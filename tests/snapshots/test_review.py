@@ -7,7 +7,7 @@ from tests.real_names import EKS, GKE, REAL_NAMES
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance.named_cluster import SIZES, start_named_wizard
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_node_labels, make_drain_plan, make_named_world
-from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.maintain import format_plan
 from zktui.core.zookeeper.types import MemberSessions
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
 from zktui.tui.maintenance.options import OptionsScreen

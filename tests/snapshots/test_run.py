@@ -15,7 +15,8 @@ from tests.ui.maintenance.run_scenes import rename
 from zktui.core.interfaces import Success
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.run import GateName, GateStatus, JournalEvent, NodeStep, RunStatus
+from zktui.maintenance.model.plan import GateName, GateStatus
+from zktui.maintenance.model.run import JournalEvent, NodeStep, RunStatus
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.util.text import format_rfc3339
 

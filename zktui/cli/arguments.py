@@ -189,7 +189,7 @@ def parse_node_check(text: str) -> NodeCheck:
 
 
 def parse_hold(text: str) -> Hold:
-    from zktui.maintenance.model.run import Hold, HoldKind  # noqa: PLC0415  # only maintain needs it
+    from zktui.maintenance.model.options import Hold, HoldKind  # noqa: PLC0415  # only maintain needs it
 
     if text in (HoldKind.ASK.value, HoldKind.LEAVE.value):
         return Hold(HoldKind(text))

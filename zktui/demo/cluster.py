@@ -8,11 +8,12 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 from types import TracebackType
-from typing import Any
+from typing import Any, cast
 
 import yaml
+from aiohttp import web
 
-from zktui.demo import fault_api, kubeconfig_file
+from zktui.demo import kubeconfig_file
 from zktui.demo.apiserver.discovery import VERSION_INFO
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.controllers.base import Controller
@@ -43,6 +44,7 @@ from zktui.demo.kubelet.sandbox import NamespaceSandbox, detect_sandbox
 from zktui.demo.name_schemes import DEFAULT_NAMES, NameScheme
 from zktui.demo.node_faults import NodeFaults
 from zktui.demo.state_dir import NotWritableError, StateDir
+from zktui.demo.storage.errors import new_bad_request, new_method_not_allowed
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.field_manager import LAST_APPLIED_ANNOTATION, FieldManager
 from zktui.demo.storage.resources import RESOURCES_BY_KIND
@@ -214,7 +216,7 @@ class DemoCluster:
         self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
         node_faults = NodeFaults(self.store, events, self._kubelet, self._network, KUBELET_VERSION, self._names)
         self._faults = FaultManager(self.store, self._kubelet, self._server, node_faults)
-        self._server.control_handler = fault_api.make_handler(self._faults)
+        self._server.control_handler = make_fault_handler(self._faults)
         await self._server.start()
         self._on_progress(f"Kubernetes API on {self._server.url}, {self._node_count} nodes")
 
@@ -314,3 +316,28 @@ def _ignore_progress(_line: str) -> None: ...
 def _notify_threadsafe(loop: asyncio.AbstractEventLoop, on_progress: Callable[[str], None], line: str) -> None:
     """Report progress from another thread. This raises once the loop is closed, which ends that thread's work."""
     loop.call_soon_threadsafe(on_progress, line)
+
+
+def make_fault_handler(faults: FaultManager) -> Any:
+    """Return the request handler of the fault injection API, which is served next to the Kubernetes API.
+
+    `GET /rehearsal` lists the available and the active faults. `POST` takes `{"break": NAME, "target": TARGET}` or
+    `{"mend": true}`, and returns `{"done": MESSAGE}`. Both need the cluster's token.
+    """
+
+    async def handle(request: web.Request) -> web.StreamResponse:
+        if request.method == "GET":
+            return web.json_response(faults.build_status())
+        if request.method != "POST":
+            raise new_method_not_allowed()
+        body: Any = await request.json()
+        if not isinstance(body, dict):
+            raise new_bad_request("the body is not an object")
+        params = cast("JsonObject", body)
+        if params.get("mend"):
+            await faults.heal_all()
+            return web.json_response({"done": "all faults are cleared"})
+        message = await faults.inject(str(params.get("break", "")), str(params.get("target") or ""))
+        return web.json_response({"done": message})
+
+    return handle

@@ -1,4 +1,4 @@
-"""The client of the demo cluster's fault injection API, which `fault_api.py` serves.
+"""The client of the demo cluster's fault injection API, which `cluster.py` serves.
 
 The TUI process imports this module, so it must not import the server or the libraries that the server needs.
 """

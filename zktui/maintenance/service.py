@@ -39,9 +39,10 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     UnacknowledgedFindingError,
 )
-from zktui.maintenance.model.options import OptionChanges
+from zktui.maintenance.model.options import OptionChanges, Options
+from zktui.maintenance.model.plan import Action, Finding, FindingLevel, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import Action, Finding, FindingLevel, Options, Plan, Run, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import Run, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.preflight import should_read_again

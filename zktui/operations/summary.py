@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.util.document import (
     BULLET,
     FAILED,

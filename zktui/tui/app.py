@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import ClassVar, cast
 
 from rich.console import RenderableType
@@ -28,7 +28,6 @@ from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.operations.operation import OperationRun, OperationRunner
 from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice
 from zktui.tui.screens.main import MainScreen
-from zktui.tui.screens.theme_choice import resolve_initial_theme, save_theme
 from zktui.tui.screens.too_small import TooSmallScreen, is_too_small
 from zktui.tui.support import timezone
 from zktui.tui.support.repaint import Painter
@@ -36,14 +35,18 @@ from zktui.tui.support.run_attention import AttentionBell
 from zktui.tui.support.terminal_diff import TerminalDiffFilter
 from zktui.tui.support.text import Span
 from zktui.tui.support.textual_internals import clear_styles_cache
-from zktui.tui.support.theme import ANSI_VARIABLES, THEMES, Tone, ensure_contrast
+from zktui.tui.support.theme import ANSI_VARIABLES, DARK_THEME, THEMES, Tone, ensure_contrast
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp, build_key_event
 from zktui.tui.widgets.page import build_row
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
 from zktui.util.debug_log import log_notification
+from zktui.util.errors import UsageError
 from zktui.util.short_names import ShortNames
+
+THEME_FILE = "theme"
+"""A file in the state directory, with the chosen theme and, on a second line, the theme configured at the time."""
 
 
 class ZktuiApp(OrderedKeysApp):
@@ -114,7 +117,7 @@ class ZktuiApp(OrderedKeysApp):
     async def _save_theme_choice(self, theme: Theme) -> None:
         if theme.name != self._initial_theme:
             self._initial_theme = ""
-            await asyncio.to_thread(save_theme, self.session, theme.name)
+            await asyncio.to_thread(_save_theme, self.session, theme.name)
 
     def on_descendant_focus(self, event: events.DescendantFocus) -> None:
         if self.session.config.screen.reduced_motion and isinstance(event.widget, Input):
@@ -342,3 +345,23 @@ def _is_alt_alphanumeric(event: events.Key) -> bool:
     """Return whether the key is alt with a letter or digit, whose key name is the character itself."""
     character = event.character or ""
     return event.key.startswith("alt+") and len(character) == 1 and character.isalnum()
+
+
+def resolve_initial_theme(session: Session, available: Collection[str]) -> str:
+    """Return the theme from `--theme`, or else the last choice or the configured theme, whichever is newer.
+
+    Raise UsageError if the flag names an unknown theme.
+    """
+    preferred, configured = session.settings.theme, session.config.screen.theme
+    if preferred and preferred not in available:
+        raise UsageError(f"Unknown theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
+    with suppress(OSError, ValueError):
+        chosen, configured_then = (session.settings.state_dir / THEME_FILE).read_text("utf-8").split("\n")
+        preferred = preferred or (chosen if configured_then == configured else "")
+    return next(name for name in (preferred, configured, DARK_THEME.name) if name and name in available)
+
+
+def _save_theme(session: Session, name: str) -> None:
+    with suppress(OSError):
+        session.settings.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (session.settings.state_dir / THEME_FILE).write_text(f"{name}\n{session.config.screen.theme}", "utf-8")

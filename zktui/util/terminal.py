@@ -137,7 +137,7 @@ def screen_mode() -> Generator[None]:
     A terminal that closes sends SIGHUP only to its own session.
     """
     terminal = sys.__stderr__
-    assert terminal is not None, "a terminal is open"
+    assert terminal is not None, "standard error must be open"
     _set_error_handler(terminal, SCREEN_FALLBACK)
     sys.__stderr__ = cast("TextIO", _GuardedStderr(terminal))
     try:

@@ -16,7 +16,8 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, FakeServiceWizardDriver
 from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode, ServerRole
-from zktui.maintenance.model.run import RUN_ANNOTATION, NodePlan, NodeRun, PodStep
+from zktui.maintenance.model.plan import NodePlan
+from zktui.maintenance.model.run import RUN_ANNOTATION, NodeRun, PodStep
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance.panels import details

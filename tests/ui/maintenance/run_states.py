@@ -15,29 +15,31 @@ from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.client_sessions import SessionCount, StepExpiries
 from zktui.maintenance.model.node_work import ExecOutput
+from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.outcome import EnsembleCondition, RunOutcome, UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.plan import (
     POWERED_OFF_CONFIRMATION,
     Action,
     ActionKind,
-    BudgetSample,
     DrainAction,
     Finding,
     FindingLevel,
     Gate,
     GateName,
     GateStatus,
-    JournalEvent,
     NodePlan,
-    NodeRun,
-    NodeStep,
-    Options,
     Placement,
     Plan,
     PlannedMember,
     PlanStep,
     PlanStepKind,
     PodDrainVerdict,
+)
+from zktui.maintenance.model.run import (
+    BudgetSample,
+    JournalEvent,
+    NodeRun,
+    NodeStep,
     PodRun,
     PodStep,
     Run,

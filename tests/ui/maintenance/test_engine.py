@@ -18,7 +18,8 @@ from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import NodeStep, Plan, PodStep, RunStatus
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen

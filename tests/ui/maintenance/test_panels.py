@@ -14,18 +14,9 @@ from tests.ui.maintenance.run_states import STATES
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.run import (
-    BudgetSample,
-    GateName,
-    GateStatus,
-    Hold,
-    HoldKind,
-    JournalEvent,
-    NodeStep,
-    Options,
-    PodStep,
-    RunStatus,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import GateName, GateStatus
+from zktui.maintenance.model.run import BudgetSample, JournalEvent, NodeStep, PodStep, RunStatus
 from zktui.tui.maintenance import dialogs
 from zktui.tui.maintenance.panels import header, journal, pdb
 from zktui.tui.maintenance.panels.offers import ACTION_KEYS

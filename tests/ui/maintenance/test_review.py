@@ -12,13 +12,10 @@ from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.named_cluster import SIZES
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
-from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.maintain import format_plan
 from zktui.maintenance.model.errors import RunInProgressError, RunStartError
-from zktui.maintenance.model.run import (
-    Finding,
-    FindingLevel,
-    Options,
-)
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.planner.document.findings import list_findings
 from zktui.tui.maintenance import plan_view
 from zktui.tui.maintenance.dialogs import NoteScreen

@@ -16,11 +16,7 @@ from tests.ui.maintenance.named_cluster import SIZES, start_named_wizard
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
 from zktui.core.deltas import SourceKind
 from zktui.maintenance.model.errors import NoNodesError
-from zktui.maintenance.model.run import (
-    Hold,
-    HoldKind,
-    Options,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.tui.maintenance.options import OptionsScreen
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen

@@ -11,7 +11,8 @@ from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, Plan, PodDrainVerdict
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, Plan, PodDrainVerdict
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 

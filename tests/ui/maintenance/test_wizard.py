@@ -22,21 +22,10 @@ from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError
-from zktui.maintenance.model.options import OptionChanges
+from zktui.maintenance.model.options import OptionChanges, Options
+from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, Action, GateName, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import (
-    POWERED_OFF_CONFIRMATION,
-    Action,
-    CommandKind,
-    GateName,
-    JournalEvent,
-    NodeStep,
-    Options,
-    Plan,
-    RunCommand,
-    RunStatus,
-    UnfinishedRun,
-)
+from zktui.maintenance.model.run import CommandKind, JournalEvent, NodeStep, RunCommand, RunStatus, UnfinishedRun
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard

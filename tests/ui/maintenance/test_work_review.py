@@ -14,7 +14,7 @@ from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.test_unfinished import start_app
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
 from tests.ui.maintenance.work_states import OPTIONS
-from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.maintain import format_plan
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, HoldKind, OptionChanges, Options, Until
 from zktui.maintenance.model.run import RunStatus
 from zktui.tui.maintenance import unfinished, work_review

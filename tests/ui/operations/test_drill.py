@@ -25,7 +25,8 @@ from tests.unit.core.builders import make_statefulset
 from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import (
     DrillEventCallback,
     ProcessOutcome,

@@ -6,7 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.maintenance import run_states, work_states
-from zktui.maintenance.model.run import Hold, HoldKind, Options, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.run import RunStatus
 from zktui.tui.support.run_attention import AttentionBell
 
 PLAIN, WORK = run_states.STATES, work_states.STATES

@@ -20,7 +20,9 @@ from tests.ui.maintenance import run_states
 from zktui.core.deltas import SourceKind
 from zktui.logs import stream
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import Options, Plan, RunStatus
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import RunStatus
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.picker import EnsemblesScreen

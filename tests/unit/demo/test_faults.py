@@ -19,8 +19,9 @@ import yaml
 from tests.deadline import DEADLINE
 from zktui.cli.demo_launcher import DemoFaultInjector
 from zktui.demo import __main__ as demo_main
-from zktui.demo import fault_api, fault_client
+from zktui.demo import fault_client
 from zktui.demo.apiserver.server import ApiServer
+from zktui.demo.cluster import make_fault_handler
 from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, LEASES
 from zktui.demo.controllers.node_lifecycle import OUT_OF_SERVICE_TAINT, NodeLifecycleController
 from zktui.demo.fault_client import CONTROL_PATH
@@ -178,7 +179,7 @@ async def faults(store: ObjectStore, server: ApiServer) -> FaultManager:
     kubelet: Any = FakeKubelet()
     no_network: Any = None  # only replace-node needs one: see test_node_faults.py
     manager = FaultManager(store, kubelet, server, NodeFaults(store, EventRecorder(store), kubelet, no_network, "v1"))
-    server.control_handler = fault_api.make_handler(manager)
+    server.control_handler = make_fault_handler(manager)
     return manager
 
 

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 
 from zktui.cli.arguments import Parser, get_subcommands
-from zktui.cli.option_list import Option, list_options
+from zktui.cli.man import Option, list_options
 from zktui.cli.parser import EXIT_CODES, build_parser
 
 INTRODUCTION = """\

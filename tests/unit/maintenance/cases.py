@@ -28,19 +28,8 @@ from zktui.core.kube.objects import (
 from zktui.core.zookeeper.types import DataDirs, Ensemble, ServerMode
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.options import NO_HOLD, Options
-from zktui.maintenance.model.run import (
-    LEASE_NAME,
-    RUN_ANNOTATION,
-    NodePlan,
-    NodeRun,
-    Placement,
-    Plan,
-    PlannedMember,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state import effects

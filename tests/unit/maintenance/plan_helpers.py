@@ -12,7 +12,8 @@ from tests.real_names import ENSEMBLE
 from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import DisruptionBudget
-from zktui.maintenance.model.run import FindingLevel, Options, Plan
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import FindingLevel, Plan
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
-from zktui.maintenance.model.run import Finding, Gate, JsonValue, NodePlan, Options, Plan, PlanStep, PodDrainVerdict
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, Gate, NodePlan, Plan, PlanStep, PodDrainVerdict
+from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.state.journal_metadata import client_impact_to_json
 from zktui.util.redact import redact_command
 

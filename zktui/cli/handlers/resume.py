@@ -16,8 +16,8 @@ from zktui.cli.handlers.select_ensemble import filter_runs
 from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
 from zktui.core import command_hints
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
-from zktui.maintenance.model.options import OptionChanges
-from zktui.maintenance.model.run import HoldKind, RunStatus, UnfinishedRun
+from zktui.maintenance.model.options import HoldKind, OptionChanges
+from zktui.maintenance.model.run import RunStatus, UnfinishedRun
 from zktui.maintenance.resume.document import (
     build_discard_confirmation,
     build_resume_confirmation,

@@ -22,7 +22,8 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.client_sessions import JSON_KEY
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.run import Finding, FindingLevel, JsonValue
+from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService

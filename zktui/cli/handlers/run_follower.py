@@ -13,7 +13,8 @@ from zktui.core import command_hints
 from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus
-from zktui.maintenance.model.run import ActionKind, CommandKind, JournalEvent, PodStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.plan import ActionKind
+from zktui.maintenance.model.run import CommandKind, JournalEvent, PodStep, Run, RunCommand, RunStatus
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.maintenance.state.next_steps import list_next_steps

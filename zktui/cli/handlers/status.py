@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from zktui.cli.handlers.diagnosis import add_causes
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
@@ -73,7 +72,7 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
     with suppress(TimeoutError):
         await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
     explanation = await _read_explanation(session) if explain else None
-    view = await add_causes(session, await wait_for_fresh_view(session, responded))
+    view = await _add_causes(session, await wait_for_fresh_view(session, responded))
     view = await _recount_clients(session, view)
     if not view.ensembles:
         if explanation is not None:
@@ -458,3 +457,24 @@ def _format_members(members: Sequence[Member], view: ClusterView) -> str:
 
 def _format_optional(value: object | None) -> str:
     return "-" if value is None else str(value)
+
+
+def _is_healthy(view: EnsembleView) -> bool:
+    expected = max(view.ensemble.statefulset.replicas, view.quorum.voters)
+    return sum(member.role.is_serving for member in view.members) == len(view.members) == expected
+
+
+async def _add_causes(session: Session, view: ClusterView) -> ClusterView:
+    """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
+    if find_list_failure(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
+        return view
+    from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
+
+    finder = CauseFinder(session.logs, session.objects, session.cluster)
+
+    async def explain(ensemble: EnsembleView) -> EnsembleView:
+        causes = await finder.explain_all(find_absences(ensemble.ensemble, ensemble.members, ensemble.config))
+        failures = tuple((entry.absence.name, entry.cause) for entry in causes if entry.absence.pod is None)
+        return replace(ensemble, members=add_notes(ensemble.members, causes), creation_failures=failures)
+
+    return replace(view, ensembles=tuple(await asyncio.gather(*map(explain, view.ensembles))))

@@ -20,7 +20,9 @@ from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
 from zktui.maintenance.model.grace_period import resolve_grace_period
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, HoldKind, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.options import HoldKind
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod

@@ -18,7 +18,8 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_shared_gates
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Gate, GateStatus, Options
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope

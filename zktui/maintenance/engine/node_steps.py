@@ -30,16 +30,8 @@ from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
 from zktui.maintenance.model.options import ELECTIONS_CODE
-from zktui.maintenance.model.run import (
-    RUN_ANNOTATION,
-    Gate,
-    GateName,
-    GateStatus,
-    NodeStep,
-    PodRun,
-    PodStep,
-    RunStatus,
-)
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
 from zktui.maintenance.state.node_annotations import (
     AnnotationPatch,

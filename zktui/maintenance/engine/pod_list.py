@@ -14,7 +14,9 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.grace_period import without_zero_grace
-from zktui.maintenance.model.run import DrainAction, NodeRun, Options, PodDrainVerdict, PodRun, PodStep
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
+from zktui.maintenance.model.run import NodeRun, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import create_tracker, format_unknown_server_code, is_related
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.collect import discover_ensembles

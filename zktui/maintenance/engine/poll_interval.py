@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from zktui.maintenance.engine import exec_steps, node_work
 from zktui.maintenance.engine.hold import get_release_delay
 from zktui.maintenance.engine.observe import get_stabilization_period
-from zktui.maintenance.model.run import HoldKind, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.options import HoldKind
+from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.run_state import (
     ACTIVE_POLL_INTERVAL,
     FAST_POLL_DURATION,

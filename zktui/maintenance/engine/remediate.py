@@ -20,7 +20,9 @@ from zktui.maintenance.gates.remediations import (
     plan_remediation,
 )
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Action, ActionKind, Gate, HoldKind, JournalEvent, NodeStep, RunCommand
+from zktui.maintenance.model.options import HoldKind
+from zktui.maintenance.model.plan import Action, ActionKind, Gate
+from zktui.maintenance.model.run import JournalEvent, NodeStep, RunCommand
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope

@@ -41,7 +41,8 @@ from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
 from zktui.maintenance.engine.pause import advance_pause, pause_for_disruption
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
 from zktui.maintenance.gates.exec_checks import is_outage_accepted
-from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeRun, NodeStep, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,

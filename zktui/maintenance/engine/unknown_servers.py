@@ -16,7 +16,8 @@ from zktui.core.discovery.workloads import build_pod_ensemble
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.gates.phrases import describe_mode
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, GateStatus, NodeRun, PodRun, PodStep
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus
+from zktui.maintenance.model.run import NodeRun, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker, is_related
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.scope import SnapshotScope

@@ -13,7 +13,8 @@ from zktui.core.kube.labels import Requirement
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
-from zktui.maintenance.model.run import Finding, FindingLevel, Options, PlannedMember, RemedyKind
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, FindingLevel, PlannedMember, RemedyKind
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from zktui.core.member_storage import find_data_size, find_shortage
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.data_loss import is_voter
-from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus, RemedyKind
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.text import group_names, join_names
 

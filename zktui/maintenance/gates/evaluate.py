@@ -22,17 +22,9 @@ from zktui.maintenance.gates.no_rollout import evaluate_no_rollout_gate
 from zktui.maintenance.gates.rejoin import not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.gates.schedulable import evaluate_schedulable_gate
-from zktui.maintenance.model.run import (
-    Action,
-    ActionKind,
-    Gate,
-    GateName,
-    GateStatus,
-    Options,
-    PlannedMember,
-    PodStep,
-    RemedyKind,
-)
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, PlannedMember, RemedyKind
+from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.placement import find_uncordon_candidates
 from zktui.util.text import format_count, format_duration

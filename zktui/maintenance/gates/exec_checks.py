@@ -11,7 +11,8 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import DrainAction, NodeRun, PodDrainVerdict
+from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
+from zktui.maintenance.model.run import NodeRun
 from zktui.maintenance.model.unknown_servers import find_server_evidence, is_related
 from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, evaluate_pod
 from zktui.maintenance.state.node_annotations import get_cordon_run_id

@@ -16,14 +16,7 @@ from zktui.maintenance.gates.rollout_in_progress import (
     describe_paused_update,
     describe_rollout_holder,
 )
-from zktui.maintenance.model.run import (
-    Action,
-    ActionKind,
-    Gate,
-    GateName,
-    GateStatus,
-    RemedyKind,
-)
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import (
     check_recreation,

@@ -12,7 +12,7 @@ from zktui.core.kube.objects import DisruptionBudget, Node, Pod, VolumeClaim
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import POWERED_OFF_CONFIRMATION, Action, ActionKind
+from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, Action, ActionKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.node_filters import can_mount_volume
 from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Remediation, TaintNode

@@ -11,7 +11,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.data_loss import check_data_dirs_known, check_data_loss
 from zktui.maintenance.gates.disk_space import check_disk_space
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.node_filters import node_affinity_reason, volume_binding_reason
 from zktui.maintenance.snapshot.restart_facts import RestartFacts

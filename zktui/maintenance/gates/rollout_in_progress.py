@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import describe_update_in_progress, format_rollout_status_command
 from zktui.maintenance.state.lease import OperationKind, describe_holder, parse_operation_kind

@@ -9,14 +9,13 @@ from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.phrases import describe_stale
-from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.plan import (
     Action,
     ActionKind,
     Gate,
     GateName,
     GateStatus,
-    Options,
     Placement,
     PlannedMember,
     RemedyKind,

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, PodDrainVerdict, RemedyKind
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
 
 ZERO_GRACE_MESSAGE = (
     "--grace-period 0 is unsafe for ZooKeeper. The pod is deleted while its server still runs, "

@@ -1,4 +1,4 @@
-"""The immutable state of a run, its commands and its journal events. Re-exports the option and plan types.
+"""The immutable state of a run, its commands and its journal events.
 
 Times named `at` and `since` are monotonic seconds. `timestamp` is seconds since the epoch. The values of `NodeStep`,
 `PodStep` and `RunStatus` are stored in Leases and appear in JSON.
@@ -18,68 +18,16 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckWait
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
-from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck, Options
+from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
 from zktui.maintenance.model.plan import (
-    POWERED_OFF_CONFIRMATION,
     Action,
-    ActionKind,
-    DrainAction,
-    Finding,
-    FindingLevel,
     Gate,
     GateName,
     GateStatus,
-    NodePlan,
-    Placement,
     Plan,
-    PlannedMember,
-    PlanStep,
-    PlanStepKind,
-    PodDrainVerdict,
-    RemedyKind,
 )
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
-
-__all__ = [
-    "LEASE_NAME",
-    "POWERED_OFF_CONFIRMATION",
-    "PRIMARY_NAMESPACE_ANNOTATION",
-    "RUN_ANNOTATION",
-    "SAVED_AUTOSCALER_ANNOTATION",
-    "STATE_ANNOTATION",
-    "Action",
-    "ActionKind",
-    "BudgetSample",
-    "CommandKind",
-    "DrainAction",
-    "Finding",
-    "FindingLevel",
-    "Gate",
-    "GateName",
-    "GateStatus",
-    "Hold",
-    "HoldKind",
-    "JournalEvent",
-    "JsonValue",
-    "NodePlan",
-    "NodeRun",
-    "NodeStep",
-    "Options",
-    "Placement",
-    "Plan",
-    "PlanStep",
-    "PlanStepKind",
-    "PlannedMember",
-    "PodDrainVerdict",
-    "PodRun",
-    "PodStep",
-    "RemedyKind",
-    "Run",
-    "RunCommand",
-    "RunStatus",
-    "UnfinishedRun",
-]
 
 LEASE_NAME = "zktui-maintenance"
 """The name of the Lease that makes runs mutually exclusive. There is one in the namespace of each affected ensemble."""

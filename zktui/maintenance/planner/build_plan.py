@@ -17,14 +17,13 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerRole
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.options import HoldKind, Options
+from zktui.maintenance.model.plan import (
     DrainAction,
     Finding,
     FindingLevel,
     Gate,
-    HoldKind,
     NodePlan,
-    Options,
     Placement,
     Plan,
     PlannedMember,

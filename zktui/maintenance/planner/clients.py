@@ -11,7 +11,8 @@ from zktui.core.zookeeper.linger import no_linger_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.grace_period import resolve_grace_period
-from zktui.maintenance.model.run import Finding, FindingLevel, Options
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.text import format_duration
 

@@ -16,7 +16,7 @@ from zktui.core.crowding import SPREAD_ACTION, find_crowded_nodes
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import Ensemble, VoterView
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.planner.simulation import Simulation
 from zktui.util.text import summarize_names
 

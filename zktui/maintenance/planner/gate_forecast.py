@@ -16,19 +16,20 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, S
 from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
-from zktui.maintenance.model.plan import GATE_CLOSED_CODE, GateName
-from zktui.maintenance.model.run import (
-    LEASE_NAME,
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import (
+    GATE_CLOSED_CODE,
     DrainAction,
     Finding,
     FindingLevel,
     Gate,
+    GateName,
     NodePlan,
-    Options,
     Placement,
     PlannedMember,
     RemedyKind,
 )
+from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
 

@@ -8,7 +8,8 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import DisruptionBudget, Pod
 from zktui.core.kube.pdb import predict_eviction
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, RemedyKind
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
 from zktui.maintenance.snapshot.placement import find_placement

@@ -15,8 +15,8 @@ from zktui.maintenance.gates.foreign_disruptions import find_disruption_notices,
 from zktui.maintenance.gates.no_rollout import get_next_revision, unready_ordinals_reason
 from zktui.maintenance.gates.remediations import describe_proposed_limit, find_discard_action
 from zktui.maintenance.gates.rollout_in_progress import check_update
-from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import Action, ActionKind, Finding, FindingLevel, Options, RemedyKind
+from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.recreation import list_recreation_findings

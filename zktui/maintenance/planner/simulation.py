@@ -15,7 +15,8 @@ from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_evi
 from zktui.core.zookeeper.quorum import QuorumHealth, resolve_voter_view
 from zktui.core.zookeeper.quorum_verifier import compute_margin, min_quorum_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode, ServerRole, VoterView
-from zktui.maintenance.model.run import DrainAction, HoldKind, Options, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.model.options import HoldKind, Options
+from zktui.maintenance.model.plan import DrainAction, Placement, PlanStep, PlanStepKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
 from zktui.maintenance.snapshot.placement import find_placement

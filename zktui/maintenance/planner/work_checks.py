@@ -13,8 +13,15 @@ from zktui.maintenance.gates.node_checks import check_control_plane, is_control_
 from zktui.maintenance.gates.workload_check import list_workloads
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.options import NodeCheck, Options, Until
-from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, NodePlan, Plan, RemedyKind
+from zktui.maintenance.model.plan import (
+    CONTROL_PLANE_WAIT_CODE,
+    DrainAction,
+    Finding,
+    FindingLevel,
+    NodePlan,
+    Plan,
+    RemedyKind,
+)
 from zktui.maintenance.model.unknown_servers import find_server_evidence
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import classify_pods

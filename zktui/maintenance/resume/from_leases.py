@@ -23,6 +23,7 @@ from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.exec_steps import describe_result
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
 from zktui.maintenance.model.run import (
     LEASE_NAME,
@@ -31,7 +32,6 @@ from zktui.maintenance.model.run import (
     STATE_ANNOTATION,
     JournalEvent,
     NodeRun,
-    Options,
     RunStatus,
     UnfinishedRun,
 )

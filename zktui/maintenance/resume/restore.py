@@ -14,19 +14,9 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.node_work import ExecResult
-from zktui.maintenance.model.run import (
-    HoldKind,
-    JournalEvent,
-    NodePlan,
-    NodeRun,
-    NodeStep,
-    Options,
-    Plan,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.options import HoldKind, Options
+from zktui.maintenance.model.plan import NodePlan, Plan
+from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.resume.restore_work import describe_next_work, restore_work
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.journal import EvictionStatus

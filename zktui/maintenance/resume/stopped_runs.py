@@ -8,7 +8,8 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Lease, Node
-from zktui.maintenance.model.run import STATE_ANNOTATION, Finding, FindingLevel, NodeRun, NodeStep, Plan, RunStatus
+from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
+from zktui.maintenance.model.run import STATE_ANNOTATION, NodeRun, NodeStep, RunStatus
 from zktui.maintenance.resume.restore import is_cordoned_by_run, list_remaining_nodes
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 from zktui.maintenance.state.run_history import find_finished_since, list_maintained_nodes

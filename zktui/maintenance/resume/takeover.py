@@ -21,19 +21,9 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     RunStillHeldError,
 )
-from zktui.maintenance.model.options import OptionChanges, Until
-from zktui.maintenance.model.run import (
-    LEASE_NAME,
-    RUN_ANNOTATION,
-    Finding,
-    FindingLevel,
-    NodeRun,
-    NodeStep,
-    Options,
-    Plan,
-    RunStatus,
-    UnfinishedRun,
-)
+from zktui.maintenance.model.options import OptionChanges, Options, Until
+from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.work_checks import CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, add_work_findings

@@ -17,7 +17,7 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogRange, LogSource, PodExecutor
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Finding, FindingLevel, RemedyKind
+from zktui.maintenance.model.plan import Finding, FindingLevel, RemedyKind
 from zktui.maintenance.snapshot.keystore import CertificateExpiry, KeyStoreReader, KeyStoreReadError
 from zktui.util.text import format_age, group_names
 

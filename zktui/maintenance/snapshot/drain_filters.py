@@ -16,7 +16,8 @@ from zktui.core.kube.overrides import NO_OVERRIDE
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.grace_period import refuse_zero_grace
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, PodDrainVerdict, RemedyKind
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
 from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, OwnerKey
 from zktui.util.text import format_duration

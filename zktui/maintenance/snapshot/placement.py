@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from zktui.core.kube.objects import Node, Pod
-from zktui.maintenance.model.run import Placement
+from zktui.maintenance.model.plan import Placement
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.node_filters import (
     capacity_reason,

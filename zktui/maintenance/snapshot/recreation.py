@@ -15,7 +15,7 @@ from zktui.core.kube.managers import STRIMZI_ROLL_ANNOTATION
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.owners import BARE_POD_KIND
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.plan import (
     Action,
     ActionKind,
     Finding,

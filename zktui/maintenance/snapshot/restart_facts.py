@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from zktui.core.interfaces import Clock, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberStorage, ServerMode
-from zktui.maintenance.model.run import Finding
+from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.snapshot.certificates import check_certificates
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
 

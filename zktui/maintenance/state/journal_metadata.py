@@ -13,8 +13,17 @@ from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string, get_strings
 from zktui.maintenance.model.client_impact import ClientImpact
-from zktui.maintenance.model.options import ELECTIONS_CODE, OPTION_SPECS_BY_FIELD, ExecCommand, HoldKind, Until
-from zktui.maintenance.model.run import Finding, Hold, JournalEvent, JsonValue, Options, Plan
+from zktui.maintenance.model.options import (
+    ELECTIONS_CODE,
+    OPTION_SPECS_BY_FIELD,
+    ExecCommand,
+    Hold,
+    HoldKind,
+    Options,
+    Until,
+)
+from zktui.maintenance.model.plan import Finding, Plan
+from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.run_state import MachineState
 

@@ -14,7 +14,8 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
 from zktui.maintenance.model.options import Options, Until
-from zktui.maintenance.model.run import GateName, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.plan import GateName
+from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 
 EXEC_INTENT = "exec"
 """The verb with which the record announces that the command is about to start."""

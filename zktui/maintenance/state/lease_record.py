@@ -18,20 +18,15 @@ from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.node_work import ExecResult, NodeHealth, NodeWork
-from zktui.maintenance.model.options import ExecCommand, NodeCheck
+from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
+from zktui.maintenance.model.plan import DrainAction, GateName, PodDrainVerdict
 from zktui.maintenance.model.run import (
     PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
     STATE_ANNOTATION,
-    DrainAction,
-    GateName,
-    Hold,
-    HoldKind,
     NodeRun,
     NodeStep,
-    Options,
-    PodDrainVerdict,
     PodRun,
     PodStep,
     RunStatus,

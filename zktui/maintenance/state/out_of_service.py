@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.model.run import Action, ActionKind, Finding, FindingLevel
+from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel
 from zktui.maintenance.state.effects import TaintNode
 from zktui.maintenance.state.lease import parse_holder
 

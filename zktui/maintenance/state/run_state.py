@@ -15,19 +15,8 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
-from zktui.maintenance.model.run import (
-    Action,
-    GateName,
-    JournalEvent,
-    JsonValue,
-    NodeRun,
-    NodeStep,
-    PlannedMember,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.plan import Action, GateName, PlannedMember
+from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from zktui.maintenance.model.run import Gate, GateStatus, JournalEvent
+from zktui.maintenance.model.plan import Gate, GateStatus
+from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
 from zktui.operations.summary import WAITING, Obstacle, ObstacleCode, OperationPreview, OperationResult, to_sentence

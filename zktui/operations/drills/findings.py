@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine.monitor import MemberMonitor
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts
-from zktui.maintenance.model.run import Finding
+from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
 from zktui.operations.drills.model import DrillClients
 

@@ -24,7 +24,8 @@ from zktui.maintenance.gates.no_rollout import check_node_ready
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import describe_update_in_progress
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE

@@ -12,7 +12,8 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Finding, Gate, GateStatus, JournalEvent
+from zktui.maintenance.model.plan import Finding, Gate, GateStatus
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.lease import LeaseObservations
 
 DrillEventCallback = Callable[[JournalEvent], None]

@@ -18,7 +18,8 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Gate, JournalEvent
+from zktui.maintenance.model.plan import Gate
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.maintenance.state.lease import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock

@@ -21,7 +21,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.data_loss import describe_dirs, find_volatile_data
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update, describe_paused_update
-from zktui.maintenance.model.run import GateName, GateStatus
+from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason

@@ -183,7 +183,7 @@ def _build_failure(document: Document, reply: Reply[Document]) -> ApplyResult:
                 warnings=reply.warnings,
             )
         case Success():
-            raise AssertionError("a successful reply has no failure reason")
+            raise AssertionError("a successful reply is not a failure")
         case _:
             return ApplyResult(title, document, ApplyStatus.UNKNOWN, error=reply.error)
 

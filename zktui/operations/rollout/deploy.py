@@ -13,7 +13,7 @@ from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Finding
+from zktui.maintenance.model.plan import Finding
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply_object, describe_warnings, preview
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, describe_warnings
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.documents import (

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from zktui.core.zookeeper.types import parse_ordinal
 from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.restart_facts import InspectionClients, read_restart_facts
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.core import command_hints
 from zktui.core.kube.managers import STRIMZI_ROLL_ANNOTATION, Manager, Tool, find_manager
 from zktui.core.kube.unstructured import Document, dump_json, get_text
-from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.util.text import format_rfc3339
 
 MANAGED_CODE = "managed"

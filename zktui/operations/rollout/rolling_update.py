@@ -36,7 +36,9 @@ from zktui.maintenance.gates.evaluate import MovedMember
 from zktui.maintenance.gates.restart_checks import check_restarts, require_acknowledged
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, Options, PodStep
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock

@@ -11,7 +11,7 @@ from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Finding
+from zktui.maintenance.model.plan import Finding
 from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import describe_order, list_outdated
 from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, get_partition, is_held

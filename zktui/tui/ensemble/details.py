@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator
-from typing import ClassVar
+from collections.abc import AsyncGenerator, Iterator
+from contextlib import aclosing
+from typing import ClassVar, cast
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -14,7 +15,7 @@ from textual.screen import Screen
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView
 from zktui.core.crowding import SPREAD_ACTION
-from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.interfaces import ApiResource, DynamicClient, LogBatch, LogRange, LogSource, Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
@@ -22,7 +23,6 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
-from zktui.tui.ensemble.previous_log import TAIL_LINES, read_previous_log
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
@@ -32,6 +32,7 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
+from zktui.util.redact import redact_secrets
 
 NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)
 RESOURCE_BY_TYPE = {
@@ -43,6 +44,9 @@ MAX_OWNER_DEPTH = 4
 """The number of owner references that are followed upward from a pod."""
 EVENTS_RESOURCE = ApiResource("/api/v1", "events")
 NODE_EVENTS_NAMESPACE = "default"
+TAIL_LINES = 500
+MAX_LINE_LENGTH = 2000
+READ_TIMEOUT = 15.0
 
 
 class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
@@ -279,3 +283,25 @@ def _iter_crowding_rows(view: ClusterView, node: str) -> Iterator[PageRow]:
     for crowded in (other for ensemble in view.ensembles for other in ensemble.crowded_nodes if other.node == node):
         yield build_row([Span("▲ ", Tone.WAITING)], f"{crowded.describe()}. To {SPREAD_ACTION}:")
         yield build_row("  ", crowded.format_command(command_hints.get_connection_flags()))
+
+
+async def read_previous_log(logs: LogSource, pod: Pod, container: str) -> list[PageRow]:
+    """Return the end of the log as rows, followed by the reason if it is empty or incomplete."""
+    rows: list[PageRow] = []
+    error = ""
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=TAIL_LINES, previous=True)))
+    try:
+        async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
+            async for batch in stream:
+                rows += [_build_log_row(line.text) for line in batch.lines if not line.marker]
+                error = "" if batch.complete else batch.end_reason
+    except TimeoutError:
+        error = f"no response within {READ_TIMEOUT:g}s"
+    if error:
+        return [*rows, build_row(Span(f"Cannot read the previous log: {error}", Tone.WAITING))]
+    return rows or [build_row(Span("The previous container logged nothing.", Tone.DIM))]
+
+
+def _build_log_row(line: str) -> PageRow:
+    text = redact_secrets(line).expandtabs(4)
+    return build_row(text if len(text) <= MAX_LINE_LENGTH else f"{text[:MAX_LINE_LENGTH]}…")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.maintenance.model.run import FindingLevel, Plan
+from zktui.maintenance.model.plan import FindingLevel, Plan
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.planner.document.findings import PlanFinding, get_remedy
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict, count_problems, describe_cost

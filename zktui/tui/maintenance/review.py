@@ -17,7 +17,8 @@ from textual.containers import Vertical
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Action, FindingLevel, Options, Plan
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Action, FindingLevel, Plan
 from zktui.maintenance.planner.document.details import build_details
 from zktui.maintenance.planner.document.findings import (
     ACKNOWLEDGE_KEY,

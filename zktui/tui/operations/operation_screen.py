@@ -11,7 +11,7 @@ from textual.screen import Screen
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.run import Finding
+from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
 from zktui.session import Session
@@ -74,7 +74,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
             runner.active_run if operation is None or runner.active_run is not None else None
         )
         shown = self._run.operation if self._run is not None else operation
-        assert shown is not None, "the operation must have a preview or a result"
+        assert shown is not None, "the screen needs an operation or a run in progress"
         self._operation = shown
         self._first_seen = FirstSeenTracker()
         self._preview: OperationPreview | None = None

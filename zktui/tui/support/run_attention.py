@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator
 
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice
-from zktui.maintenance.model.options import Options, Until
-from zktui.maintenance.model.run import HoldKind, Run, RunStatus
+from zktui.maintenance.model.options import HoldKind, Options, Until
+from zktui.maintenance.model.run import Run, RunStatus
 
 
 def describe_work(work: NodeWork, options: Options) -> str:

@@ -15,7 +15,8 @@ from zktui.core import command_hints
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.engine.outcome import build_outcome
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, NodeRun, PodDrainVerdict, Run
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict
+from zktui.maintenance.model.run import NodeRun, Run
 from zktui.maintenance.state.run_state import MachineState
 
 

@@ -9,31 +9,16 @@ import pytest
 
 from zktui.cli.arguments import parse_duration
 from zktui.cli.commands.maintain import build_request
-from zktui.cli.handlers.maintain import get_plan_exit_code
+from zktui.cli.handlers.maintain import format_plan, get_plan_exit_code
 from zktui.cli.handlers.output import TextColumn, format_table
-from zktui.cli.handlers.plan_format import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.run_follower import format_event, get_exit_code
 from zktui.cli.main import main
 from zktui.cli.parser import build_parser, normalize_bool_flags
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.model.run import (
-    Finding,
-    FindingLevel,
-    Gate,
-    GateName,
-    GateStatus,
-    JournalEvent,
-    NodePlan,
-    NodeRun,
-    NodeStep,
-    Options,
-    Plan,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, NodePlan, Plan
+from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
 from zktui.util.text import format_age, format_count, sanitize
 

@@ -14,20 +14,10 @@ from tests.unit.maintenance.plan_helpers import (
     make_named_world,
     make_world,
 )
-from zktui.cli.handlers.maintain import get_plan_exit_code
-from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.maintain import format_plan, get_plan_exit_code
 from zktui.cli.handlers.plan_json import plan_to_json
-from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Until
-from zktui.maintenance.model.run import (
-    DrainAction,
-    Finding,
-    FindingLevel,
-    GateName,
-    Options,
-    Placement,
-    PlanStep,
-    PlanStepKind,
-)
+from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, GateName, Placement, PlanStep, PlanStepKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import MAX_REASONS
 from zktui.maintenance.planner.document.findings import get_remedy

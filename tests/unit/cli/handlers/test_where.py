@@ -21,9 +21,9 @@ from zktui.cli.main import main
 from zktui.cli.parser import build_parser
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.options import NO_HOLD, OptionChanges
+from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, OptionChanges, Options
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import Hold, HoldKind, NodeRun, NodeStep, Options, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.util.errors import BlockedError, NotPermittedError, UsageError
 

@@ -18,7 +18,8 @@ from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Node, OwnerReference, Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
-from zktui.maintenance.model.run import Hold, HoldKind, Options, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.service import MaintenanceService
 
 ENSEMBLE = make_ensemble()

@@ -11,7 +11,8 @@ from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.command_hints import ConnectionFlags
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import RemediationRejectedError
-from zktui.maintenance.model.run import NodeStep, Options, Run
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.run import NodeStep, Run
 from zktui.maintenance.state.next_steps import list_next_steps
 
 

@@ -30,8 +30,8 @@ from zktui.core.kube.objects import Taint
 from zktui.maintenance.engine.check_waits import VOLUMES_TIMEOUT
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.options import NO_HOLD, NodeCheck
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.report.node_work import collect_evidence
 
 SPARES = ("node-4", "node-5")

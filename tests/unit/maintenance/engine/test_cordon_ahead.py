@@ -24,7 +24,8 @@ from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 from zktui.maintenance.state.effects import Change, CordonNode
 from zktui.maintenance.state.next_steps import format_uncordon_commands
 from zktui.maintenance.state.node_annotations import (

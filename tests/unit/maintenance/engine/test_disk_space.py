@@ -9,7 +9,8 @@ from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.zookeeper.types import MemberStorage
-from zktui.maintenance.model.run import CommandKind, FindingLevel, GateName, RunCommand, RunStatus
+from zktui.maintenance.model.plan import FindingLevel, GateName
+from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
 
 SHORT, ENOUGH = make_storage(73), make_storage(74)
 UNWRITABLE = replace(ENOUGH, unwritable=("/data/version-2",))

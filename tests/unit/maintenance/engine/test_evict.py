@@ -21,7 +21,8 @@ from tests.unit.maintenance.schedules.runner import HOLDER, read_snapshot
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, EvictPod

@@ -24,7 +24,8 @@ from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import evict
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, NodeStep, PodStep
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope

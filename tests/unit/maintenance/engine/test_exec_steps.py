@@ -23,8 +23,9 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.maintenance.engine.exec_steps import MAX_REPEATED_DRAINS
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
+from zktui.maintenance.model.options import Hold
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, Hold, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 
 
 def record_pods_at_start(harness):

@@ -13,7 +13,8 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 
 OPTIONS = replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 20.0))
 

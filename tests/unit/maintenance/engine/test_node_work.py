@@ -26,17 +26,9 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.node_work import WaitKind, WorkChoice, WorkOutcome
-from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import (
-    RUN_ANNOTATION,
-    CommandKind,
-    GateName,
-    Hold,
-    HoldKind,
-    NodeStep,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck
+from zktui.maintenance.model.plan import GateName
+from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.journal import to_json
 
 ALL_NODES = ("node-1", "node-2", "node-3", "node-4")

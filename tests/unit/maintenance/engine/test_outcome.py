@@ -17,8 +17,9 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import format_ending, get_exit_code
+from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION

@@ -16,8 +16,8 @@ from tests.unit.maintenance.engine.work_helpers import (
     wait_for_command,
 )
 from zktui.core.interfaces import Rejection
-from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, RunCommand, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind, Until
+from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
 
 SCALE_DOWN, DISRUPT = "cluster-autoscaler.kubernetes.io/scale-down-disabled", "karpenter.sh/do-not-disrupt"
 OWN = {DISRUPT: "true"}

@@ -16,7 +16,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import Hold, HoldKind, JournalEvent, Options, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.run import JournalEvent, RunStatus
 
 OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
 

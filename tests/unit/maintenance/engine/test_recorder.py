@@ -21,7 +21,8 @@ from zktui.core.interfaces import EventSpec, ProbeGap, ProbeSession, ProbeSummar
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import CommandKind, Hold, RunCommand, RunStatus
+from zktui.maintenance.model.options import Hold
+from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
 from zktui.maintenance.report.archive import find_runs, list_runs
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown

@@ -12,7 +12,7 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, PodKey, Taint, VolumeClaim
 from zktui.maintenance.engine.remediate import interpret_reply
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import GateName
+from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.state.effects import CreateBudget, DeletePod, Remediation, TaintNode
 
 

@@ -24,7 +24,8 @@ from zktui.maintenance.engine import cordon_ahead, lease_renewal, node_steps, pa
 from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
-from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.plan import Action, ActionKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import (
     CommandInput,
     CreateLease,

@@ -17,7 +17,8 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import LogBatch, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import register_session
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown

@@ -22,18 +22,9 @@ from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply,
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.maintenance.model.errors import PlanBlockedError, ReadOnlyError, RunInProgressError
-from zktui.maintenance.model.run import (
-    ActionKind,
-    CommandKind,
-    GateName,
-    GateStatus,
-    Hold,
-    HoldKind,
-    NodeStep,
-    PodStep,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.plan import ActionKind, GateName, GateStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.collect import discover_ensembles, read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import read_journal

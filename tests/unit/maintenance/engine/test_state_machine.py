@@ -19,18 +19,9 @@ from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import (
-    CommandKind,
-    GateName,
-    Hold,
-    HoldKind,
-    JournalEvent,
-    NodeStep,
-    Options,
-    PodStep,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import GateName
+from zktui.maintenance.model.run import CommandKind, JournalEvent, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.snapshot.cluster_snapshot import Observation

@@ -17,18 +17,9 @@ from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.run import (
-    POWERED_OFF_CONFIRMATION,
-    RUN_ANNOTATION,
-    STATE_ANNOTATION,
-    CommandKind,
-    Hold,
-    HoldKind,
-    NodeStep,
-    Options,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION
+from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 
 HOLD_SECONDS = 14.0

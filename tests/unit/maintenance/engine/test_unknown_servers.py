@@ -20,16 +20,8 @@ from tests.unit.maintenance.sim.fakes import Harness
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.kube.overrides import parse_override_annotations
-from zktui.maintenance.model.run import (
-    CommandKind,
-    FindingLevel,
-    GateName,
-    GateStatus,
-    PodStep,
-    Run,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.plan import FindingLevel, GateName, GateStatus
+from zktui.maintenance.model.run import CommandKind, PodStep, Run, RunCommand, RunStatus
 
 PODSET_OWNER = OwnerReference("StrimziPodSet", "my-zk", "podset-1", "core.strimzi.io/v1beta2")
 FORCE_OPTIONS = replace(FAST_OPTIONS, force=True)

@@ -19,7 +19,8 @@ from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid
 from zktui.maintenance.gates.data_loss import is_loss_accepted
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import FindingLevel, GateName, PodStep
+from zktui.maintenance.model.plan import FindingLevel, GateName
+from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
 DATA_LOSS_CODE = "data-loss:default/zk-0"

@@ -15,7 +15,9 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import Container, Lease, PodSpec, StatefulSet, Taint
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
-from zktui.maintenance.model.run import ActionKind, Gate, GateName, GateStatus, Options, PodStep, RemedyKind
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import ActionKind, Gate, GateName, GateStatus, RemedyKind
+from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 

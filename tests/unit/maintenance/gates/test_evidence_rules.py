@@ -28,7 +28,8 @@ from zktui.core.zookeeper.types import DataDirs, ServerMode, Zxid
 from zktui.maintenance.gates import data_loss, foreign_disruptions, rejoin, restart_checks, rollout_in_progress
 from zktui.maintenance.gates.disk_space import check_disk_space
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
-from zktui.maintenance.model.run import Finding, FindingLevel, NodeStep, RunStatus
+from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.model.run import NodeStep, RunStatus
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.state.run_state import StablePeriod
 

@@ -35,7 +35,8 @@ from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, PodStep, RemedyKind
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus, RemedyKind
+from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
 
 ANOTHER_HOLDER = "bob@desk/1 (run-2)"

@@ -18,7 +18,7 @@ from tests.unit.maintenance.cases import (
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import OwnerReference, PodSpec
 from zktui.maintenance.gates.remediations import RemediationRejectedError, describe_proposed_limit, plan_remediation
-from zktui.maintenance.model.run import Action, ActionKind
+from zktui.maintenance.model.plan import Action, ActionKind
 from zktui.maintenance.state.out_of_service import OUT_OF_SERVICE_TAINT
 
 

@@ -33,7 +33,8 @@ from zktui.maintenance.gates.remediations import (
     plan_remediation,
 )
 from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.run import Action, ActionKind, CommandKind, FindingLevel, GateName, NodeStep, RunStatus
+from zktui.maintenance.model.plan import Action, ActionKind, FindingLevel, GateName
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope

@@ -14,7 +14,7 @@ from tests.unit.maintenance.sim.cluster import NAMESPACE
 from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Lease, Pod
 from zktui.maintenance.gates.rollout_in_progress import check_update
-from zktui.maintenance.model.run import ActionKind, FindingLevel, GateName
+from zktui.maintenance.model.plan import ActionKind, FindingLevel, GateName
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.state.lease import OperationKind, format_holder
 

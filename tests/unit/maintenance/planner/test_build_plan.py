@@ -23,7 +23,8 @@ from tests.unit.maintenance.sim.cluster import ANTI_AFFINITY, EPOCH, NAMESPACE, 
 from zktui.core.kube.labels import Requirement, Selector, parse_selector
 from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReference, PodSpec
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
-from zktui.maintenance.model.run import DrainAction, FindingLevel, GateName, Hold, HoldKind, Options, PlanStepKind
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import DrainAction, FindingLevel, GateName, PlanStepKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey
 
 

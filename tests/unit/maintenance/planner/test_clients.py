@@ -17,12 +17,12 @@ from tests.unit.maintenance.plan_helpers import (
     make_world,
 )
 from tests.unit.maintenance.report.test_report import make_event
-from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.maintain import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberSessions
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
-from zktui.maintenance.model.run import FindingLevel, Plan
+from zktui.maintenance.model.plan import FindingLevel, Plan
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report

@@ -12,7 +12,9 @@ from tests.unit.maintenance.sim.fakes import Harness
 from zktui.cli.handlers.maintain import get_plan_exit_code
 from zktui.core.kube.objects import Lease, Taint
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import FindingLevel, GateName, Hold, HoldKind, Options, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import FindingLevel, GateName
+from zktui.maintenance.model.run import RunStatus
 
 KURED_TAINT = Taint("weave.works/kured-node-reboot", "PreferNoSchedule")
 AUTOSCALER_TAINT = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")

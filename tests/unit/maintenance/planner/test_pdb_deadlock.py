@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
-from zktui.maintenance.model.run import FindingLevel
+from zktui.maintenance.model.plan import FindingLevel
 
 DEADLOCK_CODE = "pdb-deadlock:default/broker"
 LABELS = {"app": "broker"}

@@ -21,7 +21,7 @@ from tests.unit.maintenance.plan_helpers import (
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, POD_SPEC, SimWorld
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberSessions, Server, ServerMode
-from zktui.maintenance.model.run import ActionKind, FindingLevel, GateName
+from zktui.maintenance.model.plan import ActionKind, FindingLevel, GateName
 from zktui.maintenance.planner.node_order import count_elections, order_nodes
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 

@@ -9,7 +9,7 @@ from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces import NoResponse
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.maintenance.model.run import FindingLevel
+from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.scope import SnapshotScope
 

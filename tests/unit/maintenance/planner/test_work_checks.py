@@ -12,14 +12,15 @@ from tests.unit.maintenance.engine.work_helpers import (
     resume_by_id,
     wait_for_command,
 )
-from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.maintain import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import NodeInfo, Taint
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.options import NO_HOLD, ExecCommand, NodeCheck, Until
-from zktui.maintenance.model.run import CommandKind, FindingLevel, Hold, RunCommand
+from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, NodeCheck, Until
+from zktui.maintenance.model.plan import FindingLevel
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.planner.work_checks import check_default_cluster
 
 

@@ -18,16 +18,8 @@ from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.eviction_result import classify_reply
-from zktui.maintenance.model.run import (
-    CommandKind,
-    Hold,
-    HoldKind,
-    JournalEvent,
-    JsonValue,
-    NodeStep,
-    Options,
-    RunCommand,
-)
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.run import CommandKind, JournalEvent, JsonValue, NodeStep, RunCommand
 from zktui.maintenance.report.archive import PastRun
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown

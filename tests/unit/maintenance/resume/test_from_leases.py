@@ -22,15 +22,12 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     RunStillHeldError,
 )
-from zktui.maintenance.model.options import NO_HOLD, OptionChanges
+from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, OptionChanges, Options
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     STATE_ANNOTATION,
     CommandKind,
-    Hold,
-    HoldKind,
     NodeStep,
-    Options,
     RunCommand,
     RunStatus,
     UnfinishedRun,

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from tests.unit.maintenance.schedules.runner import FaultProfile
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, make_kill_schedule, run_schedule
-from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.run import STATE_ANNOTATION, NodeStep, PodStep, RunStatus
 from zktui.maintenance.resume.restore import IN_DOUBT_TIMEOUT
 from zktui.maintenance.state.effects import CordonNode, EvictPod
 from zktui.maintenance.state.lease_record import decode_record

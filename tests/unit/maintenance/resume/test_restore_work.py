@@ -22,8 +22,8 @@ from tests.unit.maintenance.sim.commands import FakeLauncher
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.options import ExecCommand, OptionChanges, Until
-from zktui.maintenance.model.run import CommandKind, Hold, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.options import ExecCommand, Hold, OptionChanges, Until
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 
 
 async def find_free_run(harness):

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any
 from tests.unit.maintenance.schedules.faults import COMMAND_KINDS
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
-from zktui.maintenance.model.run import GateName, GateStatus, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.plan import GateName, GateStatus
+from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.effects import (
     CommandInput,
     CordonNode,

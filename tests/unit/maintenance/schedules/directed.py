@@ -13,7 +13,9 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.maintenance.engine.state_machine import step
-from zktui.maintenance.model.run import CommandKind, GateName, NodeStep, Options, PodStep
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import GateName
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep
 from zktui.maintenance.state.effects import EvictPod, Input, SnapshotInput
 
 

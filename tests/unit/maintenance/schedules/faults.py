@@ -10,7 +10,8 @@ from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.controllers import SimNode
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.kube.objects import Taint
-from zktui.maintenance.model.run import Action, ActionKind, CommandKind, GateName, NodeStep, RunStatus
+from zktui.maintenance.model.plan import Action, ActionKind, GateName
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule

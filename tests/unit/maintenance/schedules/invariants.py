@@ -15,16 +15,9 @@ from tests.unit.maintenance.sim.controllers import SimNode, parse_uid_serial
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
-from zktui.maintenance.model.run import (
-    RUN_ANNOTATION,
-    STATE_ANNOTATION,
-    CommandKind,
-    GateName,
-    HoldKind,
-    NodeStep,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.options import HoldKind
+from zktui.maintenance.model.plan import GateName
+from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import (
     AppendEvent,
     Change,

@@ -26,7 +26,9 @@ from tests.unit.maintenance.sim.unknown_servers import (
     maybe_add_unknown_servers,
 )
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, Plan
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import CommandKind, NodeStep
 from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.scope import SnapshotScope

@@ -15,7 +15,8 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Suc
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.state_machine import create_state, step
-from zktui.maintenance.model.run import Action, ActionKind, CommandKind, GateName, JournalEvent, Plan, RunCommand
+from zktui.maintenance.model.plan import Action, ActionKind, GateName, Plan
+from zktui.maintenance.model.run import CommandKind, JournalEvent, RunCommand
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     AppendEvent,

@@ -28,7 +28,8 @@ from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import commands, cordon_ahead, lease_renewal, node_steps, observe, outcome, state_machine
 from zktui.maintenance.gates import evaluate
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, RunStatus
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.snapshot import cluster_snapshot
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 

@@ -9,7 +9,7 @@ from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.controllers import parse_uid_serial
 from tests.unit.maintenance.sim.servers import SimPod
 from tests.unit.maintenance.sim.unknown_servers import UnknownServerGroup
-from zktui.maintenance.model.run import Plan
+from zktui.maintenance.model.plan import Plan
 
 MIN_READY_SECONDS = 10.0
 """How long an unreachable server must have been Ready, according to docs/maintenance.md."""

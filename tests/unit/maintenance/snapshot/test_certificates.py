@@ -21,7 +21,8 @@ from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogLine
 from zktui.maintenance.model.errors import PlanBlockedError, RunStartError
-from zktui.maintenance.model.run import Finding, FindingLevel, Options
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot import certificates
 from zktui.maintenance.snapshot.certificates import (

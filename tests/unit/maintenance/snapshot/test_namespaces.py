@@ -13,7 +13,7 @@ from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
 from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
-from zktui.maintenance.model.run import Options
+from zktui.maintenance.model.options import Options
 from zktui.maintenance.planner.preflight import check_ensemble
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation

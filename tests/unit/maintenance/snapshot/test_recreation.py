@@ -13,7 +13,7 @@ from zktui.core.discovery.owner_groups import group_pods_by_owner
 from zktui.core.kube.objects import OwnerReference, Pod
 from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.maintenance.gates.remediations import describe_proposed_limit
-from zktui.maintenance.model.run import GateStatus
+from zktui.maintenance.model.plan import GateStatus
 from zktui.maintenance.snapshot.recreation import (
     build_replacement_tracker,
     check_recreation,

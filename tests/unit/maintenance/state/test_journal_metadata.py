@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.parser import build_parser
-from zktui.maintenance.model.run import Hold, HoldKind, Options
+from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 
 

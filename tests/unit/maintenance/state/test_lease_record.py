@@ -13,23 +13,9 @@ from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, r
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
-from zktui.maintenance.model.run import (
-    DrainAction,
-    GateName,
-    Hold,
-    HoldKind,
-    NodePlan,
-    NodeRun,
-    NodeStep,
-    Options,
-    Plan,
-    PodDrainVerdict,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options, Until
+from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, Plan, PodDrainVerdict
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.state.lease_record import (
     MAX_RECORD_BYTES,
     LeaseRecordError,

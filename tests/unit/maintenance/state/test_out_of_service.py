@@ -26,7 +26,8 @@ from zktui.maintenance.gates.remediations import (
     build_out_of_service_action,
     plan_remediation,
 )
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
+from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.out_of_service import (
     OUT_OF_SERVICE_ANNOTATION,

@@ -14,7 +14,7 @@ from tests.unit.operations.drills.fakes import DrillHarness, run_process_drill
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import DataDirs, Ensemble, MemberReport, ServerMode
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.run import Finding, FindingLevel, GateName
+from zktui.maintenance.model.plan import Finding, FindingLevel, GateName
 from zktui.maintenance.snapshot import restart_facts
 
 

@@ -12,7 +12,7 @@ from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulat
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.maintenance.model.run import GateName
+from zktui.maintenance.model.plan import GateName
 from zktui.operations.rollout.member_order import plan_order
 from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, build_release_patch
 from zktui.operations.rollout.preconditions import find_obstacles

@@ -18,7 +18,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import MemberStorage
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.run import Finding, FindingLevel, GateName
+from zktui.maintenance.model.plan import Finding, FindingLevel, GateName
 from zktui.maintenance.snapshot import restart_facts
 from zktui.operations.rollout.documents import build_rollout_result, build_update_preview
 from zktui.operations.rollout.findings import review_replacements

@@ -13,7 +13,8 @@ import logging
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Iterable
 from typing import Any, TypeVar, cast
 
 from kazoo.client import KazooClient
@@ -33,7 +34,7 @@ from kazoo.protocol.states import KazooState, KeeperState
 from kazoo.retry import KazooRetry
 
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
-from zktui.clients.zookeeper.protocol.request_log import start_record
+from zktui.clients.zookeeper.protocol.batching import Batch, ErrorCode
 from zktui.clients.zookeeper.protocol.types import (
     MAX_DIAL_SECONDS,
     KazooClientProtocol,
@@ -47,6 +48,7 @@ from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.znodes import WatchEventType, WatchListener
 from zktui.core.kube.objects import PodKey
 from zktui.util import debug_log
+from zktui.util.debug_log import TimedRecord, zookeeper_log
 from zktui.util.text import format_duration
 
 _log = logging.getLogger("kazoo")
@@ -185,7 +187,7 @@ class _ExtendedClient(KazooClient):
     def _call(self, request: object, async_object: Any) -> Any:
         """Queue a request and log it. Every method of kazoo sends its request through here."""
         if debug_log.is_enabled():
-            async_object.rawlink(start_record(request, cast("Any", self).handler.member_name))
+            async_object.rawlink(_start_debug_record(request, cast("Any", self).handler.member_name))
         return cast("Any", super())._call(request, async_object)
 
     def request(self, record: object) -> object:
@@ -253,3 +255,23 @@ def create_client(
 
 def is_expired(client: KazooClientProtocol) -> bool:
     return client.client_state == KeeperState.EXPIRED_SESSION
+
+
+def _start_debug_record(request: object, member: str) -> Callable[[Any], None]:
+    """Start timing a request, without its paths, data or credentials. Return the callback for kazoo's result."""
+    parts = request.records if isinstance(request, Batch) else (request,)
+    operations = _count_names(type(part).__name__.removesuffix("Request") for part in parts)
+    record = TimedRecord(zookeeper_log, f"{operations} {member}")
+
+    def finish(result: Any) -> None:
+        value: object = result.value
+        if isinstance(value, list):
+            items = cast("list[object]", value)
+            record.outcome = _count_names(f"error {item}" for item in items if isinstance(item, ErrorCode)) or "ok"
+        record.finish(result.exception)
+
+    return finish
+
+
+def _count_names(names: Iterable[str]) -> str:
+    return ",".join(name if count == 1 else f"{name}*{count}" for name, count in Counter(names).items())

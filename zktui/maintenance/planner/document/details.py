@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.plan import (
     DrainAction,
     FindingLevel,
     GateStatus,

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.run import DrainAction, FindingLevel, NodePlan, Plan, PlannedMember
+from zktui.maintenance.model.plan import DrainAction, FindingLevel, NodePlan, Plan, PlannedMember
 from zktui.maintenance.planner.document.details import UNKNOWN_CELL, format_missing_budget
 from zktui.util.document import Styled, Table, TableColumn, Text, TextStyle, to_raw_text
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from zktui.core import command_hints
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
-from zktui.maintenance.model.run import FindingLevel, Plan, RemedyKind
+from zktui.maintenance.model.plan import FindingLevel, Plan, RemedyKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import build_details
 from zktui.maintenance.planner.document.findings import (

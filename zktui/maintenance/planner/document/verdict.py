@@ -6,8 +6,7 @@ import enum
 
 from msgspec import Struct
 
-from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE
-from zktui.maintenance.model.run import FindingLevel, Plan
+from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE, FindingLevel, Plan
 from zktui.maintenance.planner.document.findings import group_findings, list_findings
 from zktui.util.text import format_count
 

@@ -11,7 +11,8 @@ from msgspec import Struct
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.run import GateName, GateStatus, Options, Plan
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import GateName, GateStatus, Plan
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 
 DRAIN_OPTIONS = Options(ignore_daemonsets=True)

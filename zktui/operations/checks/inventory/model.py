@@ -12,7 +12,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, MemberStorage
 from zktui.core.zookeeper.write_check import WriteCheckResult
-from zktui.maintenance.model.run import Finding
+from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.inventory.drain_preview import DrainPreview
 from zktui.operations.checks.inventory.member_paths import MemberPaths
 

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.maintenance.model.client_impact import LINGERING_WORST_GAP
-from zktui.maintenance.model.plan import GATE_CLOSED_CODE
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.plan import (
+    GATE_CLOSED_CODE,
     Finding,
     FindingLevel,
     Gate,

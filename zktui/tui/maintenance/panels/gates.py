@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
+from zktui.maintenance.model.run import PodRun, PodStep, RunStatus
 from zktui.tui.maintenance.panels.offers import ACTION_KEYS, REMEDIATE_KEY
 from zktui.tui.maintenance.panels.run_view import RunView
 from zktui.tui.maintenance.panels.safety import find_gated_pod

@@ -9,8 +9,9 @@ from msgspec import Struct
 
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
-from zktui.maintenance.model.options import NodeCheck, Options, Until
-from zktui.maintenance.model.run import DrainAction, HoldKind, NodePlan, NodeRun, NodeStep, PodStep, Run, RunStatus
+from zktui.maintenance.model.options import HoldKind, NodeCheck, Options, Until
+from zktui.maintenance.model.plan import DrainAction, NodePlan
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.safety import is_unverified
 

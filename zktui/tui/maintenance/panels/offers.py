@@ -5,7 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.maintenance.model.node_work import WaitKind, WorkChoice
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeStep, PodStep, Run, RunStatus
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
+from zktui.maintenance.model.run import NodeStep, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.safety import find_gated_pod
 
 ACTION_KEYS = {ActionKind.UNCORDON: "u", ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}

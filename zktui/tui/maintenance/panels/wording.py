@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.maintenance.model.node_work import NodeWork
-from zktui.maintenance.model.run import Action
+from zktui.maintenance.model.plan import Action
 from zktui.util.text import format_duration
 
 WAIT_MARK = "◌"

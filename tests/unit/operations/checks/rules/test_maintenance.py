@@ -21,7 +21,8 @@ from tests.unit.maintenance.plan_helpers import (
 from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.operations.checks.builders import list_names, list_numbers, make_healthy_inventory
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus, Options, Plan, RemedyKind
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, Plan, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.operations.checks.inventory.drain_preview import DRAIN_OPTIONS, DrainPreview, preview_drain
 from zktui.operations.checks.inventory.model import Inventory, Lookup
