@@ -6,7 +6,6 @@ from pathlib import Path
 from tests.golden.compare import assert_golden
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
-from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import StartupState
@@ -16,7 +15,7 @@ from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.options import HoldKind, NodeCheck
 from zktui.maintenance.model.plan import ActionKind, DrainAction, FindingLevel, GateName, GateStatus, PlanStepKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.lease import OperationKind
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.rollout.apply import ApplyStatus

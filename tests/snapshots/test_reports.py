@@ -25,10 +25,19 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import (
+    JournalEvent,
+    JournalKind,
+    NodeRun,
+    NodeStep,
+    PodRun,
+    PodStep,
+    RunStatus,
+    UnfinishedRun,
+)
 from zktui.maintenance.report.blind_spots import BlindSpot
 from zktui.maintenance.report.markdown import to_markdown
-from zktui.maintenance.report.model import EvictionRecord, JournalMessage, NodeTimeline
+from zktui.maintenance.report.model import EvictionRecord, NodeTimeline
 from zktui.maintenance.resume.document import build_discard_confirmation, build_unfinished_document
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.incident import IncidentScreen
@@ -98,9 +107,10 @@ def make_past_run(nodes, run_id):
             ),
         ),
         replies=tuple(
-            JournalMessage(TIMESTAMP + n, "reply", f"Eviction of {MEMBERS[1]} refused (429)") for n in range(12)
+            JournalEvent(0, TIMESTAMP + n, JournalKind.REPLY, f"Eviction of {MEMBERS[1]} refused (429)")
+            for n in range(12)
         ),
-        messages=(JournalMessage(TIMESTAMP + 60, "abort", "Run aborted by ann"),),
+        messages=(JournalEvent(0, TIMESTAMP + 60, JournalKind.ABORT, "Run aborted by ann"),),
         quorums=tuple(replace(q, ensemble=f"default/{ENSEMBLE}", leader=rename[q.leader]) for q in REPORT.quorums),
         elections=tuple(replace(e, leader=MEMBERS[2], previous_leader=MEMBERS[1]) for e in REPORT.elections),
         probe=ProbeSummary(900, 3, 3.7, {}, sessions, gaps),

@@ -312,14 +312,14 @@ async def open_session(
 
         write_checker = SessionWriteChecker(member_client.session_dialer, clock, member_client.limits)
         clients = InventoryClients(
-            connection.cluster,
-            members,
-            members,
-            connection.objects,
-            connection.executor,
-            write_checker,
-            clock,
-            connection.logs,
+            cluster=connection.cluster,
+            members=members,
+            four_letter=members,
+            objects=connection.objects,
+            executor=connection.executor,
+            write_checker=write_checker,
+            clock=clock,
+            logs=connection.logs,
         )
         return CheckService(clients, session.maintenance, read_only=settings.read_only)
 

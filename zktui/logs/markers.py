@@ -7,12 +7,11 @@ lines may be missing, and passes every text and level filter.
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Protocol
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 
 _RUN_PREFIX = "run "
 _LEVELS = {level.value: level for level in (LogLevel.INFO, LogLevel.WARN, LogLevel.ERROR)}
@@ -25,19 +24,6 @@ _STEP_LEVELS = {
 """The level of a step, by the kind of its journal event. All other steps are INFO."""
 
 
-class RunStep(Protocol):
-    """The fields of a journal event that a marker needs."""
-
-    @property
-    def timestamp(self) -> float: ...
-    @property
-    def kind(self) -> JournalKind: ...
-    @property
-    def text(self) -> str: ...
-    @property
-    def pod(self) -> str: ...
-
-
 def make_marker(level: LogLevel, text: str, timestamp: float, pod: str = "", uid: str = "") -> LogLine:
     return LogLine(pod, uid, format_log_stamp(timestamp), f"{level} {text}" if level else text, marker=True)
 
@@ -48,7 +34,7 @@ def split_marker(marker: LogLine) -> tuple[LogLevel, str]:
     return (_LEVELS[word], message) if word in _LEVELS else (LogLevel.NONE, marker.text)
 
 
-def to_step_marker(run_id: str, step: RunStep, members: Collection[str]) -> LogLine:
+def to_step_marker(run_id: str, step: JournalEvent, members: Collection[str]) -> LogLine:
     """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
     level, member = _STEP_LEVELS.get(step.kind, LogLevel.INFO), step.pod if step.pod in members else ""
     return make_marker(level, f"maintenance: {step.text}", step.timestamp, member, _RUN_PREFIX + run_id)

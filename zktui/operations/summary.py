@@ -22,14 +22,9 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_count
+from zktui.util.text import format_count, to_sentence
 
 WAITING = Styled("…", TextStyle.WARNING)
-
-
-def to_sentence(text: str) -> str:
-    """End the text with one period. Its first letter stays as it is, because it may belong to a name."""
-    return f"{text.rstrip('.')}."
 
 
 class ObstacleCode(enum.StrEnum):

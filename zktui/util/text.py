@@ -102,6 +102,11 @@ def format_count(number: int, singular: str, plural: str = "") -> str:
     return f"{number or 'no'} {singular if number == 1 else plural or singular + 's'}"
 
 
+def to_sentence(text: str) -> str:
+    """End the text with one period. Its first letter stays as it is, because it may belong to a name."""
+    return f"{text.rstrip('.')}."
+
+
 def join_names(names: Iterable[str], empty: str = "–", *, conjunction: str = "and") -> str:
     """Join names as in a sentence: `a`, `a and b`, `a, b and c`. Return `empty` if there are none."""
     items = list(names)

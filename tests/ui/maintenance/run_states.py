@@ -47,7 +47,7 @@ from zktui.maintenance.model.run import (
     RunStatus,
     UnfinishedRun,
 )
-from zktui.maintenance.state.journal import MemoryJournal
+from zktui.maintenance.state.journal import Journal
 
 ENSEMBLE_KEY = EnsembleKey("default", "zk", "sts-zk")
 ZK_PODS = [PodKey("default", f"zk-{n}", f"uid-zk-{n}") for n in range(3)]
@@ -63,7 +63,7 @@ class FakeEngine:
         self.run = run
         self.timeline = timeline
         self.members = members
-        self.journal = MemoryJournal()
+        self.journal = Journal()
         self.probe: ProbeSummary | None = None
         self.exec_output = ExecOutput()
         self.commands: list[RunCommand] = []
@@ -582,7 +582,6 @@ def make_unfinished_run(**changes: object) -> UnfinishedRun:
             "kubectl uncordon node-3",
             "kubectl wait --for=condition=Ready pod/zk-2 -n default --timeout=10m",
         ),
-        has_local_journal=True,
     )
     return replace(base, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
@@ -590,12 +589,10 @@ def make_unfinished_run(**changes: object) -> UnfinishedRun:
 UNFINISHED: dict[str, Callable[[], UnfinishedRun]] = {
     "own": make_unfinished_run,
     "held": lambda: make_unfinished_run(
-        holder="bob@bastion/77", renewed=TIMESTAMP - 6, free=False, wait=9.0, has_local_journal=False, confirmation="w"
+        holder="bob@bastion/77", renewed=TIMESTAMP - 6, free=False, wait=9.0, confirmation="w"
     ),
     "renewing": lambda: make_unfinished_run(renewed=TIMESTAMP - 3, free=False, wait=None, confirmation="w"),
-    "expired": lambda: make_unfinished_run(
-        holder="bob@bastion/77", confirmation="20260921-141008-k7", has_local_journal=False
-    ),
+    "expired": lambda: make_unfinished_run(holder="bob@bastion/77", confirmation="20260921-141008-k7"),
     "released": lambda: make_unfinished_run(
         holder="", status=RunStatus.FAILED, members_down=(), message="zk-2 did not rejoin", note=""
     ),

@@ -18,13 +18,12 @@ from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun
 from zktui.maintenance.report.model import (
     STATUS_UNATTENDED,
     BudgetPoint,
     EvictionRecord,
-    JournalMessage,
     NodeTimeline,
     RunReport,
 )
@@ -60,8 +59,8 @@ REPORT = RunReport(
         EvictionRecord("shop", "web-0", "node-3", False, "w0", TIMESTAMP + 3, TIMESTAMP + 4),
         EvictionRecord("default", "zk-1", "node-2", True, "u1", TIMESTAMP + 45, TIMESTAMP + 48),
     ),
-    replies=(JournalMessage(TIMESTAMP + 5, "reply", "evict zk-2: granted [/red]\x1b[2J"),),
-    messages=(JournalMessage(TIMESTAMP + 90, "pause", "the operator pauses the run"),),
+    replies=(JournalEvent(0, TIMESTAMP + 5, JournalKind.REPLY, "evict zk-2: granted [/red]\x1b[2J"),),
+    messages=(JournalEvent(0, TIMESTAMP + 90, JournalKind.PAUSE, "the operator pauses the run"),),
     budget_points=(BudgetPoint(TIMESTAMP, "zk-pdb", 1, 3, 2, 3), BudgetPoint(TIMESTAMP + 6, "zk-pdb", 0, 2, 2, 3)),
     quorums=(
         QuorumPeriod(TIMESTAMP, "default/zk", "quorum", 3, 3, "zk-1", 12, (0.0, 0.1), None, 1),

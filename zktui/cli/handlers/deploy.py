@@ -28,7 +28,6 @@ from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
 from zktui.operations.rollout.manifest import DeploySpec, find_spec_error, format_connection_string
 from zktui.operations.rollout.snapshot import RolloutSnapshot
-from zktui.operations.summary import to_sentence
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -39,7 +38,7 @@ from zktui.util.errors import (
     ConnectionFailedError,
     UsageError,
 )
-from zktui.util.text import format_count, sanitize
+from zktui.util.text import format_count, sanitize, to_sentence
 
 
 class DeployRequest(Struct, frozen=True):

@@ -25,10 +25,10 @@ from zktui.operations.drills.documents import (
 )
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
-from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
+from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
-from zktui.util.text import format_time, join_names, sanitize
+from zktui.util.text import format_time, join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "jsonl"]
 T = TypeVar("T")

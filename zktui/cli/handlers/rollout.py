@@ -41,11 +41,10 @@ from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import RolloutSnapshot, read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy
-from zktui.operations.summary import to_sentence
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, BlockedError
 from zktui.util.terminal import is_stdout_lost
-from zktui.util.text import sanitize
+from zktui.util.text import sanitize, to_sentence
 
 QUESTIONS = {
     UpdateAction.RESTART: "Restart all members of",

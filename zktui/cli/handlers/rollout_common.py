@@ -28,7 +28,7 @@ from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
-from zktui.operations.summary import Obstacle, ObstacleCode, to_sentence
+from zktui.operations.summary import Obstacle, ObstacleCode
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -43,7 +43,7 @@ from zktui.util.errors import (
     UsageError,
     ZktuiError,
 )
-from zktui.util.text import format_time, join_names, sanitize
+from zktui.util.text import format_time, join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "json"]
 T = TypeVar("T")

@@ -10,11 +10,10 @@ from zktui.cli.handlers.console import handle_interrupts, is_interactive
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import prompt_user
 from zktui.core import command_hints
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.plan import ActionKind
-from zktui.maintenance.model.run import CommandKind, JournalEvent, PodStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, JournalEvent, JournalKind, PodStep, Run, RunCommand, RunStatus
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.maintenance.state.next_steps import list_next_steps

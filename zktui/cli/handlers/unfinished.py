@@ -66,15 +66,15 @@ async def read_overview(session: Session) -> UnfinishedOverview:
     run_ids = {run.run_id for run in runs}
     others = (lease for lease in scan.runs if needs_attention(lease) and lease.run_id not in run_ids)
     return UnfinishedOverview(
-        session.context,
-        (*runs, *(to_unfinished_run(lease, observer.get_takeover_status(lease), {}) for lease in others)),
-        scan.journaled_runs,
-        list_unfinished_drills(state_dir, session.context),
-        list_other_cluster_drills(state_dir, session.context),
-        None if scan.nodes is None else tuple(node for node in scan.nodes if node.unschedulable),
-        list_out_of_service(scan.nodes or ()),
+        context=session.context,
+        runs=(*runs, *(to_unfinished_run(lease, observer.get_takeover_status(lease), {}) for lease in others)),
+        journal_runs=scan.journaled_runs,
+        drills=list_unfinished_drills(state_dir, session.context),
+        drills_elsewhere=list_other_cluster_drills(state_dir, session.context),
+        cordoned=None if scan.nodes is None else tuple(node for node in scan.nodes if node.unschedulable),
+        out_of_service=list_out_of_service(scan.nodes or ()),
         # If the ensembles could not be listed, their Leases were not read either.
-        (*((ensembles_failure,) if ensembles_failure is not None else ()), *scan.read_failures),
+        read_failures=(*((ensembles_failure,) if ensembles_failure is not None else ()), *scan.read_failures),
     )
 
 

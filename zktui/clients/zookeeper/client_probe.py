@@ -188,16 +188,16 @@ class _SessionWorker:
     def summarize(self) -> ProbeSession:
         stats, writer, session = self._stats, self._writer, self._session
         return ProbeSession(
-            self._namespace,
-            self.home,
-            session.pod.name if session is not None and session.is_alive else "",
-            stats.operations,
-            stats.failures,
-            stats.get_longest_gap(),
-            stats.expired,
-            writer.acknowledged if writer is not None else 0,
-            writer.lost if writer is not None else 0,
-            writer.rejection_reason if writer is not None else "",
+            namespace=self._namespace,
+            home=self.home,
+            through=session.pod.name if session is not None and session.is_alive else "",
+            operations=stats.operations,
+            failures=stats.failures,
+            longest_gap=stats.get_longest_gap(),
+            expired=stats.expired,
+            writes=writer.acknowledged if writer is not None else 0,
+            lost_writes=writer.lost if writer is not None else 0,
+            refused=writer.rejection_reason if writer is not None else "",
         )
 
     def list_gaps(self) -> tuple[ProbeGap, ...]:
@@ -351,13 +351,13 @@ class _SessionStats:
 
     def _build_gap(self, seconds: float, next_member: str) -> ProbeGap:
         return ProbeGap(
-            self._last_success_timestamp,
-            seconds,
-            self._home,
-            self._last_member,
-            next_member,
-            self._first_error or "slow response",  # reports count the gaps that say "slow"
-            self._namespace,
+            timestamp=self._last_success_timestamp,
+            seconds=seconds,
+            session=self._home,
+            lost_member=self._last_member,
+            next_member=next_member,
+            error=self._first_error or "slow response",  # reports count the gaps that say "slow"
+            namespace=self._namespace,
         )
 
 

@@ -247,17 +247,17 @@ class Store:
         remote_voters, quorum = with_remote or ((), evaluate_quorum(members, config, now))
         pods = self._sources.get(SourceKind.PODS)
         if not members and pods is not None and pods.error and quorum.health is QuorumHealth.NO_QUORUM:
-            problem = QuorumReason(QuorumCause.PODS_UNREAD, detail="cannot list pods")
+            problem = QuorumReason(QuorumCause.PODS_UNREAD, error="cannot list pods")
             quorum = replace(quorum, health=QuorumHealth.UNKNOWN, problem=problem)
         return EnsembleView(
-            ensemble.with_timing(config),
-            members,
-            quorum,
-            find_covering_budgets(budgets, tuple(ordered)),
-            config,
-            failed_update.error if failed_update is not None else "",
-            remote_voters,
-            failed_update is not None and failed_update.pending,
+            ensemble=ensemble.with_timing(config),
+            members=members,
+            quorum=quorum,
+            budgets=find_covering_budgets(budgets, tuple(ordered)),
+            config=config,
+            config_error=failed_update.error if failed_update is not None else "",
+            remote_voters=remote_voters,
+            config_pending=failed_update is not None and failed_update.pending,
         )
 
 

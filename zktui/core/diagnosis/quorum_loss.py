@@ -118,7 +118,9 @@ def advise_on_quorum_loss(
     if is_electing:
         cause += f"; {join_names(survivors)} are electing a leader, or cannot reach each other"
         action += f" If there is no leader in 30s, also {network}"
-    return QuorumAdvice(first.cause, cause, action, _format_command(first, ensemble), names, needed, survivors)
+    return QuorumAdvice(
+        first.cause, cause, action, _format_command(first, ensemble), names, to_restore=needed, survivors=survivors
+    )
 
 
 def _advise_on_silence(silent: Sequence[_DownVoter], ensemble: EnsembleView, down: tuple[str, ...]) -> QuorumAdvice:

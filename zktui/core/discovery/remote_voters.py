@@ -119,7 +119,7 @@ def _adjust_for_unseen(
     ):
         return quorum
     ids = [str(myid) for myid in sorted(unseen)]
-    problem = QuorumReason(QuorumCause.VOTERS_UNSEEN, detail=f"{_format_servers(ids)} {_conjugate_run(ids)}")
+    problem = QuorumReason(QuorumCause.VOTERS_UNSEEN, servers=f"{_format_servers(ids)} {_conjugate_run(ids)}")
     return replace(quorum, health=QuorumHealth.UNKNOWN, problem=problem)
 
 

@@ -211,7 +211,7 @@ def _check_voter_list(member: Member, view: VoterView, ids: set[int]) -> QuorumV
 
 def _find_duplicate_ids(members: Sequence[Member], config: EnsembleConfig) -> QuorumReason | None:
     error = config.find_duplicate_id_error(m.pod for m in members)
-    return QuorumReason(QuorumCause.DUPLICATE_IDS, detail=error) if error else None
+    return QuorumReason(QuorumCause.DUPLICATE_IDS, servers=error) if error else None
 
 
 def _find_multiple_leaders(leaders: Sequence[Member]) -> QuorumReason | None:

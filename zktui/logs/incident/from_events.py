@@ -47,7 +47,11 @@ def convert_kube_events(
         warning = get_text(document, "type") == "Warning" or reason == "Killing"
         member = name if kind == "Pod" else ""
         sentence = text if kind == "Pod" else f"{name}: {text}"
-        events.append(IncidentEvent(max(first, since), last, reason, member, sentence, warning, count, (), "event"))
+        events.append(
+            IncidentEvent(
+                max(first, since), last, reason, member, sentence, warning, count=count, lines=(), source="event"
+            )
+        )
     return events
 
 

@@ -172,7 +172,14 @@ class _OpenEvent:
         lines = (*self.first_lines, *((self.last_line,) if self.last_line is not None else ()))
         text = signature.describe(self.values)
         return IncidentEvent(
-            self.started_at, self.last_seen_at, signature.kind, self.member, text, signature.severe, self.count, lines
+            self.started_at,
+            self.last_seen_at,
+            signature.kind,
+            self.member,
+            text,
+            signature.severe,
+            count=self.count,
+            lines=lines,
         )
 
 

@@ -7,9 +7,8 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.logs.incident.model import IncidentEvent, get_problem_label
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.util.text import format_duration
 
 CAUSE_WINDOW = 30.0

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates import node_checks, workload_check
 from zktui.maintenance.gates.workload_check import Cordons
 from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckStatus, CheckWait, Workload
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import NodeRun, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 from zktui.util.text import format_age

@@ -5,12 +5,11 @@ Each is acknowledged immediately.
 
 from __future__ import annotations
 
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import check_waits, evict, exec_steps, hold, node_heartbeat, node_work, remediate
 from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, JournalKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import ReadSnapshot
 from zktui.maintenance.state.out_of_service import find_in_service_action
 from zktui.maintenance.state.run_state import StepContext, find_node

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.model.run import NodeRun, NodeStep
+from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import CordonNode
 from zktui.maintenance.state.node_annotations import build_cordon_annotations, get_cordon_run_id
 from zktui.maintenance.state.run_state import StepContext

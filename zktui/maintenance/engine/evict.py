@@ -8,12 +8,11 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import EvictionReceipt, Reply
-from zktui.core.journal_kind import JournalKind
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
-from zktui.core.zookeeper.types import ServerMode, ServerRole
+from zktui.core.zookeeper.types import Ensemble, ServerMode, ServerRole
 from zktui.maintenance.engine import lease_renewal, unknown_servers
-from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
 from zktui.maintenance.gates.no_rollout import check_node_ready
 from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
@@ -22,7 +21,7 @@ from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionRes
 from zktui.maintenance.model.grace_period import resolve_grace_period
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
@@ -113,6 +112,15 @@ def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
     return sorted((p for p in members if p.step.awaits_eviction), key=sort_key)
 
 
+def build_gate_input(ctx: StepContext, ensemble: Ensemble, pod: PodKey) -> GateInput:
+    """Return what the gates need to know of the run, for a member that is stopped in place."""
+    state = ctx.state
+    request = GateInput(
+        ensemble, pod, "", ctx.run.plan.options, state.holder, state.leases.held, evicted=state.drain.evicted
+    )
+    return replace(request, stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()})
+
+
 def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     """Evaluate the member's gates, and add how long each has been closed and whether it is overridden."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
@@ -125,18 +133,12 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
             successor = other.successor.uid if other.successor is not None else ""
             key = (other.ensemble.uid, f"{other.pod.namespace}/{other.pod.name}")
             moved[key] = MovedMember(other.pod.name, other.ensemble.uid, other.step, successor)
-    request = GateInput(
-        ensemble,
-        pod.pod,
-        node.name,
-        run.plan.options,
-        ctx.state.holder,
-        ctx.state.leases.held,
-        ctx.state.find_planned_member(pod, node.name),
-        tuple(moved.values()),
-        {uid: period.since for uid, period in ctx.state.observed.stable_periods.items()},
-        ctx.state.drain.evicted,
-        ctx.state.drain.rejections.get(pod.pod.uid, ("", "")),
+    request = replace(
+        build_gate_input(ctx, ensemble, pod.pod),
+        node=node.name,
+        planned=ctx.state.find_planned_member(pod, node.name),
+        moved=tuple(moved.values()),
+        last_rejection=ctx.state.drain.rejections.get(pod.pod.uid, ("", "")),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )
@@ -403,13 +405,7 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
         command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
         remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
         gate = Gate(
-            GateName.NO_ROLLOUT,
-            GateStatus.BLOCKED,
-            reason,
-            ctx.snapshot.at,
-            remedy=remedy,
-            action=action,
-            closed_since=since,
+            GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, ctx.snapshot.at, remedy, action, closed_since=since
         )
         ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
         ctx.set_message(reason)
@@ -417,7 +413,4 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
 
 
 def _fail_on_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:
-    limit = ctx.run.plan.options.timeout
-    if limit > 0 and ctx.get_wait_time(pod.pod.uid) > limit:
-        suffix = f". {detail}" if detail else ""
-        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout) waiting {awaited}{suffix}")
+    fail_on_timeout(ctx, pod.pod.uid, f" waiting {awaited}. {detail}" if detail else f" waiting {awaited}")

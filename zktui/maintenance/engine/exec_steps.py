@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates.exec_checks import check_exec
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
-from zktui.maintenance.model.run import JsonValue, NodeStep
+from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
 from zktui.maintenance.state.lease_format import EXEC_INTENT
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node

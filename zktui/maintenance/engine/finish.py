@@ -7,7 +7,6 @@ import json
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
@@ -16,12 +15,12 @@ from zktui.maintenance.engine.node_health import record_health
 from zktui.maintenance.engine.outcome import build_outcome
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import STATE_ANNOTATION, NodeStep, Run, RunStatus
+from zktui.maintenance.model.run import STATE_ANNOTATION, JournalKind, NodeStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
 from zktui.maintenance.state.lease_record import build_lease_annotations
 from zktui.maintenance.state.run_state import PauseReason, StepContext
-from zktui.util.text import summarize_names
+from zktui.util.text import format_duration, summarize_names
 
 MAX_RELEASE_CHECKS = 3
 """The number of reads that a closing run makes for Leases whose release or last renewal got no response."""
@@ -76,6 +75,12 @@ def _describe_completion(run: Run) -> str:
 def fail_run(ctx: StepContext, code: str, reason: str) -> None:
     """Fail the run without undoing anything."""
     close_run(ctx, RunStatus.FAILED, reason, code)
+
+
+def fail_on_timeout(ctx: StepContext, key: str, suffix: str) -> None:
+    """Fail the run if the wait with this key has lasted longer than --timeout. `suffix` ends the message."""
+    if 0 < (limit := ctx.run.plan.options.timeout) < ctx.get_wait_time(key):
+        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout){suffix}")
 
 
 def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") -> None:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import node_health, node_work
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import HoldKind, Until
-from zktui.maintenance.model.run import NodeStep, PodStep
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, is_node_gone
 from zktui.util.text import format_duration, summarize_names
 

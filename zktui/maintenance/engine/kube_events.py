@@ -76,7 +76,7 @@ def _has_confirmed_cordon(state: MachineState, node: NodeRun) -> bool:
 
 
 def _build_node_event(node: NodeRun, reason: str, message: str, *, warning: bool = False) -> EventSpec:
-    return EventSpec("v1", "Node", "", node.name, node.uid, reason, message, warning)
+    return EventSpec("v1", "Node", "", node.name, node.uid, reason, message=message, warning=warning)
 
 
 def _build_statefulset_events(state: MachineState, node: NodeRun, reason: str, message: str) -> Iterator[EventSpec]:
@@ -85,5 +85,11 @@ def _build_statefulset_events(state: MachineState, node: NodeRun, reason: str, m
     for ensemble in (match for key in keys if (match := state.get_ensemble(key)) is not None):
         for statefulset in (group.statefulset for group in ensemble.parts if group.controller is None):
             yield EventSpec(
-                "apps/v1", "StatefulSet", statefulset.namespace, statefulset.name, statefulset.uid, reason, message
+                "apps/v1",
+                "StatefulSet",
+                statefulset.namespace,
+                statefulset.name,
+                statefulset.uid,
+                reason=reason,
+                message=message,
             )

@@ -7,10 +7,9 @@ from typing import TypeVar
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.errors import LeaseHeldError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME, JournalEvent
+from zktui.maintenance.model.run import LEASE_NAME, JournalEvent, JournalKind
 from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import describe_holder
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id

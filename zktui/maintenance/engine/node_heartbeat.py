@@ -8,15 +8,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.finish import fail_on_timeout
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import NO_HOLD
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep
+from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, PodStep
 from zktui.maintenance.state.run_state import Heartbeat, MachineState, StepContext
-from zktui.util.text import format_duration
 
 UNREADABLE_TIMEOUT = 15.0
 """Seconds for which failed reads of the Lease are retried before the Ready condition alone decides."""
@@ -119,9 +117,7 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
     if not reason:
         return False
     ctx.set_message(reason)
-    limit = ctx.run.plan.options.timeout
-    if 0 < limit < ctx.get_wait_time(node.name):
-        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout). {reason}")
+    fail_on_timeout(ctx, node.name, f". {reason}")
     return True
 
 

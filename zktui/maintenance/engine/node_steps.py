@@ -7,7 +7,6 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import (
@@ -22,7 +21,7 @@ from zktui.maintenance.engine import (
     unknown_servers,
 )
 from zktui.maintenance.engine.baseline import record_baseline
-from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
 from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run
 from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, PodListing, list_pods
@@ -30,8 +29,8 @@ from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
 from zktui.maintenance.model.options import ELECTIONS_CODE
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.plan import Gate, GateName
+from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
 from zktui.maintenance.state.node_annotations import (
     AnnotationPatch,
@@ -203,7 +202,7 @@ def _refresh_pods(ctx: StepContext) -> bool:
         else:
             _wait_for_snapshot(ctx, listing.text)
         return False
-    _end_snapshot_wait(ctx)
+    ctx.end_wait(_get_snapshot_wait_key(ctx))
     _record_new_pods(ctx, listing)
     ctx.update_node(pods=listing.pods)
     record_baseline(ctx)
@@ -363,7 +362,7 @@ def _step_drain(ctx: StepContext) -> None:
         # The cordon may have been removed, so an evicted pod could be scheduled here again.
         _wait_for_snapshot(ctx, "node data is stale; refreshing")
         return
-    _end_snapshot_wait(ctx)
+    ctx.end_wait(_get_snapshot_wait_key(ctx))
     if not check_waits.wait_for_ready_counts(ctx) and evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
         ctx.record(JournalKind.DRAINED, f"{node.name} drained")
@@ -374,19 +373,9 @@ def _step_drain(ctx: StepContext) -> None:
 def _wait_for_snapshot(ctx: StepContext, reason: str) -> None:
     """Wait for a snapshot that is good enough to decide on, under the same --timeout as a pod."""
     ctx.set_message(f"Waiting to drain {ctx.node.name}: {reason}")
-    key, limit = _get_snapshot_wait_key(ctx), ctx.run.plan.options.timeout
-    if key not in ctx.state.wait_started:
+    if (key := _get_snapshot_wait_key(ctx)) not in ctx.state.wait_started:
         ctx.start_wait(key)
-    if 0 < limit < ctx.get_wait_time(key):
-        fail_run(
-            ctx,
-            "timeout",
-            f"Timed out after {format_duration(limit)} (--timeout) waiting to drain {ctx.node.name}: {reason}",
-        )
-
-
-def _end_snapshot_wait(ctx: StepContext) -> None:
-    ctx.end_wait(_get_snapshot_wait_key(ctx))
+    fail_on_timeout(ctx, key, f" waiting to drain {ctx.node.name}: {reason}")
 
 
 def _get_snapshot_wait_key(ctx: StepContext) -> str:
@@ -529,13 +518,7 @@ def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
     status = f"{ctx.name_pod(pod.pod)} is {pod.note}" if pod.note else f"Waiting for {ctx.name_pod(pod.pod)} to rejoin"
     ctx.set_message(status)
     _offer_discard(ctx, pod)
-    limit = ctx.run.plan.options.timeout
-    if limit > 0 and ctx.get_wait_time(pod.pod.uid) > limit:
-        fail_run(
-            ctx,
-            "timeout",
-            f"Timed out after {format_duration(limit)} (--timeout) waiting for {ctx.name_pod(pod.pod)} to rejoin",
-        )
+    fail_on_timeout(ctx, pod.pod.uid, f" waiting for {ctx.name_pod(pod.pod)} to rejoin")
 
 
 def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
@@ -546,11 +529,8 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
     if action is not None:
         since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
         reason = f"{ctx.name_pod(pod.pod)} is Pending: its volume is bound to a deleted node"
-        at = ctx.snapshot.volumes.at
-        gate = Gate(
-            GateName.SCHEDULABLE, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, closed_since=since
-        )
-        gates = (gate,)
+        gate = Gate.blocked_until(action, GateName.SCHEDULABLE, reason, ctx.snapshot.volumes.at)
+        gates = (replace(gate, closed_since=since),)
     if gates != pod.gates:
         ctx.update_pod(pod.pod.uid, gates=gates)
 

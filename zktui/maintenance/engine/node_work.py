@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, is_node_gone
 from zktui.util.text import format_age
 

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
@@ -18,7 +17,7 @@ from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.phrases import describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, JsonValue, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine import election_budget
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pod_list import PodListing, list_pods
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
 from zktui.maintenance.model.options import ELECTIONS_CODE
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeStep, RunStatus
 from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node, is_node_gone
 from zktui.util.text import format_duration
 

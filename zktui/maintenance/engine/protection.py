@@ -10,10 +10,9 @@ from collections.abc import Iterator
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Reply, Success, failure_reason
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION, NodeRun, NodeStep
+from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION, JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import AnnotateNode
 from zktui.maintenance.state.next_steps import format_protection_removal
 from zktui.maintenance.state.node_annotations import build_protection, build_protection_removal, get_cordon_run_id

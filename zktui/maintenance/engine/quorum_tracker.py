@@ -12,12 +12,11 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from zktui.core.crowding import find_crowded_nodes
-from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.outcome import EnsembleCondition
-from zktui.maintenance.model.run import JsonValue, NodeStep
+from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.util.text import summarize_names
 
@@ -46,7 +45,7 @@ def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
         voters = len(config.voters) if config is not None else 0
         reason = ensemble_pods.reason if ensemble_pods is not None else "not read"
         return QuorumStatus(
-            QuorumHealth.UNKNOWN, voters, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, detail=reason)
+            QuorumHealth.UNKNOWN, voters, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, error=reason)
         )
     pods = ctx.snapshot.get_member_pods(ensemble)
     return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)

@@ -14,10 +14,9 @@ from typing import cast
 from msgspec import to_builtins
 
 from zktui.core.interfaces import ClientProbe, Clock, EventRecorder, EventSpec, ProbeSummary, Rejection, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.kube_events import build_events
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState

@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import lease_renewal
+from zktui.maintenance.engine.evict import build_gate_input
 from zktui.maintenance.engine.monitor import MemberMonitor
-from zktui.maintenance.gates.evaluate import GateInput, evaluate_shared_gates
+from zktui.maintenance.gates.evaluate import evaluate_shared_gates
 from zktui.maintenance.gates.foreign_disruptions import build_taint_reason
 from zktui.maintenance.gates.remediations import (
     RemediationRejectedError,
@@ -22,7 +22,7 @@ from zktui.maintenance.gates.remediations import (
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Action, ActionKind, Gate
-from zktui.maintenance.model.run import JournalEvent, NodeStep, RunCommand
+from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeStep, RunCommand
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
@@ -132,19 +132,8 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
 
 def _require_open_gates(ctx: StepContext, action: Action) -> None:
     """Raise `RemediationRejectedError` unless the member that this repair replaces passes the shared gates."""
-    state = ctx.state
-    ensemble, pod = find_member(action.target, ctx.snapshot, state.ensembles)
-    request = GateInput(
-        ensemble,
-        pod.key,
-        "",
-        ctx.run.plan.options,
-        state.holder,
-        state.leases.held,
-        stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()},
-        evicted=state.drain.evicted,
-    )
-    for gate in evaluate_shared_gates(ctx.snapshot, request, pod, ctx.now):
+    ensemble, pod = find_member(action.target, ctx.snapshot, ctx.state.ensembles)
+    for gate in evaluate_shared_gates(ctx.snapshot, build_gate_input(ctx, ensemble, pod.key), pod, ctx.now):
         if not gate.is_open:
             raise RemediationRejectedError(
                 "check-failing", f'check "{gate.name.label}" is failing ({gate.evidence}). Try again when it passes'

@@ -9,10 +9,9 @@ from collections.abc import Callable, Collection, Sequence
 from msgspec.structs import replace
 
 from zktui.core.interfaces import ClientProbe, Clock, LogSource, MemberClient
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.model.client_sessions import JSON_KEY, ExpiryStep, SessionCount
-from zktui.maintenance.model.run import JournalEvent, NodeStep, PodStep, Run
+from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeStep, PodStep, Run
 from zktui.maintenance.report.session_counts import collect_session_counts
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState

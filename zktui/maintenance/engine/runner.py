@@ -28,7 +28,6 @@ from zktui.core.interfaces import (
     ProbeSummary,
     Reply,
 )
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.engine.exec_driver import ExecDriver
@@ -39,7 +38,7 @@ from zktui.maintenance.engine.run_sessions import RunSessions
 from zktui.maintenance.engine.state_machine import step
 from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import BudgetSample, JournalEvent, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import BudgetSample, JournalEvent, JournalKind, Run, RunCommand, RunStatus
 from zktui.maintenance.report.archive import save_report
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot

@@ -13,7 +13,6 @@ from typing import cast
 from msgspec.structs import replace
 
 from zktui.core.interfaces import EvictionReceipt, Reply, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import (
@@ -42,7 +41,16 @@ from zktui.maintenance.engine.pause import advance_pause, pause_for_disruption
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
 from zktui.maintenance.gates.exec_checks import is_outage_accepted
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeRun, NodeStep, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import (
+    RUN_ANNOTATION,
+    CommandKind,
+    JournalKind,
+    NodeRun,
+    NodeStep,
+    PodStep,
+    Run,
+    RunStatus,
+)
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,

@@ -14,7 +14,7 @@ from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Finding, FindingLevel, PlannedMember, RemedyKind
+from zktui.maintenance.model.plan import Finding, FindingLevel, PlannedMember
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
@@ -137,7 +137,7 @@ def check_data_loss(
     if code in acknowledged:
         return Finding(FindingLevel.WARN, reason, code=code, needs_acknowledgment=True)
     remedy = f"Back up the data first (zktui znode export). To accept the loss, use --acknowledge {code}"
-    return Finding(FindingLevel.STOP, reason, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
+    return Finding.to_acknowledge(FindingLevel.STOP, reason, remedy, code)
 
 
 def is_on_scratch_volume(volatile: Collection[VolatileDir]) -> bool:

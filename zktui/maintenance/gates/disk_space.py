@@ -7,7 +7,7 @@ from collections.abc import Collection
 from zktui.core.member_storage import find_data_size, find_shortage
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.data_loss import is_voter
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, RemedyKind
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.text import group_names, join_names
 
@@ -47,9 +47,7 @@ def check_disk_space(snapshot: ClusterSnapshot, ensemble: Ensemble, acknowledged
     if DISK_SPACE_CODE in acknowledged:
         return Finding(FindingLevel.WARN, reason, remedy, DISK_SPACE_CODE, needs_acknowledgment=True)
     remedy = f"{remedy}. To accept the risk, use --acknowledge {DISK_SPACE_CODE}"
-    return Finding(
-        FindingLevel.STOP, reason, remedy, DISK_SPACE_CODE, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION
-    )
+    return Finding.to_acknowledge(FindingLevel.STOP, reason, remedy, DISK_SPACE_CODE)
 
 
 def find_shortage_gate(snapshot: ClusterSnapshot, ensemble: Ensemble, acknowledged: Collection[str]) -> Gate | None:

@@ -200,7 +200,7 @@ def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
         )
     action = find_uncordon_action(snapshot, request.ensemble, request.node)
     if action is not None:
-        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
+        return Gate.blocked_until(action, name, reason, at)
     return Gate(name, GateStatus.WAITING, reason, at, remedy="Waiting for more of the PDB's pods to become Ready")
 
 
@@ -231,7 +231,7 @@ def _build_shortfall_gate(
     missing = phrases.describe_missing_members(snapshot.list_members(ensemble), result.voters, pod, now)
     reason, details = phrases.describe_shortfall(result, pod, missing, "Evicting" if request.node else "Stopping")
     if action := find_uncordon_action(snapshot, ensemble, request.node):
-        return Gate(name, GateStatus.BLOCKED, reason + details, at, remedy=action.text, action=action)
+        return Gate.blocked_until(action, name, reason + details, at)
     if problem is not None and problem.cause is QuorumCause.VOTER_LIST_UNKNOWN:
         remedy = phrases.describe_voter_list_remedy(problem.pods[0], snapshot.find_leader(ensemble))
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)

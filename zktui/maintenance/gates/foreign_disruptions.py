@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from zktui.core.kube.objects import Node, Taint
+from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -36,7 +36,7 @@ def find_disruption_notices(snapshot: ClusterSnapshot, nodes: Iterable[str]) -> 
     """Return a notice for each of these nodes that another program may disrupt later."""
     reasons: list[PauseReason] = []
     for name in sorted(set(nodes)):
-        node = _find_node(snapshot, name)
+        node = snapshot.find_any_node(name).value
         for taint in node.taints if node is not None else ():
             if notice := _describe_notice(taint):
                 code = "kured" if taint.key == KURED_TAINT else "candidate"
@@ -59,7 +59,7 @@ def find_foreign_disruptions(
             reasons.append(PauseReason("disrupted", f"{pod.uid} {pod.disruption_target}", text))
     member_nodes = {pod.node for pod in pods if pod.node} | set(snapshot.target_nodes)
     for name in sorted(member_nodes):
-        node = _find_node(snapshot, name)
+        node = snapshot.find_any_node(name).value
         taints = node.taints if node is not None else ()
         foreign = DISRUPTION_TAINTS - AUTOSCALER_TAINTS if name == drained else DISRUPTION_TAINTS
         if keys := sorted({taint.key for taint in taints} & foreign):
@@ -69,13 +69,6 @@ def find_foreign_disruptions(
 
 def build_taint_reason(node: str, key: str) -> PauseReason:
     return PauseReason("taint", f"{node} {key}", f"{node} has the taint {key}")
-
-
-def _find_node(snapshot: ClusterSnapshot, name: str) -> Node | None:
-    observation = snapshot.target_nodes.get(name)
-    if observation is not None and observation.value is not None:
-        return observation.value
-    return next((node for node in snapshot.nodes.value or () if node.name == name), None)
 
 
 def track_foreign_cordons(ctx: StepContext) -> None:

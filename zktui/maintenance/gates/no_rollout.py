@@ -16,7 +16,7 @@ from zktui.maintenance.gates.rollout_in_progress import (
     describe_paused_update,
     describe_rollout_holder,
 )
-from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, RemedyKind
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import (
     check_recreation,
@@ -64,15 +64,7 @@ def evaluate_no_rollout_gate(
     if pod.revision and revision and pod.revision != revision:
         reason = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
         action = Action(ActionKind.OVERRIDE, pod.name, f"evict and upgrade {pod.name}")
-        return Gate(
-            name,
-            GateStatus.BLOCKED,
-            reason,
-            observation.at,
-            remedy=action.text,
-            action=action,
-            remedy_kind=RemedyKind.CONFIRMATION,
-        )
+        return Gate.blocked_until(action, name, reason, observation.at)
     return Gate(name, GateStatus.OK, f"No update in progress (revision {pod.revision or 'unchanged'})", observation.at)
 
 
@@ -108,17 +100,13 @@ def check_node_ready(snapshot: ClusterSnapshot, pod: Pod) -> Gate | None:
 
     Return None if the node is Ready or is not in the snapshot.
     """
-    observation = snapshot.target_nodes.get(pod.node)
-    node = observation.value if observation is not None else None
-    if node is None:
-        node = next((n for n in snapshot.nodes.value or () if n.name == pod.node), None)
-    if node is None or node.ready is True:
+    observation = snapshot.find_any_node(pod.node)
+    if (node := observation.value) is None or node.ready is True:
         return None
-    reason = describe_not_ready_node(node.name)
-    action = build_out_of_service_action(node.name)
-    at = observation.at if observation is not None and observation.value is not None else snapshot.nodes.at
-    remedy = f"Restore the node, or {action.text}"
-    return Gate(GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, at, remedy=remedy, action=action)
+    action, reason = build_out_of_service_action(node.name), describe_not_ready_node(node.name)
+    return Gate(
+        GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, observation.at, f"Restore the node, or {action.text}", action
+    )
 
 
 def unready_ordinals_reason(statefulset: StatefulSet, pods: Sequence[Pod], pod: Pod) -> str:

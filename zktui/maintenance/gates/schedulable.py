@@ -75,10 +75,10 @@ def evaluate_schedulable_gate(
         return Gate(name, GateStatus.WAITING, evidence, at, "Waiting for a replacement node to become Ready", action)
     if fit is _Fit.NEEDS_UNCORDON:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can be scheduled")
-        return Gate(name, GateStatus.BLOCKED, evidence, at, action.text, action)
+        return Gate.blocked_until(action, name, evidence, at)
     if fit is _Fit.NOWHERE:
         action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until the uncordon")
-        return Gate(name, GateStatus.BLOCKED, evidence, at, action.text, action, remedy_kind=RemedyKind.CONFIRMATION)
+        return Gate.blocked_until(action, name, evidence, at)
     return Gate(name, GateStatus.OK, evidence, at)
 
 
@@ -168,6 +168,4 @@ def check_volatile_data(
     if not data_loss.is_on_scratch_volume(volatile):
         return Gate(name, GateStatus.OK, f"{reason}. All other members are up", at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and discard its data")
-    return Gate(
-        name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, remedy_kind=RemedyKind.CONFIRMATION
-    )
+    return Gate.blocked_until(action, name, reason, at)

@@ -90,6 +90,11 @@ class Finding(Struct, frozen=True):
     command: str = ""
     """The command line contained in `remedy`, if any."""
 
+    @classmethod
+    def to_acknowledge(cls, level: FindingLevel, text: str, remedy: str, code: str) -> Finding:
+        """Return a finding that keeps a run from starting until `--acknowledge` names its code."""
+        return cls(level, text, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
+
 
 class DrainAction(enum.StrEnum):
     EVICT = "evict"
@@ -367,6 +372,12 @@ class Gate(Struct, frozen=True):
     overridden: bool = False
     final: bool = False
     """Whether the gate cannot be overridden."""
+
+    @classmethod
+    def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float) -> Gate:
+        """Return a gate that is blocked until the user takes this action."""
+        kind = RemedyKind.CONFIRMATION if action.kind is ActionKind.OVERRIDE else RemedyKind.CLUSTER_CHANGE
+        return cls(name, GateStatus.BLOCKED, evidence, at, action.text, action, kind)
 
     @property
     def is_open(self) -> bool:

@@ -11,7 +11,6 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
@@ -20,13 +19,7 @@ from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckWait
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
-from zktui.maintenance.model.plan import (
-    Action,
-    Gate,
-    GateName,
-    GateStatus,
-    Plan,
-)
+from zktui.maintenance.model.plan import Action, Gate, GateName, GateStatus, Plan
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 
 LEASE_NAME = "zktui-maintenance"
@@ -360,14 +353,73 @@ class UnfinishedRun(Struct, frozen=True):
     """The kubectl commands that finish the run manually."""
     blocking_reason: str = ""
     """The reason why the run cannot be resumed, or "" if it can."""
-    has_local_journal: bool = False
-    """Whether the run's journal is in the local state folder."""
     needs_command: bool = False
     """Whether the run has yet to start its --exec command. `options.exec` holds it if this machine knows it."""
     workloads: frozenset[tuple[str, str]] = frozenset()
     """The namespace and name of each of the run's ensembles and owner groups. Empty if the record is unreadable."""
     not_ready: tuple[str, ...] = ()
     """The nodes in `cordoned` that are not Ready."""
+
+
+class JournalKind(enum.StrEnum):
+    """The kinds of events in journals. The values are stored, and docs/reference/json.md describes each."""
+
+    PLAN = "plan"
+    ACQUIRE = "claim"
+    RENEW = "renew"
+    RELEASE = "release"
+    CORDON = "cordon"
+    UNCORDON = "uncordon"
+    GATE = "gate"
+    OVERRIDE = "override"
+    EVICT = "evict"
+    REPLY = "reply"
+    DELETED = "gone"
+    SCHEDULED = "placed"
+    REJOINED = "rejoined"
+    DRAINED = "drained"
+    HOLD = "hold"
+    VERIFIED = "verified"
+    EXEC = "exec"
+    EXEC_END = "exec-end"
+    WORK = "work"
+    NODE = "node"
+    CHECK = "check"
+    QUORUM = "quorum"
+    POLL = "poll"
+    BUDGET = "budget"
+    SESSIONS = "sessions"
+    PAUSE = "pause"
+    RESUME = "resume"
+    SKIP = "skip"
+    NOTE = "note"
+    REMEDIATE = "act"
+    TOTALS = "proof"
+    DONE = "done"
+    FAILED = "failed"
+    ABORT = "abort"
+
+    # Only drills write these.
+    DRILL = "drill"
+    WAIT = "wait"
+    KILL = "kill"
+    STOPPED = "stopped"
+    ELECTED = "elected"
+    RESTARTED = "restarted"
+    READY = "ready"
+    TEST_ZNODE = "mark"
+    DELETE = "delete"
+    CREATE = "create"
+    RECREATED = "applied"
+    ALL_UP = "whole"
+    DATA = "data"
+    CLEARED = "cleared"
+    FINISH = "finish"
+    RESULT = "result"
+    REFUSED = "refused"
+
+    UNKNOWN = "unknown"
+    """Stands for any other kind that is read, such as one of a later release. It is never written."""
 
 
 class JournalEvent(Struct, frozen=True):

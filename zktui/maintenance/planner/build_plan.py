@@ -213,13 +213,13 @@ class _NodePlanBuilder:
         )
         findings += tuple(find_deadlocks(self.snapshot, name, self.selections[name], self.options))
         return NodePlan(
-            name,
-            node.uid if node is not None else "",
-            node is not None and node.unschedulable,
-            members,
-            others,
-            findings,
-            visit.cordoned_ahead,
+            name=name,
+            uid=node.uid if node is not None else "",
+            was_cordoned=node is not None and node.unschedulable,
+            members=members,
+            others=others,
+            findings=findings,
+            cordon_ahead=visit.cordoned_ahead,
         )
 
     def _check_node(self, name: str, node: Node | None, others: tuple[PodDrainVerdict, ...]) -> Iterable[Finding]:
@@ -270,13 +270,13 @@ class _NodePlanBuilder:
         sessions = self.snapshot.sessions.get(pod.uid)
         detail = report.detail
         planned = PlannedMember(
-            ensemble.key,
-            pod.key,
-            member.role,
-            member.server is not None and member.server.role is ServerRole.PARTICIPANT,
-            move.placement,
-            move.disruptions_allowed,
-            tuple(dict.fromkeys(findings)),
+            ensemble=ensemble.key,
+            pod=pod.key,
+            mode=member.role,
+            voter=member.server is not None and member.server.role is ServerRole.PARTICIPANT,
+            placement=move.placement,
+            allowed_before=move.disruptions_allowed,
+            findings=tuple(dict.fromkeys(findings)),
             connections=report.connections,
             watches=detail.watches if detail is not None else None,
             ephemerals=sessions.ephemerals if sessions is not None else None,
@@ -288,7 +288,7 @@ class _NodePlanBuilder:
     ) -> tuple[Gate, ...]:
         stays_cordoned = self._stays_cordoned(name)
         request = GateInput(
-            ensemble, member.pod.key, name, self.options, "", {}, planned, stays_cordoned=stays_cordoned
+            ensemble, member.pod.key, name, self.options, "", leases={}, planned=planned, stays_cordoned=stays_cordoned
         )
         return evaluate_gates(self.snapshot, request, self._now)
 

@@ -135,7 +135,14 @@ def _concentrate(base: Simulation, voters: _Voters, zones: Mapping[str, str], zo
         return (zones[node] == zone) == (pod.uid in voters.ids)
 
     simulation = Simulation(
-        base.snapshot, base.ensembles, base.options, base.selections, base.order, base.cordon_ahead, False, is_preferred
+        base.snapshot,
+        base.ensembles,
+        base.options,
+        base.selections,
+        base.order,
+        base.cordon_ahead,
+        worst_case=False,
+        is_preferred=is_preferred,
     ).run()
     risk_before = voters.risk
     inside = voters.list_in_zone(zone)

@@ -27,7 +27,6 @@ from zktui.maintenance.model.plan import (
     NodePlan,
     Placement,
     PlannedMember,
-    RemedyKind,
 )
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
@@ -62,8 +61,7 @@ def find_closed_gate(
         if not moved:
             return wait
         remedy = "; or ".join(filter(None, (wait.remedy, f"--acknowledge {LATER_GATE_CLOSED_CODE}")))
-        later = replace(wait, remedy=remedy, code=LATER_GATE_CLOSED_CODE, remedy_kind=RemedyKind.OPTION)
-        return replace(later, needs_acknowledgment=True)
+        return Finding.to_acknowledge(FindingLevel.WARN, wait.text, remedy, LATER_GATE_CLOSED_CODE)
     return None
 
 
@@ -126,7 +124,7 @@ def _find_closed_member_gate(
     leases = {namespace: lease.value for namespace, lease in snapshot.leases.items() if lease.value is not None}
     # The simulation has already placed the member. The snapshot does not show the capacity that earlier moves free.
     placed = replace(member, placement=Placement(()))
-    request = GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases, placed)
+    request = GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases=leases, planned=placed)
     # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
     gates = evaluate_gates(snapshot, request, snapshot.at)
     closed = [gate for gate in gates if not gate.is_open]

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import DisruptionBudget, Pod
 from zktui.core.kube.pdb import predict_eviction
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, RemedyKind
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
 from zktui.maintenance.snapshot.placement import find_placement
@@ -76,4 +76,4 @@ def _build_finding(
     if code in options.acknowledged:
         return Finding(FindingLevel.WARN, text, code=code, needs_acknowledgment=True)
     remedy = f"free capacity on another node, or relax the PDB; or --acknowledge {code}"
-    return Finding(FindingLevel.STOP, text, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
+    return Finding.to_acknowledge(FindingLevel.STOP, text, remedy, code)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
@@ -158,15 +160,8 @@ def _check_budgets(
         text = f"{name} has no PDB. Other tools can evict several members at once"
         description = f"create a PodDisruptionBudget with {describe_proposed_limit(ensemble)} for {name}"
         action = Action(ActionKind.CREATE_BUDGET, name, description)
-        yield Finding(
-            FindingLevel.WARN,
-            text,
-            f"{description}; or --acknowledge no-budget",
-            "no-budget",
-            True,
-            action,
-            RemedyKind.OPTION,
-        )
+        remedy = f"{description}; or --acknowledge no-budget"
+        yield replace(Finding.to_acknowledge(FindingLevel.WARN, text, remedy, "no-budget"), action=action)
     for budget in covering.values():
         if budget.error:
             text = f"PDB {budget.name} allows 0 disruptions: {budget.error}"

@@ -197,7 +197,7 @@ class Simulation:
         if not placement.needs_uncordon:
             self._rejoin(ensemble, member, target)
         crowded = find_crowded_nodes(members, self.snapshot.get_config(ensemble), self._current_nodes)
-        return SimulatedMove(ensemble, member, placement, risky, before, target, crowded)
+        return SimulatedMove(ensemble, member, placement, risky, before, target=target, crowded=crowded)
 
     # -- the effect of each step on the PDB and the quorum --
 

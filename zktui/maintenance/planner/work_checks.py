@@ -148,14 +148,7 @@ def _check_node(
     pinned = [member.pod.name for member in planned.members if member.placement.pinned]
     if options.until is Until.REPLACED and pinned:
         text = f"The volume of {', '.join(pinned)} is bound to {node.name}, and may be lost when that node is replaced"
-        yield Finding(
-            FindingLevel.WARN,
-            text,
-            f"--acknowledge {LOCAL_VOLUME_CODE}",
-            LOCAL_VOLUME_CODE,
-            needs_acknowledgment=True,
-            remedy_kind=RemedyKind.OPTION,
-        )
+        yield Finding.to_acknowledge(FindingLevel.WARN, text, f"--acknowledge {LOCAL_VOLUME_CODE}", LOCAL_VOLUME_CODE)
 
 
 def _check_exec_can_start(

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
-from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.blind_spots import BlindSpot, sum_seconds
-from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, JournalMessage, NodeTimeline, RunReport
+from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, NodeTimeline, RunReport
 from zktui.maintenance.report.node_work import NodeEvidence
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Election, Outage, QuorumPeriod
 from zktui.maintenance.state.journal_metadata import parse_context
@@ -233,6 +233,6 @@ def _encode_gap(gap: ProbeGap) -> JsonObject:
     }
 
 
-def _encode_message(message: JournalMessage) -> JsonObject:
+def _encode_message(message: JournalEvent) -> JsonObject:
     document: JsonObject = {"time": message.timestamp, "kind": message.kind, "text": message.text}
     return {**document, **{key: value for key, value in (("node", message.node), ("pod", message.pod)) if value}}

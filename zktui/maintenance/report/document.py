@@ -6,10 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_strings
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
 from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
 from zktui.maintenance.report.client_section import build_probe_section, build_session_section, iter_session_rows
-from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, JournalMessage, RunReport
+from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, OUTAGE_LABELS, QUORUM_UNKNOWN, describe_outages
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
@@ -234,7 +235,7 @@ def _build_pdb_section(report: RunReport) -> Section:
     return build_section("PDB status", Table(columns, rows) if rows else None)
 
 
-def _build_messages_section(title: str, messages: Sequence[JournalMessage]) -> Section:
+def _build_messages_section(title: str, messages: Sequence[JournalEvent]) -> Section:
     groups = group_repeats(messages, lambda m: (m.kind, m.node, m.pod, mask_durations(m.text)))
     paragraphs = (
         Paragraph(

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from zktui.core.journal_kind import JournalKind
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 
 MARKER_KINDS = frozenset(
     {

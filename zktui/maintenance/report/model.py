@@ -12,10 +12,9 @@ from msgspec.structs import replace
 
 from zktui.core.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeStep, RunStatus
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, NodeStep, RunStatus
 from zktui.maintenance.report.blind_spots import (
     BlindSpot,
     count_remote_parts,
@@ -49,16 +48,6 @@ MESSAGE_KINDS = (
     JournalKind.FAILED,
 )
 """The kinds of events that the report quotes verbatim: interruptions of the run, and the user's input."""
-
-
-class JournalMessage(Struct, frozen=True):
-    """The text of one journal event."""
-
-    timestamp: float
-    kind: JournalKind
-    text: str
-    node: str = ""
-    pod: str = ""
 
 
 class EvictionRecord(Struct, frozen=True):
@@ -124,9 +113,9 @@ class RunReport(Struct, frozen=True):
     """The data of the journal's first "plan" event."""
     nodes: tuple[NodeTimeline, ...] = ()
     moves: tuple[EvictionRecord, ...] = ()
-    replies: tuple[JournalMessage, ...] = ()
+    replies: tuple[JournalEvent, ...] = ()
     """The API server's reply to each change."""
-    messages: tuple[JournalMessage, ...] = ()
+    messages: tuple[JournalEvent, ...] = ()
     budget_points: tuple[BudgetPoint, ...] = ()
     quorums: tuple[QuorumPeriod, ...] = ()
     elections: tuple[Election, ...] = ()
@@ -221,8 +210,8 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
         plan=plan,
         nodes=_build_node_timelines(events, get_strings(plan, "nodes")),
         moves=_build_eviction_records(events, members),
-        replies=tuple(_to_message(event) for event in events if event.kind == JournalKind.REPLY),
-        messages=tuple(_to_message(event) for event in events if event.kind in MESSAGE_KINDS),
+        replies=tuple(event for event in events if event.kind == JournalKind.REPLY),
+        messages=tuple(event for event in events if event.kind in MESSAGE_KINDS),
         budget_points=tuple(_parse_budget_point(event) for event in events if event.kind == JournalKind.BUDGET),
         quorums=quorums,
         elections=tuple(find_elections(quorums)),
@@ -248,10 +237,6 @@ def _only_discards(part: Sequence[JournalEvent]) -> bool:
             JournalKind.REJOINED,
         )
     )
-
-
-def _to_message(event: JournalEvent) -> JournalMessage:
-    return JournalMessage(event.timestamp, event.kind, event.text, event.node, event.pod)
 
 
 def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
@@ -347,7 +332,7 @@ def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]
 
 def _build_timeline(name: str, times: Mapping[str, float], evidence: NodeEvidence | None) -> NodeTimeline:
     cordoned, drained, held, uncordoned, verified = (times.get(kind) for kind in _NODE_STEP_KINDS)
-    return NodeTimeline(name, cordoned, drained, held, uncordoned, verified, evidence)
+    return NodeTimeline(name, cordoned, drained, held, uncordoned, verified_at=verified, evidence=evidence)
 
 
 def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[str]) -> tuple[EvictionRecord, ...]:
@@ -402,16 +387,16 @@ def _merge_probe_results(summaries: Sequence[Mapping[str, JsonValue]]) -> ProbeS
 
 def _parse_session(document: Document) -> ProbeSession:
     return ProbeSession(
-        get_string(document, "namespace"),
-        get_string(document, "home"),
-        get_string(document, "through"),
-        int(get_float(document, "operations")),
-        int(get_float(document, "failures")),
-        get_float(document, "longest_gap"),
-        int(get_float(document, "expired")),
-        int(get_float(document, "writes")),
-        int(get_float(document, "lost_writes")),
-        get_string(document, "refused"),
+        namespace=get_string(document, "namespace"),
+        home=get_string(document, "home"),
+        through=get_string(document, "through"),
+        operations=int(get_float(document, "operations")),
+        failures=int(get_float(document, "failures")),
+        longest_gap=get_float(document, "longest_gap"),
+        expired=int(get_float(document, "expired")),
+        writes=int(get_float(document, "writes")),
+        lost_writes=int(get_float(document, "lost_writes")),
+        refused=get_string(document, "refused"),
     )
 
 

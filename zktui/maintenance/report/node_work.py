@@ -7,13 +7,12 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import NodeInfo
 from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.node_checks import CheckResult, CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.util.text import format_duration
 
 

@@ -14,12 +14,11 @@ from itertools import groupby, pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import Document, get_float, get_items, get_string
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.util.text import format_duration
 
 BELOW_MAJORITY = "below majority"
@@ -143,18 +142,18 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
     serving, voters = int(get_float(event.data, "serving")), int(get_float(event.data, "voters"))
     enough = event.data.get("enough")
     return QuorumPeriod(
-        event.timestamp,
-        get_string(event.data, "ensemble"),
-        get_string(event.data, "health"),
-        serving,
-        voters,
-        get_string(event.data, "leader"),
-        int(get_float(event.data, "epoch")) if event.data.get("epoch") is not None else None,
-        first_poll,
-        _get_interval(event.data, "before"),
-        part,
-        enough if isinstance(enough, bool) else serving >= majority_size(voters),
-        event.data.get("late") is True,
+        timestamp=event.timestamp,
+        ensemble=get_string(event.data, "ensemble"),
+        health=get_string(event.data, "health"),
+        serving=serving,
+        voters=voters,
+        leader=get_string(event.data, "leader"),
+        epoch=int(get_float(event.data, "epoch")) if event.data.get("epoch") is not None else None,
+        first_poll=first_poll,
+        previous_poll=_get_interval(event.data, "before"),
+        part=part,
+        has_majority=enough if isinstance(enough, bool) else serving >= majority_size(voters),
+        timeouts_only=event.data.get("late") is True,
         update=get_string(event.data, "update"),
     )
 

@@ -6,10 +6,9 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import get_objects
 from zktui.maintenance.model.client_sessions import JSON_KEY, SessionCount
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 
 
 def collect_session_counts(events: Iterable[JournalEvent]) -> tuple[SessionCount, ...]:

@@ -107,16 +107,16 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
     )
     last_event = _parse_event(lines[-1])
     return JournaledRun(
-        run_id,
-        find_context([*context_events]),
-        record.holder,
-        record.status,
-        record.nodes,
-        cordoned,
-        frozenset(key.namespace for key in record.ensembles),
-        last_event.timestamp if last_event is not None else record.started,
-        any(has_live_writer(path) for path in paths),
-        marker,
+        run_id=run_id,
+        context=find_context([*context_events]),
+        holder=record.holder,
+        status=record.status,
+        nodes=record.nodes,
+        cordoned=cordoned,
+        namespaces=frozenset(key.namespace for key in record.ensembles),
+        last_event_time=last_event.timestamp if last_event is not None else record.started,
+        in_progress=any(has_live_writer(path) for path in paths),
+        ended_marker=marker,
     )
 
 

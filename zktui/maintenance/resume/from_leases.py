@@ -18,7 +18,6 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.exec_steps import describe_result
@@ -31,6 +30,7 @@ from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     STATE_ANNOTATION,
     JournalEvent,
+    JournalKind,
     NodeRun,
     RunStatus,
     UnfinishedRun,
@@ -311,7 +311,9 @@ class LeaseObserver:
         lease = Lease(
             min(namespaces), LEASE_NAME, holder=record.holder if alive else "", renewed_at=events[-1].timestamp
         )
-        return LeasedRun(lease, run_id, record, error, nodes, events, not alive, alive, from_journal=True)
+        return LeasedRun(
+            lease, run_id, record, error, nodes, events, process_dead=not alive, process_alive=alive, from_journal=True
+        )
 
     def get_takeover_status(self, run: LeasedRun) -> tuple[bool, float | None, str]:
         """Return (can be taken over, seconds until then, required confirmation) for a run from `find_runs`."""
@@ -393,7 +395,6 @@ def to_unfinished_run(
         next_step=describe_next_step(record, run.command) if record is not None else "",
         manual_commands=build_manual_commands(run, nodes, cordoned, selectors),
         blocking_reason=_blocking_reason(run),
-        has_local_journal=bool(run.events),
         needs_command=record is not None and is_command_needed(record, run.events),
         workloads=list_workloads(record.ensembles, record.owner_groups) if record is not None else frozenset(),
         not_ready=tuple(node.name for node in run.nodes or () if node.name in cordoned and node.ready is not True),

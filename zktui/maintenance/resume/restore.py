@@ -222,7 +222,7 @@ def merge_plan(record: LeaseRecord, new_plan: Plan, nodes: Sequence[NodeRun]) ->
 
 def build_empty_plan(options: Options, timestamp: float) -> Plan:
     """Return the plan for a run that is resumed only to be ended."""
-    return Plan((), (), options, (), timestamp, 0, 0)
+    return Plan((), (), options, (), timestamp, evictions=0, elections=0)
 
 
 def list_remaining_nodes(record: LeaseRecord) -> tuple[str, ...]:

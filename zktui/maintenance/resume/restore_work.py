@@ -6,9 +6,8 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
-from zktui.maintenance.model.run import JournalEvent, NodeRun
+from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun
 from zktui.maintenance.state.lease_format import EXEC_INTENT
 from zktui.maintenance.state.lease_record import LeaseRecord
 

@@ -17,7 +17,7 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogRange, LogSource, PodExecutor
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.plan import Finding, FindingLevel, RemedyKind
+from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.keystore import CertificateExpiry, KeyStoreReader, KeyStoreReadError
 from zktui.util.text import format_age, group_names
 
@@ -178,9 +178,7 @@ def _evaluate(
             yield Finding(FindingLevel.WARN, text, "renew the certificate", EXPIRED_CODE, needs_acknowledgment=True)
         else:
             remedy = f"renew the certificate; or --acknowledge {EXPIRED_CODE}"
-            yield Finding(
-                FindingLevel.STOP, text, remedy, EXPIRED_CODE, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION
-            )
+            yield Finding.to_acknowledge(FindingLevel.STOP, text, remedy, EXPIRED_CODE)
     if self_signed:
         text = (
             f"{name}: the self-signed quorum certificate expired on {_format_dates(self_signed)}. "

@@ -172,6 +172,12 @@ class ClusterSnapshot(Struct, frozen=True):
         inspected = (self.storage[p.uid].mounts for p in (pod, *twins) if p.uid in self.storage)
         return next((mounts for mounts in inspected if mounts), dict[str, str]())
 
+    def find_any_node(self, name: str) -> Observation[Node]:
+        """Return the node from its own read, or else from the list of nodes."""
+        if (own := self.target_nodes.get(name)) is not None and own.value is not None:
+            return own
+        return Observation(self.nodes.at, next((n for n in self.nodes.value or () if n.name == name), None))
+
     def get_config(self, ensemble: Ensemble) -> EnsembleConfig | None:
         observation = self.configs.get(ensemble.key)
         return observation.value if observation is not None else None

@@ -204,14 +204,7 @@ def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) 
     elif code in options.acknowledged:
         finding = Finding(FindingLevel.WARN, f"{text}. {consequence}", code=code, needs_acknowledgment=True)
     else:
-        finding = Finding(
-            FindingLevel.STOP,
-            f"{text}. {consequence}",
-            f"--acknowledge {code}",
-            code,
-            needs_acknowledgment=True,
-            remedy_kind=RemedyKind.OPTION,
-        )
+        finding = Finding.to_acknowledge(FindingLevel.STOP, f"{text}. {consequence}", f"--acknowledge {code}", code)
     refused = finding.level is FindingLevel.STOP or verdict.action is DrainAction.REFUSE
     guarded = PodDrainVerdict(
         verdict.pod, DrainAction.REFUSE if refused else DrainAction.EVICT, (finding, *verdict.findings)
@@ -248,7 +241,5 @@ def _add_budget_finding(
         requirement = f"{budget.expected_pods} pods, minimum {budget.desired_healthy}"
         text = f"{_format_pod(pod)} would block the run: PDB {budget.name} never allows a disruption ({requirement})"
         remedy = f"relax PDB {budget.name}, or set --timeout; or --acknowledge {BUDGET_NEVER_CODE}"
-        finding = Finding(
-            FindingLevel.WARN, text, remedy, BUDGET_NEVER_CODE, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION
-        )
+        finding = Finding.to_acknowledge(FindingLevel.WARN, text, remedy, BUDGET_NEVER_CODE)
     return replace(verdict, findings=(*verdict.findings, finding))

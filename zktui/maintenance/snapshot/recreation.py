@@ -15,16 +15,7 @@ from zktui.core.kube.managers import STRIMZI_ROLL_ANNOTATION
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.owners import BARE_POD_KIND
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.plan import (
-    Action,
-    ActionKind,
-    Finding,
-    FindingLevel,
-    Gate,
-    GateName,
-    GateStatus,
-    RemedyKind,
-)
+from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, Gate, GateName, GateStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker, create_tracker, is_related
 
 STRIMZI_KIND = "StrimziPodSet"
@@ -44,19 +35,11 @@ def format_rollout_status_command(group: Ensemble) -> str:
 
 
 def check_recreation(group: Ensemble, pod: Pod, at: float) -> Gate:
-    """Evaluate the "return" gate for a pod that does not belong to a StatefulSet."""
+    """Evaluate the No rollout gate for a pod that does not belong to a StatefulSet."""
     if group.controller is not None and group.controller.kind == BARE_POD_KIND:
         action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to evict it permanently")
         reason = f"{pod.name} has no controller and will not be recreated"
-        return Gate(
-            GateName.NO_ROLLOUT,
-            GateStatus.BLOCKED,
-            reason,
-            at,
-            remedy=action.text,
-            action=action,
-            remedy_kind=RemedyKind.CONFIRMATION,
-        )
+        return Gate.blocked_until(action, GateName.NO_ROLLOUT, reason, at)
     return Gate(GateName.NO_ROLLOUT, GateStatus.OK, f"{group.owner_names[0]} will recreate the pod", at)
 
 

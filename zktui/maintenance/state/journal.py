@@ -13,17 +13,17 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Protocol, cast
+from typing import cast
 
 from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import dump_json
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 
+_KINDS = {kind.value: kind for kind in JournalKind}
 JOURNAL_ERROR_HINT = (
     "zktui makes no changes without a journal. Free disk space, or set XDG_STATE_HOME to a writable directory."
 )
@@ -33,25 +33,8 @@ class JournalError(Exception):
     """The journal cannot be read or reliably written. The message gives the reason, and nothing was changed."""
 
 
-class Journal(Protocol):
-    """An append-only list of events, read by the wizard and by the headless command."""
-
-    @property
-    def events(self) -> tuple[JournalEvent, ...]:
-        """All events of this run, in order."""
-        ...
-
-    def append(self, event: JournalEvent) -> JournalEvent:
-        """Number the event and store it durably. After a `JournalError`, the caller must make no more changes."""
-        ...
-
-    def tail(self, after_seq: int) -> tuple[JournalEvent, ...]:
-        """Return the events with a sequence number above `after_seq`. Numbers start at 1 and have no gaps."""
-        ...
-
-
-class MemoryJournal:
-    """An in-memory journal, for testing the engine without a disk."""
+class Journal:
+    """An append-only list of events in memory, read by the wizard and by the headless command."""
 
     def __init__(self) -> None:
         self._events: list[JournalEvent] = []
@@ -61,15 +44,16 @@ class MemoryJournal:
         return tuple(self._events)
 
     def append(self, event: JournalEvent) -> JournalEvent:
-        numbered = replace(event, seq=len(self._events) + 1)
-        self._events.append(numbered)
-        return numbered
+        """Number the event and store it. After a `JournalError`, the caller must make no more changes."""
+        self._events.append(replace(event, seq=len(self._events) + 1))
+        return self._events[-1]
 
     def tail(self, after_seq: int) -> tuple[JournalEvent, ...]:
+        """Return the events with a sequence number above `after_seq`. Numbers start at 1 and have no gaps."""
         return tuple(self._events[max(0, after_seq) :])
 
 
-class FileJournal(MemoryJournal):
+class FileJournal(Journal):
     """A journal of JSON lines in a file with mode 0600.
 
     `append` blocks for one write and one fsync, a few milliseconds, right before a change. Each new or resumed run gets
@@ -144,7 +128,9 @@ def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
         raise ValueError("missing kind or text")
     data = fields.get("data")
     node, pod, uid = (str(fields.get(name, "")) for name in ("node", "pod", "uid"))
-    event = JournalEvent(seq, float(timestamp), JournalKind.parse(kind), text, node=node, pod=pod, uid=uid)
+    event = JournalEvent(
+        seq, float(timestamp), _KINDS.get(kind, JournalKind.UNKNOWN), text, node=node, pod=pod, uid=uid
+    )
     return replace(event, data=data) if isinstance(data, dict) else event
 
 

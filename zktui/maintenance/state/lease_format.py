@@ -8,14 +8,16 @@ from __future__ import annotations
 
 from typing import Annotated, Any
 
-from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec import UNSET, Meta, Struct, UnsetType, to_builtins
+from msgspec.structs import astuple
 
+from zktui.core.kube.objects import NodeInfo
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
 from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import JsonValue, NodeStep, PodStep, RunStatus
 
 EXEC_INTENT = "exec"
 """The verb with which the record announces that the command is about to start."""
@@ -117,3 +119,8 @@ class StoredRun(_Stored, rename={"current": "at", "owner_groups": "crews", "evic
     discarded: bool = False
     up: tuple[tuple[str, ...], ...] = ()
     unplanned: tuple[dict[str, Any], ...] = ()
+
+
+def node_info_to_json(info: NodeInfo) -> JsonValue:
+    """Encode the values as the Lease does, for the journal and the report."""
+    return to_builtins(StoredNodeInfo(*astuple(info)))

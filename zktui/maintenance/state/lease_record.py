@@ -194,8 +194,7 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Sto
     if node.step is NodeStep.STOPPED and node.durations:
         stored.stopped = node.durations[-1][0]
     if node.health is not None and not node.step.is_finished:
-        info = node.health.before
-        stored.before = StoredNodeInfo(info.boot_id, info.kernel_version, info.kubelet_version)
+        stored.before = StoredNodeInfo(*astuple(node.health.before))
     if (work := node.work) is not None and not node.step.is_finished:
         stored.work = StoredWork(
             work.result.status,

@@ -7,10 +7,9 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_string
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 
 
 class PastEviction(Struct, frozen=True):

@@ -9,14 +9,23 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.plan import Action, GateName, PlannedMember
-from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import (
+    JournalEvent,
+    JournalKind,
+    JsonValue,
+    NodeRun,
+    NodeStep,
+    PodRun,
+    PodStep,
+    Run,
+    RunStatus,
+)
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
@@ -478,7 +487,9 @@ class StepContext:
         """Append a journal event about `node`, or else about the current node."""
         node_name = node or (self.run.node.name if self.run.node is not None else "")
         pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
-        self.effects.append(AppendEvent(JournalEvent(0, 0.0, kind, text, node_name, pod_name, uid, data or {})))
+        self.effects.append(
+            AppendEvent(JournalEvent(0, 0.0, kind, text, node_name, pod_name, uid=uid, data=data or {}))
+        )
 
     def note(self, code: str, text: str, pod: PodKey | None = None) -> None:
         """Append a `note` event. `code` identifies it for programs, and is part of the interface."""

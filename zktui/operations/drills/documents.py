@@ -6,17 +6,9 @@ from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
-from zktui.operations.summary import WAITING, Obstacle, ObstacleCode, OperationPreview, OperationResult, to_sentence
-from zktui.util.document import (
-    BULLET,
-    FAILED,
-    PASSED,
-    Command,
-    Fields,
-    Paragraph,
-    build_section,
-)
-from zktui.util.text import format_count, format_duration, join_names
+from zktui.operations.summary import WAITING, Obstacle, ObstacleCode, OperationPreview, OperationResult
+from zktui.util.document import BULLET, FAILED, PASSED, Command, Fields, Paragraph, build_section
+from zktui.util.text import format_count, format_duration, join_names, to_sentence
 
 GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: WAITING, GateStatus.BLOCKED: FAILED}
 

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Success, failure_reason
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND, Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
@@ -25,7 +24,7 @@ from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import describe_update_in_progress
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
@@ -66,18 +65,18 @@ async def _evaluate(
     ensemble, pod = monitor.ensemble, monitor.find_pod(member)
     if pod is None:
         reason = snapshot.pods[ensemble.key].reason or f"Pod {member} not found in {ensemble.name}"
-        return ProcessReview(ensemble, member, None, False, (), None, (reason,))
+        return ProcessReview(ensemble, member, None, False, (), process=None, blockers=(reason,))
     report = snapshot.reports.get(pod.uid)
     quorum, *others = monitor.evaluate_gates(pod, None, lease)
     return ProcessReview(
-        ensemble,
-        member,
-        pod,
-        report is not None and report.mode is ServerMode.LEADER,
-        (quorum, _check_no_rollout(snapshot, ensemble, pod, clients.clock.now()), *others),
-        process if isinstance(process, Process) else None,
-        () if isinstance(process, Process) else (process,),
-        check_latest_poll(monitor, (pod,), replaces_pod=False),
+        ensemble=ensemble,
+        member=member,
+        pod=pod,
+        is_leader=report is not None and report.mode is ServerMode.LEADER,
+        gates=(quorum, _check_no_rollout(snapshot, ensemble, pod, clients.clock.now()), *others),
+        process=process if isinstance(process, Process) else None,
+        blockers=() if isinstance(process, Process) else (process,),
+        findings=check_latest_poll(monitor, (pod,), replaces_pod=False),
     )
 
 

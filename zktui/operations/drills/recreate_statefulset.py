@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, failure_reason
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
@@ -19,7 +18,7 @@ from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.plan import Gate
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.maintenance.state.lease import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
@@ -75,17 +74,17 @@ class StorageDrill:
         assert review.document is not None, "a review that can start has the StatefulSet"
         ensemble, drill_id = review.ensemble, generate_run_id(clients.clock.timestamp())
         recovery = DrillRecovery(
-            state_dir / "drills" / f"{drill_id}-storage",
-            ensemble.namespace,
-            ensemble.name,
-            ensemble.key.uid,
-            f"/zktui-drill-{drill_id}",
-            f"written by zktui before its storage drill {drill_id}",
-            ensemble.container,
-            context.server,
-            build_kubectl_prefix(context, ensemble.namespace),
-            is_applied_by_zktui(review.document),
-            storage_recovery.to_manifest(review.document),
+            folder=state_dir / "drills" / f"{drill_id}-storage",
+            namespace=ensemble.namespace,
+            name=ensemble.name,
+            uid=ensemble.key.uid,
+            path=f"/zktui-drill-{drill_id}",
+            data=f"written by zktui before its storage drill {drill_id}",
+            container=ensemble.container,
+            server=context.server,
+            kubectl=build_kubectl_prefix(context, ensemble.namespace),
+            applied=is_applied_by_zktui(review.document),
+            manifest=storage_recovery.to_manifest(review.document),
         )
         identity = format_holder(holder, OperationKind.DRILL, drill_id)
         lease = LeaseLock(

@@ -10,7 +10,6 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Success
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -18,6 +17,7 @@ from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.operations.checks.inventory.collect import PODS
 from zktui.operations.checks.rules.exit_status import describe_termination

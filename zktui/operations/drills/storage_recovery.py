@@ -20,9 +20,9 @@ from msgspec import Struct
 from zktui.core import command_hints
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
 
 MANIFEST_FILE = "statefulset.json"

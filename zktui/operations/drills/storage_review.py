@@ -73,7 +73,7 @@ async def evaluate_storage_drill(
     if not orphan and not accept_outage:
         blockers = (*blockers, "All members would stop at once. Use --accept-outage, or --cascade orphan")
     findings = () if orphan else check_latest_poll(monitor, pods, replaces_pod=True)
-    return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings, gates)
+    return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings=findings, gates=gates)
 
 
 async def _poll_until_quorum_known(

@@ -11,15 +11,13 @@ from zktui.core import command_hints
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, describe_warnings
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
-from zktui.operations.rollout.documents import (
-    build_next_steps,
-    build_rollout_result,
-)
+from zktui.operations.rollout.documents import build_next_steps, build_rollout_result
 from zktui.operations.rollout.manifest import format_connection_string, to_yaml
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.preconditions import Waivers, format_rollout_command, list_resume_obstacles
-from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
+from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.util.document import FAILED, Fields, Paragraph, Styled, TextStyle, build_section
+from zktui.util.text import to_sentence
 
 STATUS_MARKS = {
     ApplyStatus.CREATED: Styled("+", TextStyle.GOOD),

@@ -13,7 +13,7 @@ from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy
-from zktui.operations.summary import ObstacleCode, OperationPreview, OperationResult, to_sentence
+from zktui.operations.summary import ObstacleCode, OperationPreview, OperationResult
 from zktui.util.document import (
     Block,
     Command,
@@ -28,7 +28,7 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_count, format_duration, join_names
+from zktui.util.text import format_count, format_duration, join_names, to_sentence
 
 MEMBER_COLUMNS = (
     TableColumn("MEMBER"),

@@ -47,13 +47,13 @@ def parse_revisions(documents: Sequence[Document], uid: str) -> tuple[Revision, 
         template = {k: v for k, v in get_mapping(document, "data", "spec", "template").items() if k != "$patch"}
         revisions.append(
             Revision(
-                get_int(document, "revision") or 0,
-                get_text(document, "metadata", "name"),
-                get_text(document, "metadata", "creationTimestamp"),
-                template,
-                get_mapping(document, "data"),
-                get_text(document, "metadata", "annotations", CHANGE_CAUSE_ANNOTATION),
-                diff_documents(revisions[-1].template, template) if revisions else (),
+                number=get_int(document, "revision") or 0,
+                name=get_text(document, "metadata", "name"),
+                created=get_text(document, "metadata", "creationTimestamp"),
+                template=template,
+                data=get_mapping(document, "data"),
+                cause=get_text(document, "metadata", "annotations", CHANGE_CAUSE_ANNOTATION),
+                changes=diff_documents(revisions[-1].template, template) if revisions else (),
             )
         )
     return tuple(revisions)

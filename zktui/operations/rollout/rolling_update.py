@@ -267,19 +267,19 @@ class RollingUpdate:
         min_serving, uncertain = self._progress.min_serving or (None, False)
         changed = self._change is not None or applied is not None
         return RolloutResult(
-            status,
-            message,
-            seconds,
-            tuple(self._replaced),
-            outdated,
-            self._progress.elections,
-            min_serving,
-            forbidden,
-            uncertain,
-            self._rollback,
-            cause,
-            str(find_manager(self._document) or ""),
-            self._takeover,
+            status=status,
+            message=message,
+            seconds=seconds,
+            replaced=tuple(self._replaced),
+            outdated=outdated,
+            elections=self._progress.elections,
+            min_serving=min_serving,
+            forbidden=forbidden,
+            min_serving_uncertain=uncertain,
+            rollback=self._rollback,
+            cause=cause,
+            manager=str(find_manager(self._document) or ""),
+            takeover=self._takeover,
             changed=changed,
             paused=is_paused(self._document),
             waivers=replace(self._waivers, overridden=list_resume_obstacles(last)),
@@ -652,13 +652,13 @@ class RollingUpdate:
         restarted = tuple(pod.name for pod in progress.restarted)
         self._replaced = list(dict.fromkeys(restarted))
         self._takeover = Takeover(
-            outcome,
-            finished,
-            restarted,
-            progress.list_unchecked(),
-            progress.seconds[QuorumHealth.NO_QUORUM],
-            progress.seconds[QuorumHealth.UNKNOWN],
-            describe_quorum(snapshot),
+            change=outcome,
+            finished=finished,
+            restarted=restarted,
+            unchecked=progress.list_unchecked(),
+            seconds_without_quorum=progress.seconds[QuorumHealth.NO_QUORUM],
+            seconds_unknown=progress.seconds[QuorumHealth.UNKNOWN],
+            quorum=describe_quorum(snapshot),
         )
 
     async def _clean_up(self, snapshot: RolloutSnapshot) -> None:

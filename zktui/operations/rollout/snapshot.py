@@ -97,7 +97,7 @@ async def take_snapshot(monitor: MemberMonitor, clock: Clock, storage_max_age: f
     error = ""
     if config is None and not quorum.voters:  # A single standalone server is a voter without a configuration.
         error = describe_separate_servers(members) or cluster_snapshot.configs[ensemble.key].reason
-    return RolloutSnapshot(cluster_snapshot.at, ensemble, members, quorum, cluster_snapshot, error, config)
+    return RolloutSnapshot(cluster_snapshot.at, ensemble, members, quorum, cluster_snapshot, error=error, config=config)
 
 
 async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> RolloutSnapshot:
@@ -117,5 +117,5 @@ async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> R
 
 
 def _build_failed_snapshot(cluster_snapshot: ClusterSnapshot, ensemble: Ensemble, error: str) -> RolloutSnapshot:
-    quorum = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, detail=error))
+    quorum = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, error=error))
     return RolloutSnapshot(cluster_snapshot.at, ensemble, (), quorum, cluster_snapshot, error, failed=True)

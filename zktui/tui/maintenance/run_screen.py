@@ -189,17 +189,17 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         engine, clock = self._engine, self.session.clock
         return build_run_view(
             RunInputs(
-                engine.run,
-                self.session.store.get_view(),
-                clock.now(),
-                clock.timestamp(),
-                engine.members,
-                engine.timeline,
-                engine.probe,
-                engine.exec_output if engine.run.plan.options.exec is not None else NO_OUTPUT,
-                self._timeout_started,
-                self._notice,
-                self.session.maintenance.read_only,
+                run=engine.run,
+                cluster=self.session.store.get_view(),
+                now=clock.now(),
+                timestamp=clock.timestamp(),
+                members=engine.members,
+                timeline=engine.timeline,
+                probe=engine.probe,
+                output=engine.exec_output if engine.run.plan.options.exec is not None else NO_OUTPUT,
+                timeout_started=self._timeout_started,
+                notice=self._notice,
+                read_only=self.session.maintenance.read_only,
             )
         )
 

@@ -13,7 +13,7 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
-from zktui.operations.summary import OperationPreview, OperationResult, to_sentence
+from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.operations.operation import Operation, OperationRun, OperationRunner
@@ -30,7 +30,7 @@ from zktui.tui.widgets.page import Page, PageRow, build_heading, build_row
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.document import FAILED, Document, Paragraph, Styled, TextStyle, build_section
-from zktui.util.text import format_time
+from zktui.util.text import format_time, to_sentence
 
 REFRESH_INTERVAL = 0.2
 """Seconds between checks for new progress lines."""

@@ -108,7 +108,14 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         nodes = engine.run.nodes if engine is not None and maintained else ()
         rebooted = sum(1 for n in nodes if n.work and n.work.attempts and n.health and n.health.has_rebooted)
         state = LessonState(
-            ensemble, self._initial, screen_name, checked_chapters, znode, cordoned, maintained, rebooted
+            ensemble,
+            self._initial,
+            screen_name,
+            checked_chapters,
+            znode,
+            cordoned,
+            maintained=maintained,
+            rebooted_nodes=rebooted,
         )
         if step.is_done(state):
             self._step_index, self._triggered = self._step_index + 1, False

@@ -100,13 +100,13 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         self._value_pane = ValuePane(session.clock.timestamp, id="znode-data")
         self._router = SessionRouter(session.browser_connector, lambda: session.znode_connector)
         self._controller = BrowserController(
-            ZnodeReader(self._router, self._report_read_error),
-            self._tree,
-            self._show_result,
-            self._report_read_error,
-            OwnerResolver(session.members, session.cluster),
-            self._value_pane.show_details,
-            self._router,
+            reader=ZnodeReader(self._router, self._report_read_error),
+            tree=self._tree,
+            on_data=self._show_result,
+            on_error=self._report_read_error,
+            owners=OwnerResolver(session.members, session.cluster),
+            on_details=self._value_pane.show_details,
+            router=self._router,
         )
         self._history = NavigationHistory(
             session.settings.state_dir, f"{session.context.context} {session.context.server}"

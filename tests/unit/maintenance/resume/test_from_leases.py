@@ -147,7 +147,6 @@ async def test_run_killed_on_this_machine_is_free_immediately(tmp_path: Path) ->
     unfinished = await get_unfinished_run(harness, service)
     assert (unfinished.run_id, unfinished.namespace, unfinished.status) == (engine.run.id, NAMESPACE, RunStatus.RUNNING)
     assert (unfinished.free, unfinished.wait, unfinished.confirmation) == (True, 0.0, "")
-    assert unfinished.has_local_journal is True
     assert unfinished.holder == f"ann@laptop/1 ({engine.run.id})"
     assert unfinished.cordoned == ("node-2",) and unfinished.members_down == ("zk-1",)
     assert (unfinished.note, unfinished.options) == ("new kernel", QUICK_OPTIONS)
@@ -172,7 +171,7 @@ async def test_remote_takeover_needs_lease_expiry_and_confirmation(tmp_path: Pat
     engine = await start_and_kill_run(harness)
     service = make_remote_service(harness)
     unfinished = await get_unfinished_run(harness, service)
-    assert (unfinished.free, unfinished.confirmation, unfinished.has_local_journal) == (False, engine.run.id, False)
+    assert (unfinished.free, unfinished.confirmation) == (False, engine.run.id)
     assert unfinished.wait == pytest.approx(40.0, abs=0.1)  # pyright: ignore[reportUnknownMemberType]  # pytest.approx
     with pytest.raises(RunStillHeldError) as exc_info:
         await harness.run_until_complete(service.resume(unfinished, engine.run.id))
@@ -564,7 +563,7 @@ async def test_list_unfinished_tolerates_failed_reads(tmp_path: Path, monkeypatc
     )
     (path,) = list_run_journals(tmp_path, (await get_unfinished_run(harness, service)).run_id)
     path.write_bytes(b"\xff\xfe not a journal\n")
-    assert not (await get_unfinished_run(harness, service)).has_local_journal
+    assert (await get_unfinished_run(harness, service)).cordoned == ("node-2",), "the Lease suffices"
 
 
 @pytest.mark.parametrize("applied", [True, False])

@@ -9,8 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.core.journal_kind import JournalKind
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.journal import FileJournal, JournalError, has_live_writer, read_journal
 

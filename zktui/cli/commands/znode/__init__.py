@@ -179,13 +179,13 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
         )
     is_json = args.output == "json"
     request = ZnodeRequest(
-        settings.state_dir,
-        args.member,
-        is_json,
-        rate,
-        settings.read_only_reason,
-        _build_connection_flags(args),
-        credentials,
+        state_folder=settings.state_dir,
+        member=args.member,
+        json=is_json,
+        rate=rate,
+        read_only_reason=settings.read_only_reason,
+        connection_flags=_build_connection_flags(args),
+        credentials=credentials,
     )
     if is_offline:
         return run_offline(request, handler)

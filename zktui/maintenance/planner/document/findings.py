@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, Plan
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.util.document import BULLET, FAILED, PASSED, WARNING, Block, Command, Hint, Paragraph, Styled, TextStyle
-from zktui.util.text import format_count, summarize_names
+from zktui.util.text import format_count, summarize_names, to_sentence
 
 ACKNOWLEDGE_KEY, FIX_KEY = "k", "f"
 MAX_REPEATS = 2
@@ -43,11 +43,6 @@ class PlanFinding(Struct, frozen=True):
         pattern = rf"(?<![\w/-])({re.escape(namespace + slash)})?{re.escape(name)}(?![\w-])"
         named, count = re.subn(pattern, lambda _: self.subject, text, count=1)
         return named if count else f"{self.subject}: {text}"
-
-
-def to_sentence(text: str) -> str:
-    """End the text with a period. Its first word may be a name, so that is left as it is."""
-    return f"{text.rstrip('.')}."
 
 
 def list_findings(plan: Plan, level: FindingLevel) -> list[PlanFinding]:

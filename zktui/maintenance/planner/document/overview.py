@@ -9,12 +9,7 @@ from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
 from zktui.maintenance.model.plan import FindingLevel, Plan, RemedyKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import build_details
-from zktui.maintenance.planner.document.findings import (
-    build_finding_blocks,
-    get_remedy,
-    list_findings,
-    to_sentence,
-)
+from zktui.maintenance.planner.document.findings import build_finding_blocks, get_remedy, list_findings
 from zktui.maintenance.planner.document.order_table import build_order_table
 from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
 from zktui.maintenance.planner.document.work import build_work_blocks, describe_node_checks
@@ -32,7 +27,7 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_duration, summarize_names
+from zktui.util.text import format_duration, summarize_names, to_sentence
 
 DETAILS_KEY, OPTIONS_KEY, CORDON_AHEAD_KEY = "v", "o", "c"
 MAX_COMMANDS = 4

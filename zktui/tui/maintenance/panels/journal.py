@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.journal_kind import JournalKind
-from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row

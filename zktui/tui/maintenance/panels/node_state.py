@@ -111,7 +111,9 @@ def build_node_states(
         running = end - node.since if node.since is not None and node.step in STEP_ORDER[1:-1] else 0.0
         total = sum(seconds for _, seconds in node.durations) + running
         stays_cordoned = index == len(nodes) - 1 and run.plan.options.hold.kind is HoldKind.LEAVE
-        builder = _StepBuilder(node, plan, run.plan.options, own_moves, running, is_current, is_cordoned)
+        builder = _StepBuilder(
+            node, plan, run.plan.options, own_moves, running, is_current=is_current, is_cordoned=is_cordoned
+        )
         steps = list(builder.iter_steps(has_members=bool(members), stays_cordoned=stays_cordoned))
         moved = {move.name for move in own_moves}
         states.append(

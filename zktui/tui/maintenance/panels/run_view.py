@@ -9,12 +9,11 @@ from msgspec import Struct
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ProbeSummary
-from zktui.core.journal_kind import JournalKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.model.node_work import ExecOutput
-from zktui.maintenance.model.run import BudgetSample, JournalEvent, NodeStep, Run, RunStatus
+from zktui.maintenance.model.run import BudgetSample, JournalEvent, JournalKind, NodeStep, Run, RunStatus
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.tui.maintenance.panels.ensemble_state import (
     EnsembleState,
@@ -153,21 +152,21 @@ def build_run_view(inputs: RunInputs) -> RunView:
     notice = inputs.notice
     is_notice_due = notice is not None and notice.step == identify_step(run) and now - notice.at < NOTICE_SECONDS
     return RunView(
-        run,
-        now,
-        inputs.timestamp,
-        build_run_headline(run, worst.quorum if worst is not None else None, now, facts),
-        ensembles,
-        build_node_states(run, moves, cordoned_names, leaders, now),
-        moves,
-        cordoned,
-        _build_budget_state(watched.get(key) if key is not None else None, inputs),
-        find_offers(run, can_uncordon_leftovers=bool(cordoned) and not inputs.read_only),
-        key,
-        inputs.probe,
-        inputs.output,
-        _compute_time_left(inputs),
-        notice.text if notice is not None and is_notice_due else "",
+        run=run,
+        now=now,
+        timestamp=inputs.timestamp,
+        headline=build_run_headline(run, worst.quorum if worst is not None else None, now, facts),
+        ensembles=ensembles,
+        nodes=build_node_states(run, moves, cordoned_names, leaders, now),
+        moves=moves,
+        cordoned=cordoned,
+        budget=_build_budget_state(watched.get(key) if key is not None else None, inputs),
+        offers=find_offers(run, can_uncordon_leftovers=bool(cordoned) and not inputs.read_only),
+        ensemble_key=key,
+        probe=inputs.probe,
+        output=inputs.output,
+        time_left=_compute_time_left(inputs),
+        notice=notice.text if notice is not None and is_notice_due else "",
     )
 
 
