@@ -92,7 +92,7 @@ def read_constants(module):
 
 def list_finding_codes(call, constants):
     """Yield the code, as `--acknowledge` takes it, if a call constructs a finding from a literal or a constant."""
-    if isinstance(call.func, ast.Name) and call.func.id == Finding.__name__:
+    if ast.unparse(call.func) in (Finding.__name__, Finding.to_acknowledge.__qualname__):
         field = Finding.__struct_fields__[3]
         arguments = [*call.args[3:4], *(keyword.value for keyword in call.keywords if keyword.arg == field)]
         for argument in arguments:

@@ -15,12 +15,8 @@ from zktui.maintenance.model.run import JournalEvent, JournalKind
 
 _RUN_PREFIX = "run "
 _LEVELS = {level.value: level for level in (LogLevel.INFO, LogLevel.WARN, LogLevel.ERROR)}
-_STEP_LEVELS = {
-    JournalKind.PAUSE: LogLevel.WARN,
-    JournalKind.ABORT: LogLevel.WARN,
-    JournalKind.OVERRIDE: LogLevel.WARN,
-    JournalKind.FAILED: LogLevel.ERROR,
-}
+_WARNING_KINDS = (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE)
+_STEP_LEVELS = {JournalKind.FAILED: LogLevel.ERROR} | dict.fromkeys(_WARNING_KINDS, LogLevel.WARN)
 """The level of a step, by the kind of its journal event. All other steps are INFO."""
 
 

@@ -15,9 +15,9 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, Stat
 from zktui.znodes.formats.detect import decode_value
 from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence_number, sort_by_sequence
+from zktui.znodes.paths import get_basename, get_parent_path, join_path
 from zktui.znodes.reader import ZnodeReader
 from zktui.znodes.stat import get_owner_session
-from zktui.znodes.tree_model import get_basename, get_parent_path, join_path
 
 CACHE_TTL = 15.0
 """Seconds for which the mapping from sessions to clients is cached."""

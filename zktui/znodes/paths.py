@@ -4,22 +4,20 @@ from __future__ import annotations
 
 import re
 
-from zktui.znodes.tree_model import get_basename, get_parent_path, join_path
-
-__all__ = [
-    "find_path_error",
-    "get_basename",
-    "get_parent_path",
-    "is_within",
-    "join_path",
-    "normalize_path",
-    "split_path",
-    "to_absolute",
-    "to_relative",
-]
-
 # From org.apache.zookeeper.common.PathUtils. Java sees characters above U+FFFF as surrogates, and rejects them too.
 _INVALID_CHAR_PATTERN = re.compile("[\0-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\uffff\U00010000-\U0010ffff]")
+
+
+def join_path(parent: str, name: str) -> str:
+    return f"/{name}" if parent == "/" else f"{parent}/{name}"
+
+
+def get_parent_path(path: str) -> str:
+    return path.rpartition("/")[0] or "/"
+
+
+def get_basename(path: str) -> str:
+    return path.rpartition("/")[2] or "/"
 
 
 def find_path_error(path: str, *, sequential: bool = False) -> str:

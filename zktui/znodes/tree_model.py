@@ -15,18 +15,7 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.types import Stat
 from zktui.util.natsort import choose_sort_key
-
-
-def join_path(parent: str, name: str) -> str:
-    return f"/{name}" if parent == "/" else f"{parent}/{name}"
-
-
-def get_parent_path(path: str) -> str:
-    return path.rpartition("/")[0] or "/"
-
-
-def get_basename(path: str) -> str:
-    return path.rpartition("/")[2] or "/"
+from zktui.znodes.paths import get_basename, get_parent_path, join_path
 
 
 class BranchState(enum.Enum):

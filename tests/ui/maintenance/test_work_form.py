@@ -18,10 +18,9 @@ from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import resolve_options
 from zktui.cli.parser import build_parser
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, HoldKind, Options, Until
-from zktui.tui.maintenance.command_line import format_command_line
 from zktui.tui.maintenance.option_editors import OPTION_EDITORS
 from zktui.tui.maintenance.options import OptionsScreen
-from zktui.tui.maintenance.review import ReviewScreen
+from zktui.tui.maintenance.review import ReviewScreen, format_command_line
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 

@@ -21,8 +21,7 @@ from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.summary import ObstacleCode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.operations.deploy import DeployOperation
-from zktui.tui.operations.deploy_form import DeployFormScreen, parse_deploy_form
+from zktui.tui.operations.deploy import DeployFormScreen, DeployOperation, parse_deploy_form
 from zktui.tui.operations.operation_screen import OperationScreen
 
 SPEC = DeploySpec("default", "zk", 3)

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from zktui.core.zookeeper.types import Stat
-from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow, get_basename, get_parent_path, join_path
+from zktui.znodes.paths import get_basename, get_parent_path, join_path
+from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow
 
 
 def set_children(branch: Branch, *names: str) -> Branch:

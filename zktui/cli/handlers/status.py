@@ -20,7 +20,7 @@ from zktui.core.discovery import remote_voters
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import DisruptionBudget, Node
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_voter_view
-from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
+from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode
 from zktui.maintenance.model.read_errors import find_list_failure
 from zktui.session import Session

@@ -17,7 +17,7 @@ from zktui.core.deltas import SourceKind
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive
 from zktui.core.zookeeper.quorum_verifier import is_quorum, majority_size
-from zktui.core.zookeeper.separate_data import describe_separate_data
+from zktui.core.zookeeper.standalone import describe_separate_data
 from zktui.core.zookeeper.types import Member, ServerMode, VoterView
 from zktui.util.text import join_names, summarize_names
 

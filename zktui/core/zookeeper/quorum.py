@@ -22,8 +22,7 @@ from zktui.core.zookeeper.quorum_verifier import (
     majority_size,
     min_quorum_size,
 )
-from zktui.core.zookeeper.separate_data import find_separate_servers
-from zktui.core.zookeeper.standalone import mark_standalone
+from zktui.core.zookeeper.standalone import find_separate_servers, mark_standalone
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, VoterView, Zxid
 from zktui.util.text import format_count
 
@@ -204,9 +203,8 @@ def _check_voter_list(member: Member, view: VoterView, ids: set[int]) -> QuorumV
         return QuorumVerdict(-1, QuorumReason(QuorumCause.VOTER_LIST_UNKNOWN, pods, view.error))
     if (margin := compute_margin(view, ids)) >= 0:
         return QuorumVerdict(margin)
-    return QuorumVerdict(
-        margin, QuorumReason(QuorumCause.TOO_FEW_REMAINING, pods, up=len(view.voters & ids), view=view)
-    )
+    up = len(view.voters & ids)
+    return QuorumVerdict(margin, QuorumReason(QuorumCause.TOO_FEW_REMAINING, pods, up=up, view=view))
 
 
 def _find_duplicate_ids(members: Sequence[Member], config: EnsembleConfig) -> QuorumReason | None:
@@ -354,10 +352,8 @@ def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now
         cause = QuorumCause.LEADER_HIDDEN if is_leader_hidden else QuorumCause.NO_RECENT_RESPONSE
         error = next(filter(None, (m.report.error for m in unknown)), "")
         return replace(status, problem=QuorumReason(cause, _list_names(unknown), error))
-    too_few = QuorumReason(QuorumCause.TOO_FEW_UP, up=status.serving, view=view)
-    return replace(
-        status, health=QuorumHealth.NO_QUORUM, problem=too_few if leader else QuorumReason(QuorumCause.NO_LEADER)
-    )
+    cause = QuorumCause.NO_LEADER if leader is None else QuorumCause.TOO_FEW_UP
+    return replace(status, health=QuorumHealth.NO_QUORUM, problem=QuorumReason(cause, up=status.serving, view=view))
 
 
 def _find_ambiguity(
@@ -370,9 +366,8 @@ def _find_ambiguity(
     unmatched = [m for m in members if m.server is None and m.role is ServerMode.LEADER]
     if unmatched and not leaders:
         has_ids = all(m.pod.uid in config.server_ids for m in unmatched)
-        return QuorumReason(
-            QuorumCause.LEADER_NOT_LISTED if has_ids else QuorumCause.LEADER_ID_UNKNOWN, _list_names(unmatched)
-        )
+        cause = QuorumCause.LEADER_NOT_LISTED if has_ids else QuorumCause.LEADER_ID_UNKNOWN
+        return QuorumReason(cause, _list_names(unmatched))
     return _find_multiple_leaders(leaders)
 
 

@@ -47,11 +47,8 @@ def convert_kube_events(
         warning = get_text(document, "type") == "Warning" or reason == "Killing"
         member = name if kind == "Pod" else ""
         sentence = text if kind == "Pod" else f"{name}: {text}"
-        events.append(
-            IncidentEvent(
-                max(first, since), last, reason, member, sentence, warning, count=count, lines=(), source="event"
-            )
-        )
+        started = max(first, since)
+        events.append(IncidentEvent(started, last, reason, member, sentence, warning, count=count, source="event"))
     return events
 
 

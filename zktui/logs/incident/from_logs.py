@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
@@ -171,16 +172,8 @@ class _OpenEvent:
         signature = self.signature
         lines = (*self.first_lines, *((self.last_line,) if self.last_line is not None else ()))
         text = signature.describe(self.values)
-        return IncidentEvent(
-            self.started_at,
-            self.last_seen_at,
-            signature.kind,
-            self.member,
-            text,
-            signature.severe,
-            count=self.count,
-            lines=lines,
-        )
+        event = IncidentEvent(self.started_at, self.last_seen_at, signature.kind, self.member, text, signature.severe)
+        return replace(event, count=self.count, lines=lines)
 
 
 class IncidentScanner:

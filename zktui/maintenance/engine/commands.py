@@ -150,12 +150,8 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
     elif command.confirmation != pod.pod.name:
         ctx.update_run(message=f"Not overridden. Type the pod name, {pod.pod.name}, to confirm")
     else:
-        ctx.record(
-            JournalKind.OVERRIDE,
-            f'Check "{gate.name.label}" overridden for {ctx.name_pod(pod.pod)} by {ctx.user}. {gate.evidence}',
-            pod.pod,
-            {"gate": gate.name.value},
-        )
+        text = f'Check "{gate.name.label}" overridden for {ctx.name_pod(pod.pod)} by {ctx.user}. {gate.evidence}'
+        ctx.record(JournalKind.OVERRIDE, text, pod.pod, {"gate": gate.name.value})
         ctx.update_drain(overrides=ctx.state.drain.overrides | {(pod.pod.uid, gate.name)})
 
 

@@ -164,12 +164,8 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     already_blocked = {gate.name for gate in pod.gates if gate.status is GateStatus.BLOCKED}
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
-            ctx.record(
-                JournalKind.GATE,
-                f'Eviction of {ctx.name_pod(pod.pod)} blocked by check "{gate.name.label}". {gate.evidence}',
-                pod.pod,
-                {"gate": gate.name.value},
-            )
+            text = f'Eviction of {ctx.name_pod(pod.pod)} blocked by check "{gate.name.label}". {gate.evidence}'
+            ctx.record(JournalKind.GATE, text, pod.pod, {"gate": gate.name.value})
     ctx.update_pod(
         pod.pod.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
     )
@@ -278,8 +274,7 @@ def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
 
     If the PDBs could not be read, the decision is left to the API server.
     """
-    not_ready_gate = check_node_ready(ctx.snapshot, pod)
-    if not_ready_gate is not None:
+    if (not_ready_gate := check_node_ready(ctx.snapshot, pod)) is not None:
         return replace(not_ready_gate, closed_since=ctx.now)
     budgets = ctx.snapshot.get_budgets(pod.namespace)
     if not budgets.is_fresh(ctx.now):

@@ -23,9 +23,8 @@ def enter_hold(ctx: StepContext) -> None:
         return
     ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
     node_work.begin_work(ctx)
-    ctx.record(
-        JournalKind.HOLD, ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}"
-    )
+    text = ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}"
+    ctx.record(JournalKind.HOLD, text)
 
 
 def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:

@@ -21,10 +21,7 @@ DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.LEFT_CORDONED)
 def build_events(before: MachineState, after: MachineState) -> tuple[EventSpec, ...]:
     """Return the Events for the transition between two states of a run."""
     old_nodes = {node.name: node for node in before.run.nodes}
-    builder = _EventBuilder(before, after)
-    events = [
-        event for node in after.run.nodes for event in builder.iter_node_events(old_nodes.get(node.name, node), node)
-    ]
+    events = [e for new in after.run.nodes for e in _iter_node_events(before, after, old_nodes.get(new.name, new), new)]
     if after.run.status.has_ended and not before.run.status.has_ended:
         message = f"Node is still cordoned: run {after.run.id} ended with status {after.run.status.value}"
         still_cordoned = (n for n in after.run.nodes if n.cordoned_by_us and n.step is not NodeStep.LEFT_CORDONED)
@@ -32,42 +29,33 @@ def build_events(before: MachineState, after: MachineState) -> tuple[EventSpec, 
     return tuple(events)
 
 
-class _EventBuilder:
-    def __init__(self, before: MachineState, after: MachineState) -> None:
-        self._before = before
-        self._after = after
-        self._run_label = f"run {after.run.id}"
+def _iter_node_events(before: MachineState, after: MachineState, old: NodeRun, new: NodeRun) -> Iterator[EventSpec]:
+    members = [pod for pod in new.pods if pod.member]
+    names, run_label = ", ".join(pod.pod.name for pod in members), f"run {after.run.id}"
+    if _has_confirmed_cordon(after, new) and not _has_confirmed_cordon(before, old):
+        yield _build_node_event(new, REASON_CORDONED, f"Cordoned for maintenance by {after.holder}")
+    if new.step in DRAINED_STEPS and old.step not in DRAINED_STEPS:
+        suffix = f"; evicted {names}" if names else ""
+        yield _build_node_event(new, REASON_DRAINED, f"Drained by {run_label}{suffix}")
+        yield from _build_statefulset_events(
+            after, new, REASON_DRAINED, f"Evicted {names} from node {new.name} ({run_label})"
+        )
+    if _has_confirmed_cordon(before, old) and not new.cordoned_by_us and _was_uncordoned_by_run(after, old, new):
+        yield _build_node_event(new, REASON_UNCORDONED, f"Uncordoned by {run_label}")
+    if new.step is NodeStep.VERIFIED and old.step is not NodeStep.VERIFIED:
+        placements = ", ".join(f"{pod.pod.name} on {pod.successor_node}" for pod in members if pod.successor_node)
+        serving = f"Maintenance complete; rejoined: {placements}" if placements else "Maintenance complete"
+        yield _build_node_event(new, REASON_VERIFIED, f"{serving} ({run_label})")
+        yield from _build_statefulset_events(
+            after, new, REASON_VERIFIED, f"Rejoined and in sync: {placements} ({run_label})"
+        )
 
-    def iter_node_events(self, old: NodeRun, new: NodeRun) -> Iterator[EventSpec]:
-        members = [pod for pod in new.pods if pod.member]
-        names = ", ".join(pod.pod.name for pod in members)
-        if _has_confirmed_cordon(self._after, new) and not _has_confirmed_cordon(self._before, old):
-            yield _build_node_event(new, REASON_CORDONED, f"Cordoned for maintenance by {self._after.holder}")
-        if new.step in DRAINED_STEPS and old.step not in DRAINED_STEPS:
-            suffix = f"; evicted {names}" if names else ""
-            yield _build_node_event(new, REASON_DRAINED, f"Drained by {self._run_label}{suffix}")
-            yield from _build_statefulset_events(
-                self._after, new, REASON_DRAINED, f"Evicted {names} from node {new.name} ({self._run_label})"
-            )
-        if (
-            _has_confirmed_cordon(self._before, old)
-            and not new.cordoned_by_us
-            and self._was_uncordoned_by_run(old, new)
-        ):
-            yield _build_node_event(new, REASON_UNCORDONED, f"Uncordoned by {self._run_label}")
-        if new.step is NodeStep.VERIFIED and old.step is not NodeStep.VERIFIED:
-            placements = ", ".join(f"{pod.pod.name} on {pod.successor_node}" for pod in members if pod.successor_node)
-            serving = f"Maintenance complete; rejoined: {placements}" if placements else "Maintenance complete"
-            yield _build_node_event(new, REASON_VERIFIED, f"{serving} ({self._run_label})")
-            yield from _build_statefulset_events(
-                self._after, new, REASON_VERIFIED, f"Rejoined and in sync: {placements} ({self._run_label})"
-            )
 
-    def _was_uncordoned_by_run(self, old: NodeRun, new: NodeRun) -> bool:
-        """Return whether the run itself uncordoned the node, and the node still exists."""
-        steps = (NodeStep.UNCORDON, NodeStep.REJOIN)
-        observed = find_node(self._after.snapshot, new.name) if self._after.snapshot is not None else None
-        return (old.step in steps or new.step in steps) and observed is not None and observed.uid == new.uid
+def _was_uncordoned_by_run(after: MachineState, old: NodeRun, new: NodeRun) -> bool:
+    """Return whether the run itself uncordoned the node, and the node still exists."""
+    steps = (NodeStep.UNCORDON, NodeStep.REJOIN)
+    observed = find_node(after.snapshot, new.name) if after.snapshot is not None else None
+    return (old.step in steps or new.step in steps) and observed is not None and observed.uid == new.uid
 
 
 def _has_confirmed_cordon(state: MachineState, node: NodeRun) -> bool:
@@ -84,12 +72,5 @@ def _build_statefulset_events(state: MachineState, node: NodeRun, reason: str, m
     keys = dict.fromkeys(pod.ensemble for pod in node.pods if pod.member and pod.ensemble is not None)
     for ensemble in (match for key in keys if (match := state.get_ensemble(key)) is not None):
         for statefulset in (group.statefulset for group in ensemble.parts if group.controller is None):
-            yield EventSpec(
-                "apps/v1",
-                "StatefulSet",
-                statefulset.namespace,
-                statefulset.name,
-                statefulset.uid,
-                reason=reason,
-                message=message,
-            )
+            namespace, name, uid = statefulset.namespace, statefulset.name, statefulset.uid
+            yield EventSpec("apps/v1", "StatefulSet", namespace, name, uid, reason=reason, message=message)

@@ -109,9 +109,8 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
         lease = state.leases.held.get(namespace)
         if lease is None or ctx.now < state.leases.retry_at:
             return False
-        _write_lease(
-            ctx, replace(lease, renewed_at=ctx.timestamp), JournalKind.RENEW, f"Renewing the Lease in {namespace}"
-        )
+        renewed = replace(lease, renewed_at=ctx.timestamp)
+        _write_lease(ctx, renewed, JournalKind.RENEW, f"Renewing the Lease in {namespace}")
         return False
     return True
 
@@ -120,8 +119,7 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -
     """Create or update a Lease, with the annotations that hold the run's state."""
     lease = replace(lease, annotations=build_lease_annotations(ctx.state, lease))
     payload = lease.annotations.get(STATE_ANNOTATION, "")
-    size_error = find_record_size_error(payload, len(ctx.run.nodes))
-    if size_error:
+    if size_error := find_record_size_error(payload, len(ctx.run.nodes)):
         fail_run(ctx, "state-too-large", f"Cannot save the run's state: {size_error}")
         return
     comparable = encode_record(ctx.state, comparable=True)
@@ -145,11 +143,9 @@ def resolve_unconfirmed_leases(ctx: StepContext) -> None:
 
 def _adopt(ctx: StepContext, lease: Lease) -> None:
     """Store a Lease that was read as this run's, even if the reply to the write was lost."""
-    namespace = lease.namespace
-    if ctx.state.leases.held.get(namespace) != lease:
-        ctx.update_leases(
-            held={**ctx.state.leases.held, namespace: lease}, acquired=ctx.state.leases.acquired | {namespace}
-        )
+    namespace, leases = lease.namespace, ctx.state.leases
+    if leases.held.get(namespace) != lease:
+        ctx.update_leases(held={**leases.held, namespace: lease}, acquired=leases.acquired | {namespace})
 
 
 def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
@@ -178,8 +174,7 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
     if current.holder and takeover_version is None and not _has_expired(ctx, current):
         ctx.set_message(f"Waiting for another operation to finish: {describe_holder(current, state.holder)}")
         return
-    conflict = unfinished_run_reason(current, ctx.run.id)
-    if conflict:
+    if conflict := unfinished_run_reason(current, ctx.run.id):
         fail_run(ctx, "unfinished-run", conflict)
         return
     updated = replace(

@@ -100,9 +100,8 @@ def _count_renewal(ctx: StepContext, since: float) -> None:
 
 def override_heartbeat(ctx: StepContext) -> None:
     """Let the node be uncordoned although it is not known to be back."""
-    ctx.record(
-        JournalKind.OVERRIDE, f"Heartbeat check of {ctx.node.name} overridden by {ctx.user} ({ctx.run.awaiting_node})"
-    )
+    text = f"Heartbeat check of {ctx.node.name} overridden by {ctx.user} ({ctx.run.awaiting_node})"
+    ctx.record(JournalKind.OVERRIDE, text)
     ctx.update_hold(heartbeat=replace(_get_heartbeat(ctx), overridden=True))
     ctx.update_run(awaiting_node="", message=f"Uncordoning {ctx.node.name} without waiting for a heartbeat")
 

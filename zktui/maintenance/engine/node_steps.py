@@ -211,9 +211,8 @@ def _refresh_pods(ctx: StepContext) -> bool:
 
 def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
     for pod in listing.new_pods:
-        ctx.note(
-            "new-pod", f"{ctx.name_pod(pod)} is new on {ctx.node.name} since the review, and will also be evicted", pod
-        )
+        text = f"{ctx.name_pod(pod)} is new on {ctx.node.name} since the review, and will also be evicted"
+        ctx.note("new-pod", text, pod)
 
 
 def _reorder_nodes(ctx: StepContext) -> bool:
@@ -280,9 +279,8 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     ctx.record(JournalKind.REPLY, result)
     match reply:
         case Success():
-            ctx.update_cordon(
-                unconfirmed=ctx.state.cordon.unconfirmed - {node}, foreign=ctx.state.cordon.foreign - {node}
-            )
+            cordon = ctx.state.cordon
+            ctx.update_cordon(unconfirmed=cordon.unconfirmed - {node}, foreign=cordon.foreign - {node})
             if is_early:
                 ctx.update_cordon(ahead_done=ctx.state.cordon.ahead_done | {node}, attempts=0)
                 ctx.update_named_node(node, cordoned_by_us=True)
@@ -491,8 +489,7 @@ def _list_awaited_pods(ctx: StepContext) -> list[PodRun]:
 
 
 def _step_rejoin(ctx: StepContext) -> None:
-    pending = _list_awaited_pods(ctx)
-    if pending:
+    if pending := _list_awaited_pods(ctx):
         _wait_for_rejoin(ctx, pending)
         return
     if check_waits.wait_for_deferred_agents(ctx):

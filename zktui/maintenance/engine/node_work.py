@@ -165,9 +165,8 @@ def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
         WorkOutcome.LEFT_CORDONED: f"{name} stays cordoned; its work is incomplete",
         WorkOutcome.NODE_GONE: f"{name} no longer exists; the command was not run",
     }
-    ctx.record(
-        JournalKind.WORK, texts[outcome], data={"outcome": outcome.value, "until": condition and condition.value}
-    )
+    data = {"outcome": outcome.value, "until": condition and condition.value}
+    ctx.record(JournalKind.WORK, texts[outcome], data=data)
     ctx.update(intent=None)
     ctx.update_work(outcome=outcome, problem="", waiting_for="", choices=(), retry_requested=False)
     ctx.enter_node_step(NodeStep.HOLD, ctx.node.note)  # the hold itself begins now

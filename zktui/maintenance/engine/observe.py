@@ -17,7 +17,7 @@ from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.phrases import describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, JsonValue, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
@@ -30,9 +30,8 @@ _EMPTYING_STEPS = (NodeStep.ACQUIRE, NodeStep.CORDON, NodeStep.DRAIN)
 
 def observe(ctx: StepContext) -> None:
     """Fold the latest snapshot into the run, without sending anything."""
-    ctx.update_observed(
-        stable_periods=track_members(ctx.snapshot, ctx.state.ensembles, ctx.state.observed.stable_periods, ctx.now)
-    )
+    periods = track_members(ctx.snapshot, ctx.state.ensembles, ctx.state.observed.stable_periods, ctx.now)
+    ctx.update_observed(stable_periods=periods)
     track_updates(ctx)
     causes = {ensemble.key: find_election_cause(ctx, ensemble) for ensemble in ctx.state.ensembles}
     _record_leaders(ctx, causes)
@@ -100,13 +99,10 @@ def _record_budgets(ctx: StepContext) -> None:
                 budget_counts[uid] = counts
                 allowed = f"{budget.disruptions_allowed} disruption{'' if budget.disruptions_allowed == 1 else 's'}"
                 name = ctx.qualify_name(budget.namespace, budget.name)
-                text = (
-                    f"PDB {name} allows {allowed} ({budget.current_healthy} healthy, minimum {budget.desired_healthy})"
-                )
+                health = f"{budget.current_healthy} healthy, minimum {budget.desired_healthy}"
+                text = f"PDB {name} allows {allowed} ({health})"
                 data = dict(zip(("allowed", "current", "desired", "expected"), counts, strict=True))
-                ctx.record(
-                    JournalKind.BUDGET, text, data={**data, "budget": budget.name, "namespace": budget.namespace}
-                )
+                ctx.record(JournalKind.BUDGET, text, data=data | {"budget": budget.name, "namespace": budget.namespace})
     ctx.update_observed(budget_counts=budget_counts)
 
 
@@ -161,11 +157,7 @@ def _track_pod(ctx: StepContext, pod: PodRun) -> None:
     if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING):
         if observed is None and lists_known:
             by_us = pod.pod.uid in ctx.state.drain.evicted
-            text = (
-                f"Pod {ctx.name_pod(pod.pod)} deleted"
-                if by_us
-                else f"Pod {ctx.name_pod(pod.pod)} deleted, not by this run"
-            )
+            text = f"Pod {ctx.name_pod(pod.pod)} deleted{'' if by_us else ', not by this run'}"
             ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us})
             pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
@@ -217,27 +209,20 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
         step = PodStep.UNSCHEDULABLE
     note = f"Pending{': ' + successor.message if successor.message else ''}"
     if step is PodStep.UNSCHEDULABLE and pod.step is not PodStep.UNSCHEDULABLE:
-        ctx.note(
-            "unschedulable",
-            f"{ctx.name_pod(successor)} is Pending: no node can take it until one is uncordoned",
-            successor.key,
-        )
+        text = f"{ctx.name_pod(successor)} is Pending: no node can take it until one is uncordoned"
+        ctx.note("unschedulable", text, successor.key)
     ctx.update_pod(pod.pod.uid, step=step, successor=successor.key, successor_node="", note=note)
 
 
 def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:
     if pod.successor_node != successor.node or pod.successor != successor.key or pod.step is not PodStep.SCHEDULED:
-        data: dict[str, JsonValue] = {"node": successor.node, "was": pod.pod.uid}
-        ctx.record(
-            JournalKind.SCHEDULED, f"Pod {ctx.name_pod(successor)} scheduled on {successor.node}", successor.key, data
-        )
+        text = f"Pod {ctx.name_pod(successor)} scheduled on {successor.node}"
+        ctx.record(JournalKind.SCHEDULED, text, successor.key, {"node": successor.node, "was": pod.pod.uid})
         pod = ctx.update_pod(
             pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
         )
-    period, stabilization = (
-        ctx.state.observed.stable_periods.get(successor.uid),
-        get_stabilization_period(ctx, ensemble),
-    )
+    period = ctx.state.observed.stable_periods.get(successor.uid)
+    stabilization = get_stabilization_period(ctx, ensemble)
     if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):
         took = f" ({format_duration(ctx.now - pod.deleted_at)})" if pod.deleted_at is not None else ""
         text = f"{ctx.name_pod(successor)} rejoined, in sync{took}"

@@ -56,9 +56,8 @@ def advance_pause(ctx: StepContext) -> None:
 
 
 def _resume_by_itself(ctx: StepContext, cause: PauseReason, why: str) -> None:
-    ctx.update_pause(
-        reported_reasons=ctx.state.pause.reported_reasons - {cause}
-    )  # if it comes back, it pauses the run again
+    # If the cause comes back, it pauses the run again.
+    ctx.update_pause(reported_reasons=ctx.state.pause.reported_reasons - {cause})
     resume_run(ctx, f"Resumed: {why}")
 
 

@@ -43,10 +43,8 @@ def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
     config = ctx.state.observed.configs.get(ensemble.key)
     if ensemble_pods is None or ensemble_pods.value is None:
         voters = len(config.voters) if config is not None else 0
-        reason = ensemble_pods.reason if ensemble_pods is not None else "not read"
-        return QuorumStatus(
-            QuorumHealth.UNKNOWN, voters, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, error=reason)
-        )
+        problem = QuorumReason(QuorumCause.PODS_UNREAD, error=ensemble_pods.reason if ensemble_pods else "not read")
+        return QuorumStatus(QuorumHealth.UNKNOWN, voters, 0, problem=problem)
     pods = ctx.snapshot.get_member_pods(ensemble)
     return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)
 
@@ -113,11 +111,8 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     new = QuorumObservation(health.value, quorum.serving, quorum.leader, poll_window, bool(quorum.late), ctx.now)
     if old is not None and replace(old, poll_window=poll_window, journaled_at=ctx.now) == new:
         if quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL:
-            ctx.record(
-                JournalKind.POLL,
-                ctx.label_ensemble(ensemble, "Quorum state unchanged"),
-                data={"polled": [*poll_window]},
-            )
+            text = ctx.label_ensemble(ensemble, "Quorum state unchanged")
+            ctx.record(JournalKind.POLL, text, data={"polled": [*poll_window]})
         else:
             new = replace(new, journaled_at=old.journaled_at)
         ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})

@@ -116,9 +116,8 @@ class RunRecorder:
             data["polled"] = [*self._last_poll]
         if summary is not None:
             data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(summary))))
-        self._append(
-            JournalEvent(0, 0.0, JournalKind.TOTALS, describe_client_impact(summary, resumed=self._resumed), data=data)
-        )
+        text = describe_client_impact(summary, resumed=self._resumed)
+        self._append(JournalEvent(0, 0.0, JournalKind.TOTALS, text, data=data))
 
 
 def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = False) -> str:

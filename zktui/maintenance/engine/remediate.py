@@ -246,11 +246,8 @@ def list_affected_namespaces(
 async def _apply_changes(cluster: KubeClient, clock: Clock, journal: Journal, changes: Sequence[Remediation]) -> str:
     done: list[str] = []
     for change in changes:
-        journal.append(
-            JournalEvent(
-                0, clock.timestamp(), JournalKind.REMEDIATE, f"Sending the request to {describe_remediation(change)}"
-            )
-        )
+        text = f"Sending the request to {describe_remediation(change)}"
+        journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REMEDIATE, text))
         result, succeeded = interpret_reply(change, await send_remediation(cluster, change))
         journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REPLY, result))
         if not succeeded:

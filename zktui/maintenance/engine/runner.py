@@ -324,8 +324,7 @@ class Engine:
         for effect in effects:
             match effect:
                 case AppendEvent(event):
-                    journal_error = self._append(event)
-                    if journal_error:
+                    if journal_error := self._append(event):
                         return journal_error
                 case SetTimer(at):
                     self._stop_timer()

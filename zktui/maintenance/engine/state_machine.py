@@ -101,8 +101,10 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
         case StartInput():
             _start(ctx)
         case SnapshotInput(snapshot):
-            previous = ctx.state.snapshot
-            ctx.update(pending_effect=None, snapshot=snapshot, scope=_get_requested_scope(ctx.state.pending_effect))
+            previous, read = ctx.state.snapshot, ctx.state.pending_effect
+            ctx.update(
+                pending_effect=None, snapshot=snapshot, scope=read.scope if isinstance(read, ReadSnapshot) else None
+            )
             if not ctx.state.start.timestamp and ctx.run.started_at is not None:
                 ctx.update(start=replace(ctx.state.start, timestamp=ctx.state.to_timestamp(ctx.run.started_at)))
             check_data(ctx)
@@ -132,13 +134,11 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
 
 def _start(ctx: StepContext) -> None:
     """Start a new run, or continue a resumed run from the state in its Lease."""
-    run = ctx.run
+    run, start = ctx.run, ctx.state.start
     started = run.started_at if run.started_at is not None else ctx.now
     ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="Reading the cluster state")
-    if ctx.state.start.resume_message:
-        ctx.record(
-            JournalKind.NOTE, ctx.state.start.resume_message, data={"resumes": run.id, "part": ctx.state.start.part}
-        )
+    if start.resume_message:
+        ctx.record(JournalKind.NOTE, start.resume_message, data={"resumes": run.id, "part": start.part})
         for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
             ctx.record(JournalKind.NOTE, f"{ctx.name_pod(pod.pod)}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
     names = summarize_names(node.name for node in run.nodes)
@@ -148,10 +148,6 @@ def _start(ctx: StepContext) -> None:
     if run.note:
         ctx.record(JournalKind.NOTE, f"Note from {ctx.user}: {run.note}", data={"note": run.note})
     exec_steps.attach_to_command(ctx)
-
-
-def _get_requested_scope(effect: Effect | None) -> SnapshotScope | None:
-    return effect.scope if isinstance(effect, ReadSnapshot) else None
 
 
 def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
@@ -175,16 +171,14 @@ def _needs_wider_snapshot(ctx: StepContext) -> bool:
     scope, needed = ctx.state.scope, _build_scope(ctx)
     if scope is None:
         return True
-    lacks_configs = needed.for_gates and needed.configs and not scope.configs
-    lacks_data = (
-        (needed.for_drain_filters and not scope.for_drain_filters)
-        or (needed.for_gates and not scope.for_gates)
-        or (needed.uncached_node_pods and not scope.uncached_node_pods)
-        or lacks_configs
-        or not scope.checks.covers(needed.checks)
+    missing = (
+        needed.for_drain_filters and not scope.for_drain_filters,
+        needed.for_gates and not scope.for_gates,
+        needed.for_gates and needed.configs and not scope.configs,
+        needed.for_gates and needed.uncached and not scope.uncached,
+        needed.uncached_node_pods and not scope.uncached_node_pods,
     )
-    lacks_data = lacks_data or (needed.for_gates and needed.uncached and not scope.uncached)
-    return needed.nodes != scope.nodes or lacks_data
+    return any(missing) or needed.nodes != scope.nodes or not scope.checks.covers(needed.checks)
 
 
 def _is_hold_renewal(ctx: StepContext, event: Input) -> bool:
@@ -346,19 +340,9 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
 def _can_continue(ctx: StepContext) -> bool:
     """Return whether the run is active, with no effect in flight and no request that needs a new snapshot."""
     state, run = ctx.state, ctx.run
-    busy = (
-        state.pending_effect is not None
-        or state.closing is not None
-        or run.aborting
-        or run.status is not RunStatus.RUNNING
-    )
-    has_request = (
-        state.requests.remediations
-        or state.requests.action is not None
-        or state.requests.skipping
-        or state.start.abandoning
-    )
-    return not (busy or has_request)
+    busy = state.pending_effect is not None or state.closing is not None or run.aborting
+    has_request = remediate.has_pending_remediation(state) or state.requests.skipping or state.start.abandoning
+    return run.status is RunStatus.RUNNING and not (busy or has_request)
 
 
 def _holds_all_leases(ctx: StepContext) -> bool:

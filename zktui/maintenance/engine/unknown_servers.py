@@ -158,14 +158,9 @@ def _get_time_since_deletion(ctx: StepContext, uid: str) -> float:
 
 
 def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: ReplacementTracker) -> None:
-    shortfall = _find_shortfall(ctx, pod, tracker)
-    if shortfall is not None:
-        _update_pod(
-            ctx,
-            node,
-            pod,
-            note=shortfall.reason if shortfall.name == pod.pod.name else f"not replaced yet: {shortfall}",
-        )
+    if (shortfall := _find_shortfall(ctx, pod, tracker)) is not None:
+        note = shortfall.reason if shortfall.name == pod.pod.name else f"not replaced yet: {shortfall}"
+        _update_pod(ctx, node, pod, note=note)
         return
     successors = [
         p for p in _list_siblings(ctx.snapshot, pod, tracker) if p.uid not in tracker.siblings and p.uid != pod.pod.uid
@@ -314,13 +309,5 @@ def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, 
     offered = permanent or blocker.step is PodStep.REJOINED  # it was serving again, and may not recover a second time
     condition = f"Recreate {blocker.pod.name}" if permanent else "Wait until the other servers are up"
     remedy = f"{condition}, or {action.text}" if offered else condition
-    return Gate(
-        name,
-        status,
-        reason,
-        ctx.snapshot.at,
-        remedy=remedy,
-        action=action if offered else None,
-        closed_since=since if since is not None else ctx.now,
-        overridden=overridden,
-    )
+    gate = Gate(name, status, reason, ctx.snapshot.at, remedy, action if offered else None)
+    return replace(gate, closed_since=since if since is not None else ctx.now, overridden=overridden)

@@ -145,13 +145,9 @@ def _mark_stale(gate: Gate) -> Gate:
 
 def _build_unknown_gate(name: GateName, observation: Observation[object], subject: str) -> Gate:
     if observation.denied:
+        remedy = "Ask for permission to read this resource"
         return Gate(
-            name,
-            GateStatus.BLOCKED,
-            observation.reason,
-            observation.at,
-            remedy="Ask for permission to read this resource",
-            remedy_kind=RemedyKind.PERMISSION,
+            name, GateStatus.BLOCKED, observation.reason, observation.at, remedy, remedy_kind=RemedyKind.PERMISSION
         )
     reason = observation.reason or phrases.describe_stale(subject)
     return Gate(name, GateStatus.WAITING, reason, observation.at)
@@ -198,8 +194,7 @@ def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
         return Gate(
             name, GateStatus.BLOCKED, reason, at, remedy=f"Change PDB {budget.name}, which never allows a disruption"
         )
-    action = find_uncordon_action(snapshot, request.ensemble, request.node)
-    if action is not None:
+    if (action := find_uncordon_action(snapshot, request.ensemble, request.node)) is not None:
         return Gate.blocked_until(action, name, reason, at)
     return Gate(name, GateStatus.WAITING, reason, at, remedy="Waiting for more of the PDB's pods to become Ready")
 
@@ -293,13 +288,9 @@ def _build_unsettled_gate(
         uncordon = find_uncordon_action(snapshot, request.ensemble, request.node)
         action = uncordon or find_discard_action(successor, snapshot)
         reason = f"{moved.name} is Pending{': ' + successor.message if successor.message else ''}"
-        remedy_kind = (
-            RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
-        )
+        kind = RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
         remedy = action.text if action is not None else f"Free or add capacity for {moved.name}"
-        return Gate(
-            name, GateStatus.BLOCKED, reason, snapshot.at, remedy=remedy, action=action, remedy_kind=remedy_kind
-        )
+        return Gate(name, GateStatus.BLOCKED, reason, snapshot.at, remedy, action, remedy_kind=kind)
     since = request.stable_since.get(successor.uid)
     if since is None or (now - since >= period and not successor.ready):
         reason = f"{moved.name} is {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"

@@ -39,8 +39,7 @@ def evaluate_no_rollout_gate(
     moved is still `recovering`.
     """
     name = GateName.NO_ROLLOUT
-    not_ready_gate = check_node_ready(snapshot, pod)
-    if not_ready_gate is not None:
+    if (not_ready_gate := check_node_ready(snapshot, pod)) is not None:
         return not_ready_gate
     all_pods = snapshot.get_member_pods(ensemble)
     for owner_group in ensemble.parts:
@@ -53,8 +52,7 @@ def evaluate_no_rollout_gate(
     if group.controller is not None or observation.value is None:
         return check_recreation(group, pod, snapshot.at)
     statefulset = observation.value
-    missing = unready_ordinals_reason(statefulset, pods, pod)
-    if missing:
+    if missing := unready_ordinals_reason(statefulset, pods, pod):
         status = GateStatus.WAITING if recovering else GateStatus.BLOCKED
         return Gate(name, status, missing, observation.at, remedy="Waiting for the lower ordinals to become Ready")
     if sum(1 for p in pods if not p.is_terminating) > statefulset.replicas:

@@ -15,7 +15,7 @@ from zktui.core.zookeeper.quorum import (
 )
 from zktui.core.zookeeper.quorum_reason import QuorumReason
 from zktui.core.zookeeper.quorum_verifier import compute_margin
-from zktui.core.zookeeper.separate_data import find_separate_servers
+from zktui.core.zookeeper.standalone import find_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode, VoterView
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 

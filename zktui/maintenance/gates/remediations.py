@@ -156,12 +156,10 @@ def _plan_discard(
 
 def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensemble, now: float) -> None:
     """Require more than the quorum gate does: a copy of the data is deleted only while every other copy is up."""
-    others = [m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid]
+    members = snapshot.list_members(ensemble)
+    others = [m for m in members if m.pod.uid != pod.uid]
     down = [m.pod.name for m in others if m.pod.is_terminating or not m.report.is_serving(now)]
-    down += [
-        server.host
-        for server in find_voters_without_pod(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
-    ]
+    down += [server.host for server in find_voters_without_pod(members, snapshot.get_config(ensemble))]
     if down:
         raise RemediationRejectedError(
             "members-down",

@@ -134,16 +134,8 @@ def _concentrate(base: Simulation, voters: _Voters, zones: Mapping[str, str], zo
     def is_preferred(pod: Pod, node: str) -> bool:
         return (zones[node] == zone) == (pod.uid in voters.ids)
 
-    simulation = Simulation(
-        base.snapshot,
-        base.ensembles,
-        base.options,
-        base.selections,
-        base.order,
-        base.cordon_ahead,
-        worst_case=False,
-        is_preferred=is_preferred,
-    ).run()
+    arguments = (base.snapshot, base.ensembles, base.options, base.selections, base.order, base.cordon_ahead)
+    simulation = Simulation(*arguments, is_preferred=is_preferred).run()
     risk_before = voters.risk
     inside = voters.list_in_zone(zone)
     forced = set(inside)

@@ -10,7 +10,7 @@ from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth, describe_voter_conflicts, is_indispensable
-from zktui.core.zookeeper.separate_data import describe_separate_servers
+from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.foreign_disruptions import find_disruption_notices, find_foreign_disruptions

@@ -45,16 +45,11 @@ def _find_ending(part: Sequence[JournalEvent]) -> str:
     return next((event.kind for event in reversed(part) if event.kind in _ENDINGS), "")
 
 
-def find_unprobed_periods(parts: Sequence[Sequence[JournalEvent]], *, running: bool = False) -> Iterator[BlindSpot]:
-    """Yield the periods that the client probe's results do not cover.
-
-    `running` means that the newest process is alive, so its results are available without a journal event.
-    """
+def find_unprobed_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[BlindSpot]:
+    """Yield the periods that the client probe's results do not cover."""
     last = parts[0][0].timestamp
     for part in parts:
         probed_until = next((event.timestamp for event in part if isinstance(event.data.get("probe"), dict)), None)
-        if probed_until is None and running and part is parts[-1]:
-            probed_until = part[-1].timestamp
         if probed_until is not None:
             if part[0].timestamp > last:
                 yield BlindSpot(last, part[0].timestamp)

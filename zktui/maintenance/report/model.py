@@ -178,11 +178,10 @@ class RunReport(Struct, frozen=True):
         return tuple(outage for outage in self.outages if outage.kind == kind)
 
 
-def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = None) -> RunReport:
+def build_report(events: Sequence[JournalEvent]) -> RunReport:
     """Build the report from a run's events, which for a resumed run are those of all its parts in order.
 
-    While the run is in progress, `probe` supplies newer results than the journal has. Raises `ValueError` if `events`
-    is empty.
+    Raises `ValueError` if `events` is empty.
     """
     if not events:
         raise ValueError("the run's journal is empty")
@@ -192,7 +191,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
     quorums = tuple(parse_quorum_periods(parts))
     summaries = [event.data for event in events if event.kind == JournalKind.TOTALS]
     status, outcome = _find_outcome(events)
-    probe_summary = probe or _merge_probe_results(summaries)
+    probe_summary = _merge_probe_results(summaries)
     members = frozenset(member for event in plans for member in _iter_member_names(event.data))
     return RunReport(
         run_id=get_string(plan, "run"),
@@ -205,7 +204,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
         resume_count=count_remote_parts(parts) + sum(not _only_discards(part) for part in parts[1:]),
         remote_parts=count_remote_parts(parts),
         unwatched=tuple(find_unwatched_periods(parts)),
-        unprobed=tuple(find_unprobed_periods(parts, running=probe is not None)) if probe_summary is not None else (),
+        unprobed=tuple(find_unprobed_periods(parts)) if probe_summary is not None else (),
         notes=tuple(dict.fromkeys(get_string(event.data, "note") for event in events if "note" in event.data)),
         plan=plan,
         nodes=_build_node_timelines(events, get_strings(plan, "nodes")),
@@ -227,16 +226,8 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
 def _only_discards(part: Sequence[JournalEvent]) -> bool:
     """Return whether a part aborted the run without working on a node."""
     kinds = {event.kind for event in part}
-    return JournalKind.ABORT in kinds and kinds.isdisjoint(
-        (
-            *_NODE_STEP_KINDS,
-            JournalKind.GATE,
-            JournalKind.EVICT,
-            JournalKind.EXEC,
-            JournalKind.WORK,
-            JournalKind.REJOINED,
-        )
-    )
+    work_kinds = (JournalKind.GATE, JournalKind.EVICT, JournalKind.EXEC, JournalKind.WORK, JournalKind.REJOINED)
+    return JournalKind.ABORT in kinds and kinds.isdisjoint(_NODE_STEP_KINDS + work_kinds)
 
 
 def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:

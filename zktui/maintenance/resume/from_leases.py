@@ -351,8 +351,7 @@ def list_cordoned_nodes(run: LeasedRun) -> tuple[str, ...]:
     """Return the nodes that the run cordoned and that are still cordoned with its id."""
     if run.record is None:
         return tuple(node.name for node in run.nodes or () if get_cordon_run_id(node) == run.run_id)
-    names = [n.name for n in run.record.nodes if is_cordoned_by_run(run.record, n, run.nodes)]
-    return tuple(names)
+    return tuple(n.name for n in run.record.nodes if is_cordoned_by_run(run.record, n, run.nodes))
 
 
 def needs_attention(run: LeasedRun) -> bool:

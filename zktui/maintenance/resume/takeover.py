@@ -33,7 +33,7 @@ from zktui.maintenance.resume.restore_work import is_command_needed
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
-from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, get_journal_path, list_run_journals
+from zktui.maintenance.state.journal import get_eviction_status, get_journal_path, list_run_journals
 from zktui.maintenance.state.lease import parse_holder, parse_operation_kind, unfinished_run_reason
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.past_evictions import collect_evictions
@@ -198,7 +198,7 @@ class RunLoader:
             inputs,
             holder=f"{self._holder} ({record.run_id}.{part})",
             now=self._clock.now(),
-            eviction_status=partial(get_eviction_status, run.events) if run.events else _get_unknown_status,
+            eviction_status=partial(get_eviction_status, run.events) if run.events else inputs.eviction_status,
             past_evictions=collect_evictions(run.events),
             takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
             expected_records=run.lease_records,
@@ -282,10 +282,6 @@ def _restore_grouped_ensembles(
             if ensemble is not None:
                 ensembles[key] = ensemble
     return ensembles
-
-
-def _get_unknown_status(_: str) -> EvictionStatus:
-    return EvictionStatus.UNKNOWN
 
 
 def _reconstruct_record(run: LeasedRun, ensembles: tuple[EnsembleKey, ...]) -> LeaseRecord:

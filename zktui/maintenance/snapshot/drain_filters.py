@@ -59,8 +59,7 @@ def classify_pods(
 
 def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, options: Options) -> PodDrainVerdict:
     """Return the drain verdict for one pod. For a pod that is skipped, the only finding is the reason for that."""
-    skip_finding = _check_skipped(pod, selector, options, snapshot.timestamp)
-    if skip_finding is not None:
+    if (skip_finding := _check_skipped(pod, selector, options, snapshot.timestamp)) is not None:
         return PodDrainVerdict(pod.key, DrainAction.SKIP, (skip_finding,))
     daemonset_finding = _check_daemonset(pod, snapshot, options)
     if (

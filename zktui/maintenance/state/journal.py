@@ -128,10 +128,8 @@ def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
         raise ValueError("missing kind or text")
     data = fields.get("data")
     node, pod, uid = (str(fields.get(name, "")) for name in ("node", "pod", "uid"))
-    event = JournalEvent(
-        seq, float(timestamp), _KINDS.get(kind, JournalKind.UNKNOWN), text, node=node, pod=pod, uid=uid
-    )
-    return replace(event, data=data) if isinstance(data, dict) else event
+    event = JournalEvent(seq, float(timestamp), _KINDS.get(kind, JournalKind.UNKNOWN), text)
+    return replace(event, node=node, pod=pod, uid=uid, data=data if isinstance(data, dict) else {})
 
 
 def read_journal(path: Path) -> tuple[JournalEvent, ...]:

@@ -22,7 +22,6 @@ from zktui.maintenance.model.options import (
     Options,
     Until,
 )
-from zktui.maintenance.model.plan import Finding, Plan
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.run_state import MachineState
@@ -33,6 +32,7 @@ _IMPLIED_BY_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE})
 def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
     """Return the journal's summary of the plan and of who started it. `nodes` is in drain order."""
     plan = state.run.plan
+    findings = dict.fromkeys(plan.list_findings())  # the same finding often applies to every member
     return {
         "run": state.run.id,
         "who": state.holder,
@@ -56,7 +56,7 @@ def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
         "gap": plan.expected_gap,
         "clients": client_impact_to_json(plan.client_impact),
         "options": options_to_json(plan.options),
-        "findings": [_finding_to_json(finding) for finding in _list_unique_findings(plan)],
+        "findings": [{"level": f.level.value, "code": f.code, "text": f.text} for f in findings],
     }
 
 
@@ -117,15 +117,6 @@ def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
         hold = given.pop("hold", HoldKind.ASK.value)
         given |= {} if hold == "0 s" else {"hold": hold}
     return format_option_flags({"yes": True} | given if is_yes else given)
-
-
-def _list_unique_findings(plan: Plan) -> tuple[Finding, ...]:
-    """Return the findings without duplicates. The same finding often applies to every member."""
-    return tuple(dict.fromkeys(plan.list_findings()))
-
-
-def _finding_to_json(finding: Finding) -> dict[str, JsonValue]:
-    return {"level": finding.level.value, "code": finding.code, "text": finding.text}
 
 
 CONTEXT_KEY = "place"

@@ -232,7 +232,7 @@ def _encode_options(options: Options) -> dict[str, Any]:
     """Encode the options that differ from their defaults."""
     defaults = asdict(Options())
     changed = {name: v for name, v in asdict(options).items() if v != defaults[name] and name not in WORK_OPTIONS}
-    special = {"hold": astuple(options.hold), "acknowledged": sorted(options.acknowledged)}
+    special = {"hold": list(astuple(options.hold)), "acknowledged": sorted(options.acknowledged)}
     return {name: special.get(name, value) for name, value in changed.items()}
 
 

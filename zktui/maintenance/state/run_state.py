@@ -487,9 +487,8 @@ class StepContext:
         """Append a journal event about `node`, or else about the current node."""
         node_name = node or (self.run.node.name if self.run.node is not None else "")
         pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
-        self.effects.append(
-            AppendEvent(JournalEvent(0, 0.0, kind, text, node_name, pod_name, uid=uid, data=data or {}))
-        )
+        event = JournalEvent(0, 0.0, kind, text, node=node_name, pod=pod_name, uid=uid, data=data or {})
+        self.effects.append(AppendEvent(event))
 
     def note(self, code: str, text: str, pod: PodKey | None = None) -> None:
         """Append a `note` event. `code` identifies it for programs, and is part of the interface."""

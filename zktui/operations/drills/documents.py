@@ -90,10 +90,8 @@ def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> 
 def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> OperationPreview:
     obstacles = _list_read_only_obstacles(read_only_reason)
     if drill.is_running:
-        obstacles = (
-            Obstacle(ObstacleCode.DRILL_BLOCKED, "The drill is still running on this machine", "Wait for it to end."),
-            *obstacles,
-        )
+        running = "The drill is still running on this machine"
+        obstacles = (Obstacle(ObstacleCode.DRILL_BLOCKED, running, "Wait for it to end."), *obstacles)
     steps = (
         "Recreate the StatefulSet from the saved manifest if it is missing.",
         f"Read the test znode {drill.path} from every member, then delete it.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -199,9 +200,8 @@ class StorageDrill:
         recovery = self._recovery
         cascade_note = "keeping its pods" if review.orphan else "with its pods"
         instructions = recovery.folder / storage_recovery.INSTRUCTIONS_FILE
-        self._emit(
-            JournalKind.DELETE, f"Deleting StatefulSet {recovery.name} ({cascade_note}). Recovery steps: {instructions}"
-        )
+        text = f"Deleting StatefulSet {recovery.name} ({cascade_note}). Recovery steps: {instructions}"
+        self._emit(JournalKind.DELETE, text)
         self._committed = True
         self._started_at = self._clients.clock.now()
         reply = await self._clients.objects.delete(
@@ -324,9 +324,7 @@ class StorageDrill:
                 if ensemble is not None:
                     if monitor is None or monitor.ensemble.key != ensemble.key:
                         monitor = create_monitor(self._clients, ensemble)
-                        await stack.enter_async_context(
-                            monitor.reporting_causes(lambda text: self._emit(JournalKind.NOTE, text))
-                        )
+                        await stack.enter_async_context(monitor.reporting_causes(partial(self._emit, JournalKind.NOTE)))
                     pods = (await monitor.poll()).get_member_pods(ensemble)
                     if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
                         self._outcome = replace(self._outcome, recovered=self._get_elapsed())

@@ -9,7 +9,7 @@ from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, M
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
-from zktui.core.zookeeper.separate_data import describe_separate_servers
+from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot

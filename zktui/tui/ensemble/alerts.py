@@ -10,7 +10,7 @@ from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.quorum_loss import QuorumAdvice, advise_on_quorum_loss
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
+from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Run
 from zktui.tui.ensemble.alarm import list_voters_taken_down

@@ -14,10 +14,11 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
+from zktui.core.command_hints import ConnectionFlags
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.options import NO_HOLD, HoldKind, Options
 from zktui.maintenance.model.plan import Action, FindingLevel, Plan
 from zktui.maintenance.planner.document.details import build_details
 from zktui.maintenance.planner.document.findings import (
@@ -27,10 +28,10 @@ from zktui.maintenance.planner.document.findings import (
     find_remediation,
 )
 from zktui.maintenance.planner.document.overview import CORDON_AHEAD_KEY, DETAILS_KEY, OPTIONS_KEY, build_overview
+from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs, plan_view
 from zktui.tui.maintenance.base_screen import WizardScreen
-from zktui.tui.maintenance.command_line import format_command_line, has_command_line
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.option_editors import WORK_PRESETS, OptionsDraft
 from zktui.tui.maintenance.options import OptionsScreen, list_editors
@@ -311,3 +312,37 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
 
     def action_back(self) -> None:
         self.dismiss(ReviewDraft(self._options, self._note, self._is_hold_chosen))
+
+
+def has_command_line(nodes: Sequence[str], options: Options) -> bool:
+    """Return whether `zktui maintain` accepts these options. Only the wizard leaves the last of several nodes."""
+    return options.hold.kind is not HoldKind.LEAVE or len(nodes) == 1
+
+
+def format_command_line(
+    session: Session,
+    ensemble: EnsembleKey | None,
+    nodes: Sequence[str],
+    options: Options,
+    note: str,
+    redact: Callable[[str], str] = str,
+) -> str:
+    """Return the shell-quoted command, which reaches the same cluster from any shell and asks before it starts.
+
+    `redact` is applied to the user's own texts before they are quoted, because quoting would disguise a secret.
+    """
+    context, settings = session.context, session.settings
+    connection = ConnectionFlags(context.context if context.kubeconfig else "", context.kubeconfig)
+    scope = ["-A"] if settings.all_namespaces else [] if ensemble else ["-n", settings.namespace or context.namespace]
+    name = f"{ensemble.namespace}/{ensemble.name}" if ensemble is not None else settings.ensemble
+    values = options_to_json(options)
+    if options.hold.kind is HoldKind.ASK:
+        values["hold"] = HoldKind.ASK.value  # so that a --yes which is added later does not remove the hold
+    elif options.has_work and options.hold == NO_HOLD:
+        del values["hold"]
+    if options.exec is not None:
+        values["exec"] = redact(options.exec.template)
+    if note:
+        values["note"] = redact(note)
+    command = connection.format_zktui(*scope, *(["--ensemble", name] if name else []), "maintain", *nodes)
+    return " ".join((command, *format_option_flags(values)))

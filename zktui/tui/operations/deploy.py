@@ -2,13 +2,25 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from zktui.core.kube.quantity import parse_quantity
 from zktui.operations.rollout.deploy import DeployPlan
 from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
-from zktui.operations.rollout.manifest import DeploySpec
+from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.tui.operations.operation import ProgressCallback
+from zktui.tui.widgets.form import FormField, FormScreen, FormValues
+
+FIELDS = (
+    FormField("name", "name", DEFAULT_NAME),
+    FormField("members", "members", "3"),
+    FormField("size", "volume size", "10Gi"),
+    FormField("class", "storage class", "cluster default"),
+    FormField("image", "image", "official ZooKeeper 3.9 image"),
+)
 
 
 class DeployOperation:
@@ -47,3 +59,24 @@ class DeployOperation:
     def stop(self) -> None:
         """Request a stop. Objects that were already applied remain."""
         self._stopped = True
+
+
+class DeployFormScreen(FormScreen[DeploySpec]):
+    """A form with one field per option. An empty field takes the default that is shown in gray."""
+
+    def __init__(self, namespace: str) -> None:
+        title = f"Deploy an ensemble in namespace {namespace}"
+        super().__init__(title, FIELDS, "preview", partial(parse_deploy_form, namespace))
+
+
+def parse_deploy_form(namespace: str, values: FormValues) -> DeploySpec | str:
+    """Return the spec for the form's values, or an error message if they are invalid."""
+    members = values["members"] or "3"
+    if not members.isdecimal() or int(members) % 2 == 0:
+        return "Members must be an odd number. An even number adds no fault tolerance."
+    if values["size"] and parse_quantity(values["size"]) is None:
+        return f"Invalid volume size {values['size']!r}. Use a quantity such as 10Gi."
+    spec = DeploySpec(
+        namespace, values["name"] or DEFAULT_NAME, int(members), values["class"], values["size"], values["image"]
+    )
+    return find_spec_error(spec) or spec

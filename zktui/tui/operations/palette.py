@@ -50,8 +50,7 @@ def _build_deploy_command(
     app: App[object], session: Session, open_operation: Callable[[Operation | None], None]
 ) -> SystemCommand:
     from zktui.operations.rollout.manifest import DeploySpec  # noqa: PLC0415  # as above
-    from zktui.tui.operations.deploy import DeployOperation  # noqa: PLC0415  # as above
-    from zktui.tui.operations.deploy_form import DeployFormScreen  # noqa: PLC0415  # as above
+    from zktui.tui.operations.deploy import DeployFormScreen, DeployOperation  # noqa: PLC0415  # as above
 
     def on_submitted(spec: DeploySpec | None) -> None:
         if spec is not None and session.rollouts is not None:

@@ -15,7 +15,7 @@ from msgspec import Struct
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod
-from zktui.core.zookeeper.separate_data import describe_separate_data
+from zktui.core.zookeeper.standalone import describe_separate_data
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.text import format_count, format_time, join_names
 

@@ -103,19 +103,16 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             and engine.run.status is RunStatus.DONE
             and (engine.run.ended_at or 0) >= self._started_at
         )
-        checked_chapters = [chapter for chapter, at in checked.items() if at >= self._started_at]
-        cordoned = any(node.unschedulable for node in view.nodes)
         nodes = engine.run.nodes if engine is not None and maintained else ()
-        rebooted = sum(1 for n in nodes if n.work and n.work.attempts and n.health and n.health.has_rebooted)
         state = LessonState(
-            ensemble,
-            self._initial,
-            screen_name,
-            checked_chapters,
-            znode,
-            cordoned,
+            current=ensemble,
+            initial=self._initial,
+            screen_name=screen_name,
+            checked=[chapter for chapter, at in checked.items() if at >= self._started_at],
+            znode=znode,
+            cordoned=any(node.unschedulable for node in view.nodes),
             maintained=maintained,
-            rebooted_nodes=rebooted,
+            rebooted_nodes=sum(1 for n in nodes if n.work and n.work.attempts and n.health and n.health.has_rebooted),
         )
         if step.is_done(state):
             self._step_index, self._triggered = self._step_index + 1, False

@@ -14,9 +14,10 @@ from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import BranchWatcher
 from zktui.util.concurrency import spawn_task
 from zktui.znodes.owners import OwnerResolver, explain_znode
+from zktui.znodes.paths import get_basename, get_parent_path, join_path
 from zktui.znodes.reader import ZnodeReader
 from zktui.znodes.routing import SessionRoute, SessionRouter
-from zktui.znodes.tree_model import Branch, BranchState, get_basename, get_parent_path, join_path
+from zktui.znodes.tree_model import Branch, BranchState
 
 MAX_AUTO_LIST = 10_000
 """The number of children above which a znode is listed only on the user's request."""

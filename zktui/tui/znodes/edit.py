@@ -31,8 +31,8 @@ from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
 from zktui.znodes.fetch import fetch_znode
 from zktui.znodes.formats.render import format_size
 from zktui.znodes.formats.syntax import find_broken_syntax_reason
+from zktui.znodes.paths import get_basename
 from zktui.znodes.progress import DEFAULT_RATE, Progress
-from zktui.znodes.tree_model import get_basename
 
 T = TypeVar("T")
 HEX_HEADER = "# Binary data, shown as hex bytes."

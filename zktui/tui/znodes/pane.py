@@ -25,10 +25,10 @@ from zktui.tui.znodes.controller import BrowserController
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import ValuePane
 from zktui.znodes.owners import OwnerResolver
-from zktui.znodes.paths import normalize_path
+from zktui.znodes.paths import get_parent_path, normalize_path
 from zktui.znodes.reader import ZnodeReader
 from zktui.znodes.routing import SessionRoute, SessionRouter
-from zktui.znodes.tree_model import Branch, get_parent_path
+from zktui.znodes.tree_model import Branch
 
 if TYPE_CHECKING:
     from zktui.tui.znodes.tools import ZnodeTools

@@ -25,9 +25,9 @@ from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_count
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.formats.render import format_size
+from zktui.znodes.paths import get_basename
 from zktui.znodes.progress import Progress, StoppedError, stream_batches
 from zktui.znodes.search import SubtreeUsage, compute_usage
-from zktui.znodes.tree_model import get_basename
 from zktui.znodes.walk import walk
 
 MAX_ROWS = 2_000

@@ -18,7 +18,8 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.znodes.value import CHANGE_MARK
 from zktui.znodes.formats.render import format_owner, format_size
-from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow, get_basename, get_parent_path
+from zktui.znodes.paths import get_basename, get_parent_path
+from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow
 
 MAX_CACHED_STATS = 20_000
 """The number of stats that are cached, for the most recently seen znodes."""

@@ -12,9 +12,9 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserError
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeClient
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
+from zktui.znodes.paths import get_parent_path
 from zktui.znodes.reader import rank_pods
 from zktui.znodes.routing import SessionRouter
-from zktui.znodes.tree_model import get_parent_path
 
 BATCH_DELAY = 0.1
 """Seconds for which changes are batched before they are delivered to the UI."""

@@ -106,8 +106,8 @@ def test_report_repeats_only_a_recorded_expectation() -> None:
     old = replace(make_event(1, "plan"), data={"gap": 4.0})
     new = replace(old, data={"clients": client_impact_to_json(make_plan(()).client_impact)})
     for probe in (PROBE_SUMMARY, None):
-        assert "zk-0, zk-1 and zk-2 will not linger" in to_markdown(build_report([new], probe))
-        assert "linger" not in to_markdown(build_report([old], probe))
-    report = build_report([old], PROBE_SUMMARY)
+        assert "zk-0, zk-1 and zk-2 will not linger" in to_markdown(replace(build_report([new]), probe=probe))
+        assert "linger" not in to_markdown(replace(build_report([old]), probe=probe))
+    report = replace(build_report([old]), probe=PROBE_SUMMARY)
     assert PROBE_LIMITS in to_markdown(report)
     assert encode_report(report)["probeLimits"] == PROBE_LIMITS

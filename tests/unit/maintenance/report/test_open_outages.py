@@ -178,7 +178,7 @@ def test_each_part_of_resumed_run_counts_to_its_own_last_poll() -> None:
 def test_open_client_gap_is_marked() -> None:
     session = ProbeSession("default", "zk-0", "", 50, 20, 20.0, 0)
     probe = ProbeSummary(50, 20, 20.0, {}, (session,), (ProbeGap(0.0, 20.0, "zk-0", "zk-0", "", "refused"),))
-    report = build_report([HEALTHY_EVENT], probe)
+    report = replace(build_report([HEALTHY_EVENT]), probe=probe)
     assert to_markdown(report).count("at least 20s") == 2, "in the summary and in the list of gaps"
     assert "ongoing" in format_list_row(report)
 

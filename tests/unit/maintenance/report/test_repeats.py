@@ -1,6 +1,7 @@
 """Tests that a report counts repeated events, and that its JSON still lists them all."""
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.report.test_report import T0, make_event, make_quorum_event
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
@@ -19,7 +20,9 @@ def test_slow_reads_are_counted_and_other_gaps_are_kept_apart():
     slow = [ProbeGap(T0 + n, 0.9 if n == 50 else 0.4, "zk-2", "zk-0", "zk-0", "it was slow") for n in range(177)]
     lost = ProbeGap(T0 + 200, 3.7, "zk-0", "zk-0", "zk-0", "connection reset")
     session = ProbeSession("default", "zk-0", "zk-0", 900, 4, 3.7, 0)
-    report = build_report([make_event(1, "plan")], ProbeSummary(900, 4, 3.7, {}, (session,), (*slow, lost)))
+    report = replace(
+        build_report([make_event(1, "plan")]), probe=ProbeSummary(900, 4, 3.7, {}, (session,), (*slow, lost))
+    )
     (line,) = list_lines(report, "slow")
     assert all(detail in line for detail in ("177", "zk-0", "0.9s"))
     (line,) = list_lines(report, "connection reset")

@@ -80,58 +80,46 @@ def _read_value(raw: bytes, offset: int) -> tuple[ZnodeValue, int]:
     return make_tuple(ZnodeValue, (data, make_tuple(Stat, _STAT.unpack_from(raw, offset)))), offset + _STAT.size
 
 
-class GetDataRequest:
-    type = _OP_GET_DATA
+class _PathRequest:
+    _flags = b"\0"
+    """What follows the path. For most reads, that is a boolean which asks for no watch."""
 
     def __init__(self, path: str) -> None:
         self._path = path
 
     def serialize(self) -> bytes:
-        return encode_string(self._path) + b"\0"
+        return encode_string(self._path) + self._flags
+
+
+class GetDataRequest(_PathRequest):
+    type = _OP_GET_DATA
 
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> ZnodeValue:
         return _read_value(raw, offset)[0]
 
 
-class ExistsRequest:
+class ExistsRequest(_PathRequest):
     """A request for a znode's stat without its data."""
 
     type = 3
-
-    def __init__(self, path: str) -> None:
-        self._path = path
-
-    def serialize(self) -> bytes:
-        return encode_string(self._path) + b"\0"
 
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> Stat:
         return make_tuple(Stat, _STAT.unpack_from(raw, offset))
 
 
-class GetChildrenRequest:
+class GetChildrenRequest(_PathRequest):
     type = _OP_GET_CHILDREN
-
-    def __init__(self, path: str) -> None:
-        self._path = path
-
-    def serialize(self) -> bytes:
-        return encode_string(self._path) + b"\0"
 
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> list[str]:
         return _read_names(raw, offset)[0]
 
 
-class GetAclRequest:
+class GetAclRequest(_PathRequest):
     type = _OP_GET_ACL
-
-    def __init__(self, path: str) -> None:
-        self._path = path
-
-    def serialize(self) -> bytes:
-        return encode_string(self._path)
+    _flags = b""
 
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> ZnodeAcl:
@@ -165,16 +153,11 @@ class SetAclRequest:
         return Stat(*_STAT.unpack_from(raw, offset))
 
 
-class AddWatchRequest:
+class AddWatchRequest(_PathRequest):
     """A request for a persistent, recursive watch."""
 
     type = 106
-
-    def __init__(self, path: str) -> None:
-        self._path = path
-
-    def serialize(self) -> bytes:
-        return encode_string(self._path) + _INT.pack(1)
+    _flags = _INT.pack(1)
 
     @staticmethod
     def deserialize(_raw: bytes, _offset: int) -> bool:

@@ -124,13 +124,8 @@ def identify_step(run: Run) -> tuple[bool, int, NodeStep | None]:
 
 def find_timeout_start(events: Iterable[JournalEvent]) -> float | None:
     """Return the timestamp of the last event with which the engine restarts --hold-timeout, if there is one."""
-    starts = (
-        e
-        for e in events
-        if e.seq == 1
-        or e.kind in (JournalKind.HOLD, JournalKind.EXEC, JournalKind.RESUME, JournalKind.CHECK)
-        or "choice" in e.data
-    )
+    kinds = (JournalKind.HOLD, JournalKind.EXEC, JournalKind.RESUME, JournalKind.CHECK)
+    starts = (e for e in events if e.seq == 1 or e.kind in kinds or "choice" in e.data)
     return max((event.timestamp for event in starts), default=None)
 
 
