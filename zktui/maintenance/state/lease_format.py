@@ -26,7 +26,7 @@ WORK_OPTIONS = ("exec", "until", "hold_timeout", "no_wait_for")
 
 
 class _Stored(Struct, rename="camel", omit_defaults=True):
-    """A JSON object. Its keys are written in the order of the fields."""
+    """A JSON object, whose keys are written in the order of the fields. A field that can be UNSET rejects null."""
 
 
 class StoredWorkOptions(_Stored, forbid_unknown_fields=True):
@@ -73,10 +73,10 @@ class StoredPod(_Stored, rename={"successor_node": "on", "successor_name": "call
     successor: str | None = None
     successor_node: str | None = None
     successor_name: str | None = None
-    server: StoredTracker | None = None
-    tracker: StoredTracker | None = None
+    server: StoredTracker | UnsetType = UNSET
+    tracker: StoredTracker | UnsetType = UNSET
     outage: bool = False
-    zxid: int | None = None
+    zxid: int | UnsetType = UNSET
     znodes: int | UnsetType | None = UNSET
     """Written together with `zxid`, even if it is null."""
 
@@ -90,9 +90,9 @@ class StoredNode(_Stored):
     stopped: NodeStep | None = None
     note: str = ""
     finished_by: str = ""
-    before: StoredNodeInfo | None = None
-    work: StoredWork | None = None
-    baseline: dict[str, Any] | None = None
+    before: StoredNodeInfo | UnsetType = UNSET
+    work: StoredWork | UnsetType = UNSET
+    baseline: dict[str, Any] | UnsetType = UNSET
     pods: tuple[StoredPod, ...] = ()
 
 
@@ -107,11 +107,11 @@ class StoredRun(_Stored, rename={"current": "at", "owner_groups": "crews", "evic
     nodes: tuple[StoredNode, ...]
     options: dict[str, Any]
     owner_groups: tuple[Any, ...] = ()
-    work: StoredWorkOptions | None = None
+    work: StoredWorkOptions | UnsetType = UNSET
     checks: dict[str, Any] = {}
     evicted: tuple[str, ...] = ()
     overrides: tuple[tuple[str, GateName], ...] = ()
-    intent: tuple[str, str] | None = None
+    intent: tuple[str, str] | UnsetType = UNSET
     skipping: str = ""
     note: str = ""
     part: int = 1

@@ -123,7 +123,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         owner_groups=owner_groups if any(owner_groups) else (),
         evicted=tuple(sorted(state.drain.evicted & recorded_uids)),
         overrides=tuple(sorted(state.drain.overrides)),
-        intent=state.intent,
+        intent=state.intent or UNSET,
         skipping=state.requests.skipping,
         note=run.note,
         part=state.start.part,
@@ -213,7 +213,7 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Sto
 def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> StoredPod:
     step = PodStep.PENDING if pod.step is PodStep.GATE else pod.step  # gates are always evaluated again
     stored = StoredPod(*pod.pod, step, outage=pod.outage_accepted)
-    stored.server, stored.tracker = (_encode_tracker(t) if t else None for t in (pod.unknown_server, pod.tracker))
+    stored.server, stored.tracker = (_encode_tracker(t) if t else UNSET for t in (pod.unknown_server, pod.tracker))
     if pod.member:
         stored.ensemble = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
     if pod.successor is not None:
@@ -300,7 +300,7 @@ def decode_record(text: str) -> LeaseRecord:
             raise NewerRecordError(
                 f"it was written by a newer zktui (state version {version}; supported up to {CHECKS_RECORD_VERSION})"
             )
-        is_complete = version == WORK_RECORD_VERSION and document.get("work")
+        is_complete = version == WORK_RECORD_VERSION and "work" in document
         if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION) and not is_complete:
             raise LeaseRecordError(f"unsupported version {version!r}")
         return _decode_run(convert(document, StoredRun))
@@ -327,7 +327,7 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
         stopped_step=stored.nodes[stored.current].stopped if stored.current < len(stored.nodes) else None,
         evicted=frozenset(stored.evicted),
         overrides=frozenset(stored.overrides),
-        intent=stored.intent,
+        intent=stored.intent if stored.intent is not UNSET else None,
         skipping=stored.skipping,
         note=stored.note,
         message=stored.message,
@@ -349,13 +349,13 @@ def _decode_options(stored: StoredRun, checks: StoredChecks) -> Options:
     hold = Hold(*convert(stored.options.get("hold", astuple(Hold())), tuple[HoldKind, float]))
     off = frozenset(check for check in NodeCheck if check in checks.off)  # a later release may add checks
     options = replace(convert(stored.options | {"hold": hold}, Options), no_wait_for=off, hold_timeout=checks.timeout)
-    if not (work := stored.work) or not (work.exec or work.until):
+    if (work := stored.work) is UNSET or not (work.exec or work.until):
         return options
     return replace(options, exec=ExecCommand() if work.exec else None, until=work.until, hold_timeout=work.timeout)
 
 
 def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRun:
-    info = NodeInfo(**asdict(stored.before)) if stored.before else None
+    info = NodeInfo(**asdict(stored.before)) if stored.before is not UNSET else None
     return NodeRun(
         stored.node,
         stored.uid,
@@ -365,9 +365,9 @@ def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRu
         since=stored.since,
         note=stored.note,
         health=NodeHealth(info, info, read_error="not read since the run was resumed") if info else None,
-        work=_decode_work(stored.work) if stored.work else None,
+        work=_decode_work(stored.work) if stored.work is not UNSET else None,
         finished_by=stored.finished_by,
-        baseline=convert(stored.baseline, Baseline) if stored.baseline is not None else None,
+        baseline=convert(stored.baseline, Baseline) if stored.baseline is not UNSET else None,
     )
 
 
@@ -389,9 +389,9 @@ def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
         if stored.successor
         else None,
         successor_node=stored.successor_node or "",
-        unknown_server=_decode_tracker(stored.server) if stored.server else None,
-        tracker=_decode_tracker(stored.tracker) if stored.tracker else None,
-        watermark=Watermark(stored.zxid, znodes) if stored.zxid is not None else None,
+        unknown_server=_decode_tracker(stored.server) if stored.server is not UNSET else None,
+        tracker=_decode_tracker(stored.tracker) if stored.tracker is not UNSET else None,
+        watermark=Watermark(stored.zxid, znodes) if stored.zxid is not UNSET else None,
         outage_accepted=stored.outage,
     )
 

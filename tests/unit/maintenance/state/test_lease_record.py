@@ -243,3 +243,18 @@ def test_comparable_encoding_ignores_volatile_fields() -> None:
 def test_closing_run_is_recorded_with_final_status() -> None:
     """The record that is written when the Lease is released has the status that the run is about to end with."""
     assert decode_record(encode_record(replace(make_state(), closing=RunStatus.FAILED))).status is RunStatus.FAILED
+
+
+@pytest.mark.parametrize(
+    ("change", "path"),
+    [
+        ({"doing": None}, "$.doing"),
+        ({"work": None}, "$.work"),
+        ({"nodes": [{"node": "a", "uid": "b", "step": "hold", "cordoned": "yes"}]}, "$.nodes[0].cordoned"),
+        ({"nodes": [{"node": "a", "uid": "b", "step": "\x1b[2J\n"}]}, "$.nodes[0].step"),
+    ],
+)
+def test_error_names_the_corrupted_value(change, path) -> None:
+    with pytest.raises(LeaseRecordError) as raised:
+        decode_record(json.dumps(json.loads(encode_record(make_state())) | change))
+    assert f"`{path}`" in str(raised.value) and str(raised.value).isprintable()
