@@ -52,9 +52,8 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
         return ListingError(ListingFailure.UNREAD, f"Cannot list the pods on {node.name}: {node_pods.reason}")
     options = without_zero_grace(_acknowledge_successors(state, node_pods.value))
     selected = classify_pods(snapshot, node.name, state.ensembles, options)
-    if error := _find_unreviewed_pod(state, snapshot, node.name, selected) or _find_refused_pod(
-        snapshot, node.name, selected
-    ):
+    error = _find_unreviewed_pod(state, snapshot, node.name, selected)
+    if error := error or _find_refused_pod(snapshot, node.name, selected):
         return error
     previous = {pod.pod.uid: pod for pod in node.pods}
     others = [

@@ -8,6 +8,7 @@ from tests.unit.core.builders import make_config, make_pod, make_report
 from zktui.core.zookeeper import quorum
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
+from zktui.core.zookeeper.quorum_reason import QuorumCause
 from zktui.core.zookeeper.quorum_verifier import compute_margin
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, ServerRole, VoterView, Zxid
 
@@ -380,3 +381,24 @@ def test_missing_voters_are_counted_by_group_and_weight(case, expected):
     servers = zip(make_config(len(case)).servers, case, strict=True)
     view = VoterView(tuple(replace(server, group=group, weight=weight) for server, (group, weight) in servers))
     assert compute_margin(view, expected[0]) == expected[1]
+
+
+@for_each(
+    {
+        "no leader": (("unreachable, follower, follower", THREE), QuorumCause.NO_LEADER),
+        "two leaders": (("leader, leader, follower", THREE), QuorumCause.MULTIPLE_LEADERS),
+        "leader alone": (("leader, looking, looking", THREE), QuorumCause.TOO_FEW_UP),
+        "stale leader": (("leader stale, follower, follower", THREE), QuorumCause.NO_RECENT_RESPONSE),
+        "hidden leader": (("looking, looking, follower synced", THREE), QuorumCause.LEADER_HIDDEN),
+        "timeouts": (("leader, timeout, timeout", THREE), QuorumCause.TIMED_OUT),
+        "same id": (("leader, follower, follower", with_ids(THREE, 1, 1, 3)), QuorumCause.DUPLICATE_IDS),
+        "leader with another id": (("leader, follower", with_ids(THREE, 9, 2)), QuorumCause.LEADER_NOT_LISTED),
+        "leader without an id": (("leader zk-9, follower", THREE), QuorumCause.LEADER_ID_UNKNOWN),
+        "one of each": (("leader, leader zk-9", with_ids(THREE, 9)), QuorumCause.LEADER_ID_UNKNOWN),
+        "no voter list": (("leader, follower", None), QuorumCause.VOTERS_UNREAD),
+        "standalone servers": (("standalone, standalone", None), QuorumCause.SEPARATE_SERVERS),
+    }
+)
+def test_cause_of_a_lost_or_unknown_quorum(case, expected):
+    status = quorum.evaluate_quorum(assemble(*case), case[1], NOW)
+    assert status.problem.cause is expected and "{" not in status.reason

@@ -267,6 +267,8 @@ IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=Tru
             MOVED.track("zk-0", PodStep.SCHEDULED, successor=THREE.get_pod("zk-2").key),
             {"sync_uids": {"uid-zk-2"}, "all_nodes": False},
         ),
+        "after the last node": (DRAINING.run(current=1), {"all_nodes": True}),
+        "where the plan found room": (DRAINING.track("zk-0").planned_for("node-4"), {"preferred_nodes": ("node-4",)}),
     }
 )
 def test_further_reads_of_the_next_snapshot(case, expected):

@@ -34,8 +34,9 @@ from tests.unit.maintenance.cases import (
 from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
+from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus, RemedyKind
+from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, RemedyKind
 from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
 
@@ -532,3 +533,13 @@ def test_quorum_gate_shows_only_the_voters_that_count(case, expected):
 )
 def test_remedy_asks_for_no_more_voters_than_are_needed(case, expected):
     assert ("1 of " in evaluate(GateName.QUORUM, case).remedy) is expected
+
+
+@for_each({"uncordon": (ActionKind.UNCORDON, False), "override": (ActionKind.OVERRIDE, True)})
+def test_only_an_override_is_a_mere_choice_of_the_user(case, expected):
+    gate = Gate.blocked_until(Action(case, "target", "text"), GateName.QUORUM, "evidence", NOW)
+    assert gate.remedy_kind.is_user_choice is expected
+
+
+def test_eviction_of_a_single_server_without_a_voter_list_is_an_outage():
+    assert is_unavoidable_outage(ONE.read("configs", FAILED).snapshot, ONE.ensemble, "uid-zk-0")
