@@ -101,9 +101,10 @@ e2e-smoke: $(VENV)/.dev need-java zookeeper ## drain, resume, rollout, port-forw
 vectors: $(VENV)/.dev ## record a real API server's replies (ARGS='leases cordons': only these; ARGS=--check: compare)
 	@$(PY) -m tests.e2e.record $(ARGS)
 
-docs: drain-table ## generate the CLI reference and the tables of rules and drain cases
+docs: drain-table ## generate the CLI reference and the tables of rules, drain cases and mutants
 	@$(PY) -m tests.unit.docs.cli_page >docs/reference/cli.md
 	@$(PY) -m tests.unit.maintenance.rules_page >docs/verification/rules.md
+	@$(PY) -m tests.mutants.page >docs/verification/mutants.md
 
 drain-table: $(VENV)/.dev
 	@$(PY) -m tests.e2e.parity >docs/verification/drain.md

@@ -7,17 +7,17 @@ lines may be missing, and passes every text and level filter.
 from __future__ import annotations
 
 from collections.abc import Collection
+from typing import TYPE_CHECKING
 
 from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+
+if TYPE_CHECKING:
+    from zktui.maintenance.model.run import JournalEvent
 
 _RUN_PREFIX = "run "
 _LEVELS = {level.value: level for level in (LogLevel.INFO, LogLevel.WARN, LogLevel.ERROR)}
-_WARNING_KINDS = (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE)
-_STEP_LEVELS = {JournalKind.FAILED: LogLevel.ERROR} | dict.fromkeys(_WARNING_KINDS, LogLevel.WARN)
-"""The level of a step, by the kind of its journal event. All other steps are INFO."""
 
 
 def make_marker(level: LogLevel, text: str, timestamp: float, pod: str = "", uid: str = "") -> LogLine:
@@ -32,7 +32,11 @@ def split_marker(marker: LogLine) -> tuple[LogLevel, str]:
 
 def to_step_marker(run_id: str, step: JournalEvent, members: Collection[str]) -> LogLine:
     """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
-    level, member = _STEP_LEVELS.get(step.kind, LogLevel.INFO), step.pod if step.pod in members else ""
+    from zktui.maintenance.model.run import JournalKind  # noqa: PLC0415  # keeps the start of `zktui logs` fast
+
+    is_warning = step.kind in (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE)
+    level = LogLevel.ERROR if step.kind == JournalKind.FAILED else LogLevel.WARN if is_warning else LogLevel.INFO
+    member = step.pod if step.pod in members else ""
     return make_marker(level, f"maintenance: {step.text}", step.timestamp, member, _RUN_PREFIX + run_id)
 
 

@@ -1,4 +1,4 @@
-"""The generators of docs/verification/drain.md and faults.md."""
+"""The generators of docs/verification/drain.md, faults.md and mutants.md."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from tests.chaos import table
 from tests.chaos.faults import FAULTS
 from tests.chaos.workloads import WORKLOADS, WorkloadResult
 from tests.e2e import parity
+from tests.mutants import page as mutants_page
 
 FAULTS_PAGE = table.PAGE_PATH
 
@@ -25,8 +26,9 @@ def make_result(workload: str, fault: str, output: str, *problems: str) -> Workl
     return WorkloadResult(workload, fault, seed=1, seconds=2.0, hits=7, code=3, outcome=output, problems=problems)
 
 
-def test_drain_page_is_up_to_date() -> None:
-    assert parity.PAGE_PATH.read_text() == parity.render_page(), "run `make docs`"
+@pytest.mark.parametrize("generator", [parity, mutants_page])
+def test_page_is_up_to_date(generator) -> None:
+    assert generator.PAGE_PATH.read_text() == generator.render_page(), "run `make docs`"
 
 
 def test_faults_page_has_the_form_that_its_generator_writes(page: Path) -> None:
