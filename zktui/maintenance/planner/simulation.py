@@ -259,23 +259,22 @@ class Simulation:
             is_known = self.snapshot.evaluate_quorum(ensemble, self.snapshot.at).health is not QuorumHealth.UNKNOWN
             serving = len(self._serving[ensemble.key]) if is_known else None
             required = self._count_required_voters(ensemble)
-        key = ensemble.key if ensemble is not None else None
-        self.steps.append(
-            PlanStep(
-                node,
-                kind,
-                pod.name,
-                pod.namespace,
-                ensemble is not None,
-                key,
-                *allowed,
-                serving,
-                required,
-                waits,
-                weighted,
-                voters,
-            )
+        step = PlanStep(
+            node=node,
+            kind=kind,
+            pod=pod.name,
+            namespace=pod.namespace,
+            member=ensemble is not None,
+            ensemble=ensemble.key if ensemble is not None else None,
+            allowed_before=allowed[0],
+            allowed_after=allowed[1],
+            serving=serving,
+            majority=required,
+            waits_for_pdb=waits,
+            weighted=weighted,
+            voters=voters,
         )
+        self.steps.append(step)
 
     def _count_required_voters(self, ensemble: Ensemble) -> int | None:
         """Return how many of the serving voters are needed for a quorum under the voter view of each of them."""

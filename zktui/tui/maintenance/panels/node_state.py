@@ -116,17 +116,17 @@ def build_node_states(
         )
         steps = list(builder.iter_steps(has_members=bool(members), stays_cordoned=stays_cordoned))
         moved = {move.name for move in own_moves}
-        states.append(
-            NodeState(
-                node,
-                *(_describe_current(run, node) if is_current else _describe_other(run, node, is_cordoned=is_cordoned)),
-                tuple(members),
-                own_moves,
-                total if node.step is not NodeStep.PENDING and (total or is_current) else None,
-                _add_node_checks(steps, run, node),
-                not node.step.is_finished and any(name in leaders and name not in moved for name in members),
-            )
+        phase = _describe_current(run, node) if is_current else _describe_other(run, node, is_cordoned=is_cordoned)
+        state = NodeState(
+            node,
+            *phase,
+            members=tuple(members),
+            moves=own_moves,
+            elapsed=total if node.step is not NodeStep.PENDING and (total or is_current) else None,
+            steps=_add_node_checks(steps, run, node),
+            has_leader=not node.step.is_finished and any(name in leaders and name not in moved for name in members),
         )
+        states.append(state)
     return tuple(states)
 
 
