@@ -170,6 +170,7 @@ SINGLE = ONE.change(config=None)
     {
         "stale voter list": (THREE.read("configs", STALE), "waiting"),
         "unread voter list": (THREE.read("configs", UNREAD), "waiting"),
+        "absent voter list is no outage": (THREE.given(accept_outage=True).read("configs", ABSENT), "waiting"),
         "forbidden voter list": (THREE.read("configs", DENIED), "blocked"),
         "separate servers": (
             TWO.change(config=None).report("zk-0", ServerMode.STANDALONE).report("zk-1", ServerMode.STANDALONE),
