@@ -85,7 +85,7 @@ async def test_incident(world, tmp_path, describe_output):
 
 def test_logs():
     lines = (make_log_line(1, 0, "started"), LogLine("zk-1", "uid-zk-1", "", "restarted", marker=True))
-    output = "".join(map(build_json_formatter("default"), lines))
+    output = "".join(build_json_formatter("default")(lines))
     assert_golden("logs", describe_documents("logs", parse_documents(output)))
 
 

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import islice, repeat
-from typing import NamedTuple
 
 from msgspec import Struct
 
 from zktui.util.compressed_queue import CompressedQueue
-from zktui.util.fast_tuple import make_tuple
 from zktui.util.indexed_queue import make_uint32_queue
 
 
-class LogLine(NamedTuple):
+class LogLine(Struct, frozen=True, gc=False):
     """One line of a container's log. `text` is raw, so sanitize it before it is displayed."""
 
     pod: str
@@ -36,7 +34,7 @@ class LogRing:
     """A ring buffer of at most `capacity` lines. Line numbers start at 0 and do not shift when lines are dropped.
 
     `first` is the number of the oldest retained line. Each line is stored as one string, which takes half the memory of
-    a `LogLine` and no garbage collector time.
+    a `LogLine`.
     """
 
     def __init__(self, capacity: int = 100_000) -> None:
@@ -56,11 +54,12 @@ class LogRing:
         before = self.dropped
         ids_by_origin = self._ids_by_origin
         origin_ids: list[int] = []
-        for pod, uid, _, _, marker in lines:
-            origin_id = ids_by_origin.get((pod, uid, marker))
-            origin_ids.append(self._add_origin((pod, uid, marker)) if origin_id is None else origin_id)
+        for line in lines:
+            origin = (line.pod, line.uid, line.marker)
+            origin_id = ids_by_origin.get(origin)
+            origin_ids.append(self._add_origin(origin) if origin_id is None else origin_id)
         self._origin_ids.extend(origin_ids)
-        self._lines.extend([f"{line[2]}\n{line[3]}" for line in lines])
+        self._lines.extend([f"{line.stamp}\n{line.text}" for line in lines])
         self._total += len(lines)
         self.drop_before(self._total - self.capacity)
         return self.dropped - before
@@ -136,4 +135,4 @@ class LogRing:
 def _decode_line(entry: str, origin_id: int, origins: Sequence[tuple[str, str, bool]]) -> LogLine:
     pod, uid, marker = origins[origin_id]
     stamp, _, text = entry.partition("\n")
-    return make_tuple(LogLine, (pod, uid, stamp, text, marker))
+    return LogLine(pod, uid, stamp, text, marker)

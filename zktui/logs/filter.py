@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from msgspec import Struct, field
 
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.own_sessions import is_own_session, starts_with_own_session
+from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.markers import get_marker_run_id, split_marker
 from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_level
 from zktui.logs.query import SearchQuery
@@ -22,7 +22,6 @@ _NO_SESSION_TEXT = "(no session established for client)"
 _NO_DATA_TEXT = "Unable to read additional data from client, "
 """With session 0x0, this marks a connection that sent nothing: a port probe, or an unused connection."""
 _ZERO_SESSION_PATTERN = re.compile(r", session = 0x0\b")
-_SESSION_PATTERN = re.compile(r"ession(?:id)?(?::| =)? 0x([0-9a-f]+)")
 
 
 def is_poll(text: str) -> bool:
@@ -34,22 +33,11 @@ def is_poll(text: str) -> bool:
     """
     if " command from /" in text:
         return "Processing " in text
-    if " socket connection f" in text:
-        return (
-            "Accepted socket connection from /" in text or _NO_SESSION_TEXT in text or _is_own_or_empty_connection(text)
-        )
-    return _is_own_or_empty_connection(text)
-
-
-def _is_own_or_empty_connection(text: str) -> bool:
-    """Return whether a line is about a zktui session or a connection that sent nothing. Slow patterns run last."""
-    rest = text.partition(" 0x")[2]
-    if not (rest and (rest[0] == "0" or " 0x" in rest or starts_with_own_session(rest))):
-        return False
-    if (index := text.find(_NO_DATA_TEXT)) >= 0 and _ZERO_SESSION_PATTERN.search(text, index) is not None:
+    if " socket connection f" in text and ("Accepted socket connection from /" in text or _NO_SESSION_TEXT in text):
         return True
-    match = _SESSION_PATTERN.search(text)
-    return match is not None and is_own_session(int(match[1], 16))
+    if _NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text, text.index(_NO_DATA_TEXT)):
+        return True
+    return mentions_own_session(text)
 
 
 class LogFilter(Struct, frozen=True):
@@ -139,6 +127,8 @@ class StreamFilter:
     def feed(self, lines: Sequence[LogLine]) -> list[LogLine | None]:
         """Return the lines to emit, which may include earlier ones. None marks a gap of omitted lines."""
         log_filter = self._filter
+        if not log_filter.is_restrictive:
+            return [line for line in lines if log_filter.show_polls or line.marker or not is_poll(line.text)]
         if not (log_filter.query or log_filter.level):
             return [line for line in lines if log_filter.matches_line(line)]
         output: list[_Entry] = []

@@ -30,22 +30,21 @@ class LineKeyer:
 
     def assign_keys(self, lines: Sequence[LogLine]) -> list[str]:
         """Return the key of each line, like `assign_key`."""
-        keys = [line[2].removesuffix("Z") for line in lines]
+        keys = [line.stamp.removesuffix("Z") for line in lines]
         if keys and self.key <= keys[0] and keys == sorted(keys) and all_start_events(lines):
             self.assign_key(lines[-1])
             return keys
         return [self.assign_key(line) for line in lines]
 
     def assign_key(self, line: LogLine) -> str:
-        _, _, stamp, text, marker = line
-        if marker:
+        if line.marker:
             self._has_header = False
             return self.key
-        if text[:3] == YEAR_PREFIX or starts_event(text):
+        if line.text[:3] == YEAR_PREFIX or starts_event(line.text):
             self._has_header, self._continuation_count = True, 0
         elif self._has_header and self._continuation_count < MAX_EVENT_LINES:
             self._continuation_count += 1
             return self.key
-        if (key := stamp_sort_key(stamp)) > self.key:
+        if (key := stamp_sort_key(line.stamp)) > self.key:
             self.key = key
         return self.key

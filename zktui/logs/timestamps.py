@@ -61,6 +61,6 @@ class StampFormatter:
             offset = local.strftime("%z")
             self._offset = "Z" if self._zone is UTC else f"{offset[:3]}:{offset[3:5]}"
         fraction = stamp[20:23]
-        if len(fraction) < 3 or fraction[-1] == "Z" or fraction[1] == "Z":
+        if len(fraction) < 3 or "Z" in fraction:
             fraction = fraction.partition("Z")[0].ljust(3, "0")
         return f"{self._prefix}{stamp[17:19]}.{fraction}{self._offset}"

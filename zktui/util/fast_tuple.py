@@ -1,4 +1,4 @@
-"""A faster constructor for named tuples that are created by the million: log lines and znodes."""
+"""A faster constructor for named tuples that are created by the million, such as those of znodes."""
 
 from __future__ import annotations
 

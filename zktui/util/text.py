@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 import unicodedata
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -35,6 +35,7 @@ def _escape_code_point(code: int) -> str:
 
 
 _ESCAPE_TABLE = _EscapeTable()
+_PRINTABLE_ASCII = bytes(range(0x20, 0x7F))
 
 
 def sanitize(raw: str, tab_size: int = 0) -> str:
@@ -48,6 +49,14 @@ def sanitize(raw: str, tab_size: int = 0) -> str:
     if tab_size > 0:
         raw = raw.expandtabs(tab_size)
     return raw.translate(_ESCAPE_TABLE)
+
+
+def sanitize_all(texts: Sequence[str], tab_size: int = 0) -> Sequence[str]:
+    """Return each text as `sanitize` does. This is much faster if all of them are printable ASCII."""
+    joined = "".join(texts)
+    if joined.isascii() and not joined.encode().translate(None, delete=_PRINTABLE_ASCII):
+        return texts
+    return [sanitize(text, tab_size) for text in texts]
 
 
 def format_age(seconds: float) -> str:

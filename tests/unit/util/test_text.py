@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.util.text import format_duration, format_path
+from zktui.util.text import format_duration, format_path, sanitize, sanitize_all
 
 
 @pytest.mark.parametrize(
@@ -29,3 +29,9 @@ def test_format_path_abbreviates_home(monkeypatch: pytest.MonkeyPatch, path: str
 )
 def test_format_duration_uses_readable_units(seconds: float, text: str) -> None:
     assert format_duration(seconds) == text
+
+
+def test_sanitize_all_agrees_with_sanitize_on_every_ascii_character() -> None:
+    for char in (*map(chr, range(0x100)), "\u202e", "\udc80"):
+        texts = ["plain", f"a{char}b"]
+        assert list(sanitize_all(texts, 8)) == [sanitize(text, 8) for text in texts]

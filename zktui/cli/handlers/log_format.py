@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Sequence
+from itertools import cycle
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
@@ -13,14 +14,22 @@ from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
 from zktui.util import terminal
-from zktui.util.text import sanitize
+from zktui.util.text import sanitize, sanitize_all
 
-LineFormatter = Callable[[LogLine | None], str]
+LinesFormatter = Callable[[Sequence[LogLine | None]], list[str]]
+"""Turns log lines into output lines. None stands for a gap of omitted lines."""
 
 _TAB_WIDTH = 8
+_DIM, _RED, _YELLOW = 2, 31, 33
 _MEMBER_COLORS = (36, 35, 34, 96, 95, 94)
 """ANSI colors for member names. Green, yellow and red are left out because they indicate a status."""
-_LEVEL_COLORS = {LogLevel.WARN: 33, LogLevel.ERROR: 31, LogLevel.FATAL: 31, LogLevel.DEBUG: 2, LogLevel.TRACE: 2}
+_LEVEL_COLORS = {
+    LogLevel.WARN: _YELLOW,
+    LogLevel.ERROR: _RED,
+    LogLevel.FATAL: _RED,
+    LogLevel.DEBUG: _DIM,
+    LogLevel.TRACE: _DIM,
+}
 
 
 def should_use_color() -> bool:
@@ -28,62 +37,72 @@ def should_use_color() -> bool:
     return sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
-def build_text_formatter(names: Sequence[str], pattern: SearchQuery, *, utc: bool, use_color: bool) -> LineFormatter:
-    """Return a formatter that renders each entry as one line, free of terminal control characters."""
-    stamp_formatter = StampFormatter(utc=utc)
-    name_width = max((terminal.display_width(sanitize(name)) for name in names), default=0)
-    member_colors = {name: _MEMBER_COLORS[number % len(_MEMBER_COLORS)] for number, name in enumerate(names)}
+class TextFormatter:
+    """Renders each entry as one line, free of terminal control characters."""
 
-    def colorize(text: str, code: int) -> str:
-        return f"\x1b[{code}m{text}\x1b[0m" if use_color and code and text else text
+    def __init__(self, names: Sequence[str], pattern: SearchQuery, *, utc: bool, use_color: bool) -> None:
+        self._pattern, self._use_color = pattern, use_color
+        self._stamps = StampFormatter(utc=utc)
+        self._name_width = max((terminal.display_width(sanitize(name)) for name in names), default=0)
+        self._member_colors = dict(zip(names, cycle(_MEMBER_COLORS)))
+        self._level_labels = {level: self._colorize(f"{level:<5}", _LEVEL_COLORS.get(level, 0)) for level in LogLevel}
 
-    def highlight(text: str, code: int) -> str:
-        """Return the text in its color, with the search matches in reverse video."""
-        if not pattern:
-            return colorize(text, code)
+    def format_lines(self, lines: Sequence[LogLine | None]) -> list[str]:
+        """Format the lines a column at a time, which is much faster than a line at a time."""
+        entries = [line for line in lines if line is not None]
+        names = {pod: self._format_name(pod) for pod in {line.pod for line in entries}}
+        times = self._dim([self._stamps.format(line.stamp) for line in entries])
+        rows = [
+            f"{time} {names[line.pod]} {self._format_marker(line) if line.marker else body}"
+            for line, time, body in zip(entries, times, self._format_bodies(entries), strict=True)
+        ]
+        if len(rows) == len(lines):
+            return rows
+        remaining = iter(rows)
+        return ["--" if line is None else next(remaining) for line in lines]
+
+    def _format_bodies(self, lines: Sequence[LogLine]) -> list[str]:
+        parsed = [parse_log_line(line.text) for line in lines]
+        messages = sanitize_all([line.message for line in parsed], _TAB_WIDTH)
+        sources = self._dim(sanitize_all([line.source for line in parsed]))
+        if self._use_color:
+            messages = [self._highlight(message, line.level) for message, line in zip(messages, parsed, strict=True)]
+        return [
+            f"{self._level_labels[line.level]} {message}  {source}" if source else f"      {message}"
+            for line, message, source in zip(parsed, messages, sources, strict=True)
+        ]
+
+    def _format_marker(self, marker: LogLine) -> str:
+        return self._colorize(f"── {sanitize(split_marker(marker)[1])} ──", _YELLOW)
+
+    def _format_name(self, pod: str) -> str:
+        name = sanitize(pod)
+        padding = " " * (self._name_width - terminal.display_width(name))
+        return self._colorize(name, self._member_colors.get(pod, 0)) + padding
+
+    def _colorize(self, text: str, code: int) -> str:
+        return f"\x1b[{code}m{text}\x1b[0m" if self._use_color and code and text else text
+
+    def _dim(self, texts: Sequence[str]) -> Sequence[str]:
+        return [self._colorize(text, _DIM) for text in texts] if self._use_color else texts
+
+    def _highlight(self, text: str, level: LogLevel) -> str:
+        """Return the text in its level's color, with the search matches in reverse video."""
+        color = _LEVEL_COLORS.get(level, 0)
         parts: list[str] = []
         position = 0
-        for start, end in pattern.find_spans(text):
-            parts += [colorize(text[position:start], code), f"\x1b[7m{text[start:end]}\x1b[0m"]
+        for start, end in self._pattern.find_spans(text) if self._pattern else ():
+            parts += [self._colorize(text[position:start], color), f"\x1b[7m{text[start:end]}\x1b[0m"]
             position = end
-        return "".join([*parts, colorize(text[position:], code)])
-
-    prefixes = dict[str, str]()
-
-    def build_prefix(pod: str) -> str:
-        name = sanitize(pod)
-        padding = " " * max(0, name_width - terminal.display_width(name))
-        prefixes[pod] = f" {colorize(name, member_colors.get(pod, 0))}{padding} "
-        return prefixes[pod]
-
-    def format_line(line: LogLine | None) -> str:
-        if line is None:
-            return "--"
-        pod, _, stamp, text, marker = line
-        time_text = stamp_formatter.format(stamp)
-        prefix = (colorize(time_text, 2) if use_color else time_text) + (prefixes.get(pod) or build_prefix(pod))
-        if marker:
-            return f"{prefix}{colorize(f'── {sanitize(split_marker(line)[1])} ──', 33)}"
-        level, message, source = parse_log_line(text)
-        color = _LEVEL_COLORS.get(level, 0)
-        body = highlight(sanitize(message, _TAB_WIDTH), color) if use_color else sanitize(message, _TAB_WIDTH)
-        if not source:
-            return f"{prefix}      {body}"
-        if not use_color:
-            return f"{prefix}{level.ljust(5)} {body}  {sanitize(source)}"
-        return f"{prefix}{colorize(f'{level:<5}', color)} {body}  {colorize(sanitize(source), 2)}"
-
-    return format_line
+        return "".join([*parts, self._colorize(text[position:], color)])
 
 
-def build_json_formatter(namespace: str) -> LineFormatter:
+def build_json_formatter(namespace: str) -> LinesFormatter:
     """Return a formatter that renders each entry as one JSON object, including its original text."""
     # JSON does not escape C1 control characters, and a terminal would interpret them.
     ascii_only = not terminal.supports_unicode() or sys.stdout.isatty()
 
-    def format_line(line: LogLine | None) -> str:
-        if line is None:
-            return ""
+    def format_line(line: LogLine) -> str:
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}
         if line.marker:
             return dump_json({"kind": "Marker", **fields, "message": split_marker(line)[1]}, ascii_only=ascii_only)
@@ -91,4 +110,4 @@ def build_json_formatter(namespace: str) -> LineFormatter:
         parsed_fields = {"level": parsed.level or None, "message": parsed.message, "source": parsed.source or None}
         return dump_json({"kind": "Line", **fields, **parsed_fields, "text": line.text}, ascii_only=ascii_only)
 
-    return format_line
+    return lambda lines: [format_line(line) for line in lines if line is not None]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts
-from zktui.cli.handlers.log_format import LineFormatter, build_json_formatter, build_text_formatter, should_use_color
+from zktui.cli.handlers.log_format import LinesFormatter, TextFormatter, build_json_formatter, should_use_color
 from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
@@ -144,10 +144,10 @@ class _LogPrinter:
         self._until = stamp_sort_key(until)
         self._filter = StreamFilter(LogFilter(pattern, request.level, hidden, request.health_checks), request.around)
         names = [member.pod.name for member in view.members if member.pod.name not in hidden]
-        self._format_line: LineFormatter = (
+        self._format_lines: LinesFormatter = (
             build_json_formatter(view.ensemble.namespace)
             if request.output == "json"
-            else build_text_formatter(names, pattern, utc=request.utc, use_color=should_use_color())
+            else TextFormatter(names, pattern, utc=request.utc, use_color=should_use_color()).format_lines
         )
 
     def print_lines(self, lines: Sequence[LogLine]) -> bool:
@@ -155,9 +155,8 @@ class _LogPrinter:
         if self._until:
             in_range = [line for line in lines if stamp_sort_key(line.stamp) <= self._until]
             self.done, lines = bool(lines) and not in_range, in_range
-        text = "\n".join(filter(None, map(self._format_line, self._filter.feed(lines))))
-        if text:
-            echo(text)
+        if output := self._format_lines(self._filter.feed(lines)):
+            echo("\n".join(output))
         self.done = self.done or terminal.is_stdout_lost()
         return not self.done
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from typing import NamedTuple
 
@@ -23,17 +24,14 @@ class AbandonedSession(NamedTuple):
 _ABANDONED: dict[int, AbandonedSession] = {}
 _SESSIONS: dict[int, int] = {}
 """The `id` of the connection that holds or last held each session."""
-_HEX_IDS: dict[int, set[str]] = {}
-"""The session ids in hexadecimal, grouped by their number of digits."""
 _UINT64_MASK = 2**64 - 1
+_SESSION_PATTERN = re.compile(r"ession(?:id)?(?::| =)? 0x([0-9a-f]+)")
 
 
 def register_session(session: int, connection: object = None) -> None:
     """Record a session id that a server assigned to zktui, or that zktui resumed. Safe to call from any thread."""
     _ABANDONED.pop(session, None)
     _SESSIONS[session & _UINT64_MASK] = id(connection)
-    digits = f"{session & _UINT64_MASK:x}"
-    _HEX_IDS.setdefault(len(digits), set()).add(digits)
 
 
 def abandon_session(session: int, connection: object, pod_uid: str) -> None:
@@ -51,9 +49,9 @@ def is_own_session(session: int) -> bool:
     return session & _UINT64_MASK in _SESSIONS
 
 
-def starts_with_own_session(text: str) -> bool:
-    """Return whether `text` starts with the hexadecimal id of one of zktui's sessions."""
-    for length in tuple(_HEX_IDS):  # noqa: SIM110  # a generator would take longer than the rest
-        if text[:length] in _HEX_IDS[length]:
-            return True
-    return False
+def mentions_own_session(text: str) -> bool:
+    """Return whether the first session that a server's log line names is one of zktui's."""
+    if not _SESSIONS or (first_id := text.find(" 0x")) < 0:
+        return False
+    match = _SESSION_PATTERN.search(text, first_id - len("sessionid ="))
+    return match is not None and is_own_session(int(match[1], 16))

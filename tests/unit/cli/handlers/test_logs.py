@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import random
 import signal
 from pathlib import Path
 
@@ -13,10 +14,11 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.pane_app import wait_until
-from zktui.cli.handlers.log_format import build_text_formatter, should_use_color
+from zktui.cli.handlers.log_format import TextFormatter, should_use_color
 from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.logs.markers import make_marker
 from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import format_log_stamp
@@ -259,8 +261,28 @@ def test_color_requires_tty_and_respects_no_color(monkeypatch: pytest.MonkeyPatc
 
 
 def test_formatter_highlights_matches_and_sanitizes_text() -> None:
-    format_colored = build_text_formatter(["zk-0"], SearchQuery("~took"), utc=True, use_color=True)
-    text = format_colored(make_log_line(0, 0, LINE_TEMPLATE.format("WARN ", "fsync took \x1b[5m long")))
-    assert "fsync \x1b[0m\x1b[7mtook\x1b[0m\x1b[33m ␛[5m long" in text
-    format_plain = build_text_formatter(["zk-0"], SearchQuery("~took"), utc=True, use_color=False)
-    assert "\x1b" not in format_plain(make_log_line(0, 0, LINE_TEMPLATE.format("WARN ", "fsync took \x1b[5m long")))
+    lines = [make_log_line(0, 0, LINE_TEMPLATE.format("WARN ", "fsync took \x1b[5m long"))]
+    (colored,) = TextFormatter(["zk-0"], SearchQuery("~took"), utc=True, use_color=True).format_lines(lines)
+    assert "fsync \x1b[0m\x1b[7mtook\x1b[0m\x1b[33m ␛[5m long" in colored
+    (plain,) = TextFormatter(["zk-0"], SearchQuery("~took"), utc=True, use_color=False).format_lines(lines)
+    assert "\x1b" not in plain
+
+
+@pytest.mark.parametrize("use_color", [False, True])
+def test_a_line_is_formatted_alike_in_any_batch(use_color: bool) -> None:
+    texts = (
+        LINE_TEMPLATE.format("INFO ", "plain"),
+        LINE_TEMPLATE.format("WARN ", "took\tlong \x07").replace("main:", "\x07:"),
+        "\tat org.apache.zookeeper.Foo(Foo.java:1)",
+        '{"level": "ERROR", "message": "printable until it is decoded: \\u0007\\n"}',
+    )
+    kinds = [None, make_marker(LogLevel.WARN, "restarted \x07", TIMESTAMP, "zk-1")]
+    kinds += [make_log_line(n % 2, n, text) for n, text in enumerate(texts)]
+    format_lines = TextFormatter(["zk-0", "zk-1"], SearchQuery("~took"), utc=True, use_color=use_color).format_lines
+    rng = random.Random(1)
+    for _ in range(100):
+        lines = rng.choices(kinds, k=rng.randrange(5))
+        rows = format_lines(lines)
+        assert rows == [row for line in lines for row in format_lines([line])]
+        assert [row == "--" for row in rows] == [line is None for line in lines]
+        assert not {"\x07", "\n", "\t"} & set("".join(rows))

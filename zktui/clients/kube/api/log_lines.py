@@ -10,7 +10,6 @@ import re
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.util.fast_tuple import make_tuple
 from zktui.util.text import parse_timestamp
 
 _KUBELET_ERROR_PATTERN = re.compile(
@@ -72,7 +71,7 @@ class LogLineDecoder:
             # The kubelet's own error messages have no timestamp.
             if stamp[10:11] != "T":
                 stamp, text = "", raw
-            lines.append(make_tuple(LogLine, (pod_name, uid, stamp, text, False)))
+            lines.append(LogLine(pod_name, uid, stamp, text))
         last = lines[-1]
         self._error = last.text if not last.stamp and _KUBELET_ERROR_PATTERN.match(last.text) else ""
         if self._resume_cursor is not None:
