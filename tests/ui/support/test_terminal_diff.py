@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 from rich.console import Console
 from rich.segment import Segment
 from rich.style import Style
-from textual._compositor import ChopsUpdate, LayoutUpdate
+from textual._compositor import ChopsUpdate, Compositor, LayoutUpdate
 from textual.geometry import Region
 from textual.strip import Strip
 
@@ -109,3 +111,24 @@ async def test_full_screen_is_redrawn_after_resume_or_ctrl_l(
         else:
             await pilot.press(trigger)
         await wait_until(lambda: any(isinstance(update, LayoutUpdate) for update in updates), "a full redraw")
+
+
+@pytest.mark.parametrize(("size", "keys"), [((160, 48), ""), ((120, 36), "3"), ((80, 23), "2"), ((120, 36), "4")])
+async def test_main_screen_renders_any_region_as_textual_does(
+    session: Session, size: tuple[int, int], keys: str
+) -> None:
+    async with ZktuiApp(session).run_test(size=size, notifications=True) as pilot:
+        await pilot.press(*keys)
+        pilot.app.notify("A toast lies above the panes.")
+        await pilot.pause()
+        ours, textuals = pilot.app.screen._compositor, Compositor()
+        vars(textuals).update(vars(ours))
+        rng = random.Random(1)
+        for _ in range(30):
+            x, y = rng.randrange(size[0]), rng.randrange(size[1])
+            region = Region(x, y, rng.randint(1, size[0] - x), rng.randint(1, size[1] - y))
+            outputs = set()
+            for compositor in (ours, textuals):
+                compositor._dirty_regions.add(region)
+                outputs.add(compositor.render_partial_update().render_segments(pilot.app.console))
+            assert len(outputs) == 1, region

@@ -1,6 +1,7 @@
 """Tests that the fast paths for whole batches give the same results as the line-by-line paths."""
 
 import random
+from collections import Counter
 
 import pytest
 
@@ -54,5 +55,5 @@ def test_ring_lists_first_lines_and_markers(seed):
     for batch in generate_batches(seed):
         ring.extend(batch)
         lines = [line for _, line in ring.iter_from(0)]
-        assert sorted(ring.list_markers()) == sorted(line for line in lines if line.marker)
+        assert Counter(ring.list_markers()) == Counter(line for line in lines if line.marker)
         assert set(ring.list_first_lines()) == set({line.uid: line for line in lines[::-1] if not line.marker}.values())

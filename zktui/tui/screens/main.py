@@ -45,6 +45,7 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.member_problems import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.textual_internals import render_only_changed_lines
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
@@ -134,6 +135,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self, session: Session, painter: Painter, runner: OperationRunner, injector: FaultInjector | None = None
     ) -> None:
         super().__init__()
+        render_only_changed_lines(self)
         self._session = session
         self._operation_runner = runner
         self._painter = painter

@@ -14,10 +14,11 @@ from typing import NamedTuple, Protocol, cast
 
 from rich.console import Console, RenderableType
 from textual import events
-from textual._compositor import ChopsUpdate, CompositorUpdate, LayoutUpdate
+from textual._compositor import ChopsUpdate, Compositor, CompositorUpdate, LayoutUpdate
 from textual._styles_cache import StylesCache
 from textual.app import App
 from textual.content import Content
+from textual.geometry import Region
 from textual.message import Message
 from textual.message_pump import MessagePump
 from textual.screen import Screen
@@ -94,6 +95,25 @@ def _iter_partial_update_strips(update: ChopsUpdate) -> Iterator[PlacedStrip]:
             if strip is not None and x <= right and end > left:
                 is_inside = right > x >= left and end <= right
                 yield PlacedStrip(x, y, strip if is_inside else strip.crop(0, min(end, right) - x))
+
+
+class _CroppingCompositor(Compositor):
+    def _get_renders(self, crop: Region | None = None) -> Iterable[tuple[Region, Region, list[Strip]]]:
+        lines = self.size.region if crop is None else Region(0, crop.y, self.size.width, crop.height)
+        covered = list[Region]()
+        for widget, (region, clip) in self.visible_widgets.items():  # from front to back
+            visible = region.intersection(clip).intersection(lines)
+            if visible and not any(front.contains_region(visible) for front in covered):
+                covered.append(visible)
+                yield region, visible, widget.render_lines(visible.translate(-region.offset))
+
+
+def render_only_changed_lines(screen: Screen[None]) -> None:
+    """Make a new screen render only what shows on the lines of an update.
+
+    Textual renders every line of each widget whose container overlaps the update, and has no setting for that.
+    """
+    screen._compositor = _CroppingCompositor()
 
 
 class HookedApp(App[None]):

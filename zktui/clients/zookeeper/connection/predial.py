@@ -38,6 +38,8 @@ MAX_DIAL_WAIT = 4.0
 MAX_SPARES = 4
 """The most connections to one port that are pooled or being dialed for future requests."""
 MAX_CONCURRENT_DIALS = 5
+_REQUESTS_PER_POLL = 2
+"""`srvr` and `mntr`. An idle member gets no other request for longer than a spare connection would last."""
 _RESERVED_SLOTS = 3
 """Connections within a member's limit that are never pre-dialed: one each for a request, the probe and the user."""
 _HEDGE_DELAY = 1.0
@@ -78,13 +80,19 @@ class _PortState:
     requested_at: float = -math.inf
     request_interval: float = 1.0
     """The moving average of the seconds between requests."""
+    requests_since_pause: int | None = None
+    """The number of requests since the last gap of `MAX_IDLE_SECONDS`, or None if there has been no such gap."""
     last_failure: tuple[int, DialError] | None = None
     """The number and the error of the last dial that failed."""
 
     def count_spares_needed(self, now: float) -> int:
         """Return how many requests are expected to arrive during one dial."""
         dial_time = self.dial_time if self.has_dialed else now - min(self.dials.values(), default=now)
-        return math.ceil((dial_time + _LEAD_TIME) / self.request_interval) if dial_time >= PREDIAL_THRESHOLD else 0
+        if dial_time < PREDIAL_THRESHOLD:
+            return 0
+        if self.requests_since_pause is not None and self.requests_since_pause <= _REQUESTS_PER_POLL:
+            return _REQUESTS_PER_POLL - self.requests_since_pause
+        return math.ceil((dial_time + _LEAD_TIME) / self.request_interval)
 
     def count_dials_needed(self, now: float, max_spares: int) -> int:
         """Return how many dials to start now. At most `max_spares` connections are for future requests."""
@@ -92,6 +100,16 @@ class _PortState:
         active = sum(1 for started_at in self.dials.values() if now - started_at < hedge_delay)
         missing = self.waiting + min(max_spares, self.count_spares_needed(now)) - len(self.spares) - active
         return max(0, min(missing, MAX_CONCURRENT_DIALS - len(self.dials)))
+
+    def record_request(self, now: float) -> None:
+        gap = now - self.requested_at
+        if gap < MAX_IDLE_SECONDS:
+            self.request_interval = max(0.1, (self.request_interval + gap) / 2)
+            if self.requests_since_pause is not None:
+                self.requests_since_pause += 1
+        elif math.isfinite(gap):
+            self.requests_since_pause = 1
+        self.requested_at = now
 
     def record_dial(self, seconds: float) -> None:
         self.dial_time = (self.dial_time + seconds) / 2 if self.has_dialed else seconds
@@ -209,9 +227,7 @@ class PredialPool:
             if now - old.requested_at > _PORT_STATE_TTL and not old.dials and not old.spares and not old.waiting:
                 del self._states[key]
         state = self._states.setdefault((pod, port), _PortState())
-        if now - state.requested_at < MAX_IDLE_SECONDS:
-            state.request_interval = max(0.1, (state.request_interval + now - state.requested_at) / 2)
-        state.requested_at = now
+        state.record_request(now)
         return state
 
     def _wait_for_connection(

@@ -115,6 +115,24 @@ def test_fast_dials_are_not_predialed(pool: PredialPool, dialer: SlowDialer) -> 
         assert len(dialer.server_socks) == count
 
 
+def test_poll_after_a_pause_leaves_no_unused_connection(
+    pool: PredialPool, dialer: SlowDialer, clock: FakeClock
+) -> None:
+    def send_request() -> bool:
+        connection = pool.acquire(POD_KEY, 2181, 1.5)
+        connection.sock.close()
+        wait_until(lambda: not pool._states[POD_KEY, 2181].dials)
+        return connection.predialed
+
+    send_request()
+    for _ in range(3):
+        clock.at += 10
+        dialed = len(dialer.server_socks)
+        assert [send_request(), send_request()] == [False, True]
+        assert len(dialer.server_socks) == dialed + 2
+    assert [send_request(), send_request()] == [False, True], "continued requests are dialed in advance again"
+
+
 def test_dial_outlives_timed_out_request(
     pool: PredialPool, dialer: SlowDialer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
