@@ -5,18 +5,23 @@ from __future__ import annotations
 import re
 import sys
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
+from pathlib import Path
 
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
 from tests.bench.test_idle import IdleCost, add_idle_rows, measure_idle
+from tests.bench.test_requests import parse_verb
 from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.fault_proxy import FaultProxy
 
 ROUNDS, COMMAND_ROUNDS = 3, 7
 ALL_NAMESPACES = "--all-namespaces"
 SECTION = "10,000 pods on 1,000 nodes"
+RUN_SIZES = (50, 500)
+RUN_SECTION = f"{SECTION}: a maintenance of 500 nodes"
 BASELINE_COMMAND = (sys.executable, "-m", "tests.bench.baseline_pods")
 """A command that only reads the list, to measure the server's own time."""
 
@@ -91,3 +96,44 @@ def test_large_cluster_commands(
                 times.append(resource_usage.measure_command(argv, tools.build_env(cluster), expected_codes).wall)
                 time.sleep(0.5)
         page.add(f"{SECTION}: commands", label, "s", large_times[1:], {"zktui on four nodes": small_times[1:]})
+
+
+def test_run_over_many_nodes(large_cluster: ScenarioCluster, page: ResultsPage, tmp_path: Path) -> None:
+    """Plan and run a maintenance of 50 and of 500 nodes. Only the plans include the nodes of the members."""
+    member_nodes = [member["node"] for member in large_cluster.read_ensemble()["members"]]
+    plans = defaultdict[int, list[float]](list)
+    for _ in range(page.get_rounds(ROUNDS)):
+        for count in RUN_SIZES:
+            argv = [*tools.ZKTUI_COMMAND, "maintain", *member_nodes, *list_nodes_with_pods(count - 3), "--plan"]
+            plans[count].append(resource_usage.measure_command(argv, tools.build_env(large_cluster)).wall)
+    small, large = RUN_SIZES
+    page.add(RUN_SECTION, "Plan: time", "s", plans[large], {f"{small} nodes": plans[small]})
+    runs = {count: measure_run(large_cluster, count, tmp_path / f"proxy-{count}") for count in RUN_SIZES}
+    for (label, unit), value in runs[large].items():
+        page.add(
+            RUN_SECTION,
+            f"Run without evictions: {label}",
+            unit,
+            [value],
+            {f"{small} nodes": [runs[small][label, unit]]},
+        )
+
+
+def list_nodes_with_pods(count: int) -> list[str]:
+    """Return the last nodes of the large cluster, each of which has 13 or 14 pods."""
+    return [f"node-{1000 - index}" for index in range(count)]
+
+
+def measure_run(cluster: ScenarioCluster, count: int, folder: Path) -> dict[tuple[str, str], float]:
+    """Cordon, drain and uncordon each node. The selector matches no pod, because 6,700 evictions would take 30 min."""
+    argv = [*tools.ZKTUI_COMMAND, "maintain", *list_nodes_with_pods(count), "--yes", "--pod-selector", "app=none"]
+    with FaultProxy(cluster.kubeconfig, folder) as proxy:
+        cost = resource_usage.measure_command(argv, tools.build_env(cluster, proxy.kubeconfig))
+    verbs = Counter(map(parse_verb, proxy.requests))
+    forwards = verbs.pop("portforward")
+    return {
+        ("API requests for each node", ""): verbs.total() / count,
+        ("port-forwards for each node", ""): forwards / count,
+        ("time for each node", "s"): cost.wall / count,
+        ("memory", "MB"): cost.megabytes,
+    }

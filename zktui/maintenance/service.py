@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, closing
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -58,6 +59,7 @@ from zktui.maintenance.resume.from_leases import LeasedRun, LeaseObserver, needs
 from zktui.maintenance.resume.stopped_runs import can_be_continued, check_repeated_nodes
 from zktui.maintenance.resume.takeover import RunLoader, require_takeover_allowed
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
+from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
@@ -181,7 +183,9 @@ class MaintenanceService:
         facts |= new_facts
         storage = {uid: s for known in facts.values() for uid, s in known.storage.items()}
         snapshot = replace(snapshot, reports={**snapshot.reports, **reports}, storage=storage)
-        reviewed = build_plan(snapshot, names, options, snapshot.timestamp, ensembles)
+        plan_nodes = partial(build_plan, snapshot, names, options, snapshot.timestamp, ensembles)
+        # A plan for hundreds of nodes takes seconds, during which the UI must respond.
+        reviewed = await asyncio.to_thread(plan_nodes) if len(names) > NODE_BATCH_SIZE else plan_nodes()
         reviewed = add_work_findings(reviewed, snapshot, ensembles, can_exec=self.can_exec)
         leftovers = (
             *self._check_unfinished_runs(snapshot, reviewed),

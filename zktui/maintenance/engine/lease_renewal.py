@@ -14,7 +14,7 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION, JournalKind
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION, JournalKind, NodeStep, RunStatus
 from zktui.maintenance.state.effects import CreateLease, UpdateLease
 from zktui.maintenance.state.lease import (
     LEASE_SECONDS,
@@ -126,8 +126,23 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -
     if payload:
         ctx.update_leases(pending_record=comparable)
     # The journal gets the state too, because a Lease can be deleted.
-    data = {"state": json.loads(payload)} if payload and comparable != ctx.state.leases.stored_record else None
+    is_news = payload and comparable != ctx.state.leases.stored_record and not _is_amid_other_evictions(ctx)
+    data = {"state": json.loads(payload)} if is_news else None
     ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data)
+
+
+def _is_amid_other_evictions(ctx: StepContext) -> bool:
+    """Return whether the run is between the first and the last eviction of a node's pods that are not ZooKeeper.
+
+    A resume can read that progress from the cluster. A copy of the state for each pod would make the journal of a run
+    over hundreds of nodes take gigabytes.
+    """
+    node, intent = ctx.run.node, ctx.state.intent
+    if node is None or ctx.run.status is not RunStatus.RUNNING or (intent is not None and intent[0] != "evict"):
+        return False
+    others = [pod for pod in node.pods if not pod.member]
+    is_amid = any(pod.attempts for pod in others) and not all(pod.step.is_finished for pod in others)
+    return is_amid and node.step is NodeStep.DRAIN and all(pod.unknown_server is None for pod in others)
 
 
 def resolve_unconfirmed_leases(ctx: StepContext) -> None:

@@ -121,10 +121,10 @@ def list_held_pods(snapshot: ClusterSnapshot, pods: Iterable[Pod], cordons: Cord
     state = build_scheduling_state(snapshot, uncordoned=cordons.nodes)
     # A node whose pods were not read counts as empty, because a wait for its cordon could never end.
     state = replace(state, read_nodes=frozenset(state.nodes))
-    pods_by_node, held = state.group_pods_by_node(), list[Pod]()
+    held = list[Pod]()
     for pod in rejected:
         candidates = (state.nodes[name] for name in state.nodes.keys() - find_unfit_nodes(pod, state))
-        fitting = {n.name for n in candidates if not capacity_reason(pod, n, pods_by_node.get(n.name, ()), state)}
+        fitting = {n.name for n in candidates if not capacity_reason(pod, n, state)}
         if fitting & cordons.nodes and (cordons.is_settled or fitting <= cordons.nodes):
             held.append(pod)
     return held

@@ -46,11 +46,14 @@ from zktui.maintenance.planner.preflight import (
 from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simulation
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.drain_filters import DrainSelection, classify_pods
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.text import format_count, join_names, summarize_names
 
 _ADD_NODE_REMEDY = "add a node, or uncordon one that is not in this plan"
+_MAX_COUNTED_SAVINGS = 10
+"""In the worst case, the members move at every node. Simulating all of that would take quadratic time."""
 
 
 def build_plan(
@@ -174,8 +177,10 @@ def _describe_savings(
     requested: Sequence[str],
 ) -> str:
     """Describe the evictions and elections saved over the requested order with worst-case scheduling, or return ""."""
-    baseline = Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True).run()
-    moves = len(baseline.evicted) - len(simulation.evicted)
+    baseline = Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True)
+    moves = len(baseline.run(len(simulation.evicted) + _MAX_COUNTED_SAVINGS).evicted) - len(simulation.evicted)
+    if len(baseline.visits) < len(requested):
+        return f"This order can save {_MAX_COUNTED_SAVINGS} or more evictions over the order given"
     baseline_elections = count_elections(snapshot, ensembles, baseline.evicted)
     elections = baseline_elections - count_elections(snapshot, ensembles, simulation.evicted)
     saved = [
@@ -195,10 +200,12 @@ class _NodePlanBuilder:
     simulation: Simulation
     ensembles: Sequence[Ensemble]
     _now: float = field(init=False)
+    _scheduling: SchedulingState = field(init=False)
 
     def __post_init__(self) -> None:
         # A review evicts nothing, so it is evaluated as of the snapshot's own time. Every gate reads again later.
         self._now = max((r.at for r in self.snapshot.reports.values()), default=self.snapshot.at)
+        self._scheduling = build_scheduling_state(self.snapshot)
 
     def build(self, name: str) -> NodePlan:
         observation = self.snapshot.target_nodes.get(name)
@@ -211,7 +218,9 @@ class _NodePlanBuilder:
             *_explain_cordon_ahead(visit),
             *self._check_multiple_pending(name, members),
         )
-        findings += tuple(find_deadlocks(self.snapshot, name, self.selections[name], self.options))
+        findings += tuple(
+            find_deadlocks(self.snapshot, self._scheduling.drain(name), self.selections[name], self.options)
+        )
         return NodePlan(
             name=name,
             uid=node.uid if node is not None else "",

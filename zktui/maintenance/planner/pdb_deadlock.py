@@ -12,17 +12,17 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
-from zktui.maintenance.snapshot.placement import find_placement
-from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
+from zktui.maintenance.snapshot.placement import find_first_node
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState
 from zktui.util.text import format_count, summarize_names
 
 DEADLOCK_CODE = "pdb-deadlock"
 
 
 def find_deadlocks(
-    snapshot: ClusterSnapshot, node: str, selection: DrainSelection, options: Options
+    snapshot: ClusterSnapshot, state: SchedulingState, selection: DrainSelection, options: Options
 ) -> Iterator[Finding]:
-    """Report each PDB that would block the drain after some of its pods are already down."""
+    """Report each PDB that would block the drain of `state.drained_node` after some of its pods are already down."""
     others = sorted(
         (pod for pod, verdict in selection.others if verdict.action is DrainAction.EVICT), key=lambda p: p.key
     )
@@ -30,14 +30,14 @@ def find_deadlocks(
     for namespace in sorted({pod.namespace for pod in others}):
         for budget in snapshot.get_budgets(namespace).value or ():
             covered = [pod for pod in (*others, *members) if _is_counted(pod, budget)]
-            if len(covered) < 2 or covered[0] in members:
-                continue
-            state = build_scheduling_state(snapshot, drained=node)
-            stuck = _find_stuck(covered, state)
             limit = budget.disruptions_allowed or max(1, budget.expected_pods - budget.desired_healthy)
+            if len(covered) <= limit or covered[0] in members:
+                continue
+            stuck = _find_stuck(covered, state)
             # The drain blocks if the stuck pods use up the PDB before the last covered pod is evicted.
             if sum(pod is not covered[-1] for pod in stuck) >= limit:
-                yield _build_finding(budget, node, stuck, limit, options, is_certain=_is_fully_read(covered, state))
+                is_certain = _is_fully_read(covered, state)
+                yield _build_finding(budget, state.drained_node, stuck, limit, options, is_certain=is_certain)
 
 
 def _is_counted(pod: Pod, budget: DisruptionBudget) -> bool:
@@ -50,9 +50,8 @@ def _find_stuck(pods: Sequence[Pod], state: SchedulingState) -> list[Pod]:
     """Return the pods that cannot run elsewhere. Each pod that can uses capacity on its new node."""
     stuck: list[Pod] = []
     for pod in pods:
-        nodes = find_placement(pod, state).nodes if pod.owner is not None else ()
-        if nodes:
-            state = replace(state, pods=(*state.pods, replace(pod, node=nodes[0])))
+        if pod.owner is not None and (node := find_first_node(pod, state)):
+            state = state.move(pod, node)
         else:
             stuck.append(pod)
     return stuck

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -80,12 +81,18 @@ class Simulation:
     """The simulated disruptionsAllowed, by PDB UID."""
     _serving: dict[EnsembleKey, set[str]] = field(default_factory=dict[EnsembleKey, set[str]])
 
-    def run(self) -> Simulation:
+    _scheduling: SchedulingState = field(init=False)
+
+    def run(self, max_evictions: float = math.inf) -> Simulation:
+        """Visit the nodes in order, and stop early once that many members have been evicted."""
+        self._scheduling = build_scheduling_state(self.snapshot)
         for budgets in self.snapshot.budgets.values():
             self._disruptions_allowed.update((budget.uid, budget.disruptions_allowed) for budget in budgets.value or ())
         for ensemble in self.ensembles:
             self._serving[ensemble.key] = {m.pod.uid for m in self._list_voters(ensemble) if m.report.has_serving_role}
         for name in self.order:
+            if len(self.evicted) >= max_evictions:
+                break
             observation = self.snapshot.target_nodes.get(name)
             self.visits[name] = (
                 self._visit_node(name) if observation is not None and observation.value is not None else NodeVisit()
@@ -114,7 +121,7 @@ class Simulation:
     def _visit_node(self, name: str) -> NodeVisit:
         members = self._list_members_to_evict(name)
         risky = {node for _, member in members for node in self._find_risky_nodes(name, member.pod)}
-        ahead = tuple(node for node in self.order if node in risky & self.cordon_ahead - self._cordoned)
+        ahead = tuple(sorted(risky & self.cordon_ahead - self._cordoned, key=self.order.index))
         for node in ahead:
             self._add_node_step(node, PlanStepKind.CORDON_AHEAD)
         self._cordoned.update(ahead)
@@ -160,12 +167,13 @@ class Simulation:
         )
 
     def _build_state(self, name: str) -> SchedulingState:
-        base = build_scheduling_state(self.snapshot)
-        current_nodes = self._current_nodes
-        moved = (replace(p, node=current_nodes[p.uid]) if p.uid in current_nodes else p for p in base.pods)
+        state = self._scheduling
+        for pod in (pod for ensemble in self.ensembles for pod in self.snapshot.get_member_pods(ensemble)):
+            if pod.uid in self._current_nodes:
+                state = state.move(pod, self._current_nodes[pod.uid])
         ahead = self.cordon_ahead - self._done_nodes - {name}
-        nodes = {n: replace(node, unschedulable=True) if n in ahead else node for n, node in base.nodes.items()}
-        return replace(base, nodes=nodes, pods=tuple(p for p in moved if p.node != name), drained_node=name)
+        nodes = {n: replace(node, unschedulable=True) if n in ahead else node for n, node in state.nodes.items()}
+        return replace(state, nodes=nodes).drain(name)
 
     def _find_placement(self, name: str, pod: Pod) -> Placement:
         return find_placement(pod, self._build_state(name))
@@ -176,8 +184,7 @@ class Simulation:
     def _find_risky_nodes(self, name: str, pod: Pod) -> set[str]:
         """Return the later nodes that could take the pod although others have capacity, ignoring cordons ahead."""
         state = self._build_state(name)
-        original_nodes = build_scheduling_state(self.snapshot).nodes
-        feasible = find_placement(pod, replace(state, nodes=original_nodes)).nodes
+        feasible = find_placement(pod, replace(state, nodes=self._scheduling.nodes)).nodes
         risky = self._get_later_nodes(name) & set(feasible)
         return risky if set(feasible) - risky else set()
 

@@ -20,7 +20,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.maintenance.snapshot.node_filters import get_csi_volumes
 from zktui.maintenance.snapshot.placement import find_placement, iter_candidate_nodes
 from zktui.maintenance.snapshot.pod_affinity import list_required_queries
-from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 
 NODE_BATCH_SIZE = 24
 """The number of nodes whose pods are read concurrently, with one request per node."""
@@ -48,7 +48,9 @@ async def read_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> Cl
     while batch := tuple(islice(names, NODE_BATCH_SIZE)):
         batches += 1
         if batches > 1 and search.exhaustive:
-            return await _read_all_pods(search, snapshot)
+            unread = [node.name for node in snapshot.nodes.value or () if node.name not in snapshot.pods_by_node]
+            pods_by_node = await read_all_pods(search.cluster, unread)
+            return replace(snapshot, pods_by_node={**pods_by_node, **snapshot.pods_by_node})
         observations = await asyncio.gather(*(_read_node_pods(search, name) for name in batch))
         pods_by_node = dict(zip(batch, observations, strict=True))
         snapshot = replace(snapshot, pods_by_node={**snapshot.pods_by_node, **pods_by_node})
@@ -57,12 +59,17 @@ async def read_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> Cl
     return snapshot
 
 
+def _iter_drains(search: CapacitySearch, snapshot: ClusterSnapshot) -> Iterator[tuple[Sequence[Pod], SchedulingState]]:
+    """Yield the pods that leave each node, and the state in which they are scheduled."""
+    base = build_scheduling_state(snapshot)
+    return ((pods, base.drain(node)) for node, pods in search.leaving.items() if pods)
+
+
 async def _read_constraints(search: CapacitySearch, snapshot: ClusterSnapshot) -> ClusterSnapshot:
     """Read the pods that affinity and spread rules select, and the nodes' attach limits, each only if needed."""
     queries: set[PodQuery] = set()
     needs_limits = False
-    for drained, pods in search.leaving.items():
-        state = build_scheduling_state(snapshot, drained=drained)
+    for pods, state in _iter_drains(search, snapshot):
         queries.update(query for pod in pods for query in list_required_queries(pod, state))
         needs_limits = needs_limits or any(get_csi_volumes(pod, state) for pod in pods)
     async with asyncio.TaskGroup() as group:
@@ -91,12 +98,10 @@ async def _read_node_pods(search: CapacitySearch, name: str) -> Observation[Pods
 
 def _iter_unread_candidates(search: CapacitySearch, snapshot: ClusterSnapshot) -> Iterator[str]:
     """Yield the unread nodes that pass all filters except capacity, starting with the preferred nodes."""
-    candidate_lists = (
-        iter_candidate_nodes(pods, build_scheduling_state(snapshot, drained=drained))
-        for drained, pods in search.leaving.items()
-        if pods
-    )
     visited = set(snapshot.pods_by_node)
+    unread = [node for node in snapshot.nodes.value or () if node.name not in visited]
+    drains = _iter_drains(search, snapshot) if unread else ()
+    candidate_lists = (iter_candidate_nodes(pods, unread, state) for pods, state in drains)
     preferred = [name for name in search.preferred_nodes if name not in visited]
     for name in chain(preferred, chain.from_iterable(candidate_lists)):
         if name not in visited:
@@ -107,22 +112,19 @@ def _iter_unread_candidates(search: CapacitySearch, snapshot: ClusterSnapshot) -
 def _has_enough_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> bool:
     """Return whether every evicted pod can have a node of its own among those that are not drained."""
     leaving_count = sum(map(len, search.leaving.values()))
-    for drained, pods in search.leaving.items():
-        state = build_scheduling_state(snapshot, drained=drained)
+    for pods, state in _iter_drains(search, snapshot):
         if any(len(set(find_placement(pod, state).nodes) - search.leaving.keys()) < leaving_count for pod in pods):
             return False
     return True
 
 
-async def _read_all_pods(search: CapacitySearch, snapshot: ClusterSnapshot) -> ClusterSnapshot:
-    """Read all pods with one paginated list, and add them to the snapshot by node."""
-    all_pods = to_observation(await search.cluster.list_pods(""), "pods of all namespaces")
-    unread = [node.name for node in snapshot.nodes.value or () if node.name not in snapshot.pods_by_node]
+async def read_all_pods(cluster: KubeClient, nodes: Sequence[str]) -> dict[str, Observation[Pods]]:
+    """Read all pods with one paginated list, and return those of each of the nodes."""
+    all_pods = to_observation(await cluster.list_pods(""), "pods of all namespaces")
     if all_pods.value is None:
-        return replace(snapshot, pods_by_node={**dict.fromkeys(unread, all_pods), **snapshot.pods_by_node})
-    by_node: dict[str, list[Pod]] = {name: [] for name in unread}
+        return dict.fromkeys(nodes, all_pods)
+    by_node: dict[str, list[Pod]] = {name: [] for name in nodes}
     for pod in all_pods.value:
         if pod.node in by_node:
             by_node[pod.node].append(pod)
-    observations = {name: Observation(all_pods.at, tuple(pods), "") for name, pods in by_node.items()}
-    return replace(snapshot, pods_by_node={**observations, **snapshot.pods_by_node})
+    return {name: Observation(all_pods.at, tuple(pods), "") for name, pods in by_node.items()}

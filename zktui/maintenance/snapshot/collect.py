@@ -18,7 +18,7 @@ from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
 from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
 from zktui.core.zookeeper.types import Ensemble, MemberReport, MemberStorage, Reports
 from zktui.maintenance.model.run import LEASE_NAME
-from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_capacity
+from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_all_pods, read_capacity
 from zktui.maintenance.snapshot.check_objects import read_check_objects
 from zktui.maintenance.snapshot.cluster_snapshot import (
     ClusterSnapshot,
@@ -44,6 +44,8 @@ from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 
 MAX_DELAY = 0.8
 """The seconds by which an unresponsive member may delay a snapshot before everything else is read again."""
+LIST_ALL_SHARE = 0.1
+"""The share of the cluster's nodes from which a review lists all pods, instead of those of each node."""
 NODE_LEASE_NAMESPACE = "kube-node-lease"
 
 
@@ -201,7 +203,7 @@ async def _read_base_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
         target_nodes = group.create_task(
             gather_by_key({n: observe(cluster.get_node(n), f"node {n}") for n in scope.nodes})
         )
-        pods_by_node = group.create_task(gather_by_key({n: _read_node_pods(cluster, scope, n) for n in scope.nodes}))
+        pods_by_node = group.create_task(_read_node_pods(cluster, scope))
         ensemble_namespaces = {part.namespace for e in scope.ensembles for part in e.parts}
         node_lease = group.create_task(_read_node_lease(cluster, scope.node_lease))
         budgets = group.create_task(
@@ -227,8 +229,16 @@ async def _read_base_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
     )
 
 
-async def _read_node_pods(cluster: KubeClient, scope: SnapshotScope, node: str) -> Observation[Pods]:
-    return await observe(cluster.list_pods_on_node(node, allow_cached=not scope.uncached_node_pods), f"pods on {node}")
+async def _read_node_pods(cluster: KubeClient, scope: SnapshotScope) -> dict[str, Observation[Pods]]:
+    """Read the pods of the scope's nodes. For a large part of the cluster, one list of all pods costs less."""
+    if len(scope.nodes) > NODE_BATCH_SIZE:
+        nodes = (await observe(cluster.list_nodes(), "nodes")).value
+        if nodes is not None and len(scope.nodes) >= LIST_ALL_SHARE * len(nodes):
+            return await read_all_pods(cluster, scope.nodes)
+    cached = not scope.uncached_node_pods
+    return await gather_by_key(
+        {n: observe(cluster.list_pods_on_node(n, allow_cached=cached), f"pods on {n}") for n in scope.nodes}
+    )
 
 
 async def _read_node_lease(cluster: KubeClient, node: str) -> Observation[Lease]:

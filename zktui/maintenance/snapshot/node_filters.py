@@ -107,11 +107,11 @@ MIB = 1024 * 1024
 BYTE_RESOURCE_PREFIXES = ("ephemeral-storage", "hugepages-")
 
 
-def capacity_reason(pod: Pod, node: Node, node_pods: Iterable[Pod], state: SchedulingState) -> str:
-    """Return why the pod does not fit beside `node_pods`, or "" if it does. The pod's own usage is not counted."""
+def capacity_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
+    """Return why the pod does not fit beside the node's pods, or "" if it does. The pod's own usage is not counted."""
     if node.name not in state.read_nodes:
         return state.node_errors.get(node.name) or NOT_READ_REASON
-    others = [other for other in node_pods if other.uid != pod.uid]
+    others = [other for other in state.pods_by_node.get(node.name, ()) if other.uid != pod.uid]
     return (
         _resources_reason(pod, node, others)
         or _host_port_reason(pod, others)

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from msgspec.structs import replace
+
 from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.model.plan import Placement
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -29,14 +31,9 @@ def find_placement(pod: Pod, state: SchedulingState) -> Placement:
     """Return where the pod's successor can be scheduled. The pod itself uses no capacity, since it will be deleted."""
     feasible: list[str] = []
     rejections: list[tuple[str, str]] = []
-    affinity, pods_by_node = build_affinity_state(pod, state), state.group_pods_by_node()
+    affinity = build_affinity_state(pod, state)
     for node in state.nodes.values():
-        reason = (
-            _unfit_reason(affinity, node, state)
-            or capacity_reason(pod, node, pods_by_node.get(node.name, ()), state)
-            or affinity.unknown_reason(node)
-        )
-        if reason:
+        if reason := _rejection_reason(affinity, node, state):
             rejections.append((node.name, reason))
         else:
             feasible.append(node.name)
@@ -44,6 +41,20 @@ def find_placement(pod: Pod, state: SchedulingState) -> Placement:
     tied = bool(state.drained_node) and mountable == [state.drained_node]
     caveat = _uncertainty_reason(pod, state) if feasible else _unread_reason(pod, rejections, state)
     return Placement(tuple(feasible), tuple(rejections), tied, caveat)
+
+
+def find_first_node(pod: Pod, state: SchedulingState) -> str:
+    """Return the first node of `find_placement`, or "" if there is none, without evaluating the others."""
+    affinity = build_affinity_state(pod, state)
+    return next((node.name for node in state.nodes.values() if not _rejection_reason(affinity, node, state)), "")
+
+
+def _rejection_reason(affinity: AffinityState, node: Node, state: SchedulingState) -> str:
+    return (
+        _unfit_reason(affinity, node, state)
+        or capacity_reason(affinity.pod, node, state)
+        or affinity.unknown_reason(node)
+    )
 
 
 def _unread_reason(pod: Pod, rejections: Iterable[tuple[str, str]], state: SchedulingState) -> str:
@@ -58,12 +69,10 @@ def _uncertainty_reason(pod: Pod, state: SchedulingState) -> str:
     return f"volume attach limits are unknown ({state.attach_limits_error})"
 
 
-def iter_candidate_nodes(pods: Iterable[Pod], state: SchedulingState) -> Iterator[str]:
+def iter_candidate_nodes(pods: Iterable[Pod], nodes: Iterable[Node], state: SchedulingState) -> Iterator[str]:
     """Yield the nodes that pass all filters except capacity for any of the pods. Only these are worth reading."""
     affinities = [build_affinity_state(pod, state) for pod in pods]
-    return (
-        n.name for n in state.nodes.values() if any(not _unfit_reason(affinity, n, state) for affinity in affinities)
-    )
+    return (n.name for n in nodes if any(not _unfit_reason(affinity, n, state) for affinity in affinities))
 
 
 def find_unfit_nodes(pod: Pod, state: SchedulingState) -> frozenset[str]:
@@ -75,9 +84,10 @@ def find_unfit_nodes(pod: Pod, state: SchedulingState) -> frozenset[str]:
 def find_uncordon_candidates(pod: Pod, snapshot: ClusterSnapshot) -> tuple[str, ...]:
     """Return the cordoned nodes on which a pending pod could run if only that node were uncordoned."""
     names: list[str] = []
-    for node in snapshot.nodes.value or ():
+    base = build_scheduling_state(snapshot)
+    for node in base.nodes.values():
         if node.unschedulable:
-            state = build_scheduling_state(snapshot, uncordoned=frozenset({node.name}))
+            state = replace(base, uncordoned=frozenset({node.name}))
             if not _unfit_reason(build_affinity_state(pod, state), node, state):
                 names.append(node.name)
     return tuple(names)

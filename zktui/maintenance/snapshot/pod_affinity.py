@@ -1,6 +1,6 @@
 """The scheduler filters that depend on other pods: affinity, anti-affinity and topology spread.
 
-Source: the scheduler's filters InterPodAffinity and PodTopologySpread. All pods are scanned once. Each node is then
+Source: the scheduler's filters InterPodAffinity and PodTopologySpread. The pods are scanned once. Each node is then
 evaluated by its labels alone.
 """
 
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from itertools import chain
 
 from msgspec import Struct
 
@@ -95,7 +96,9 @@ def build_affinity_state(pod: Pod, state: SchedulingState) -> AffinityState:
     repelling_pods: dict[Domain, Pod] = {}
     affinity_domains: set[Domain] = set()
     is_first = bool(pod.spec.affinity) and all(_selects(term, pod, pod) for term in pod.spec.affinity)
-    others = [(p, state.nodes[p.node]) for p in state.pods if p.uid != pod.uid and p.node in state.nodes]
+    has_rules = pod.spec.affinity or pod.spec.anti_affinity or pod.spec.spread
+    relevant = chain.from_iterable(state.pods_by_node.values()) if has_rules else state.repelling_pods
+    others = [(p, state.nodes[p.node]) for p in relevant if p.uid != pod.uid and p.node in state.nodes]
     for other, node in others:
         for term in pod.spec.anti_affinity:
             if _selects(term, pod, other) is not False:
@@ -118,9 +121,8 @@ def build_affinity_state(pod: Pod, state: SchedulingState) -> AffinityState:
 
 def _selects(term: AffinityTerm, owner: Pod, other: Pod) -> bool | None:
     """Return whether `owner`'s term selects `other`, or None if that is unknown. A null selector selects nothing."""
-    if term.selector is None or not term.selector.matches(other.labels):
-        return False
-    return term.covers(other.namespace, owner.namespace)
+    covers = term.covers(other.namespace, owner.namespace)
+    return covers is not False and term.selector is not None and term.selector.matches(other.labels) and covers
 
 
 def _map_domain_to_pod(key: str, node: Node, pod: Pod) -> dict[Domain, Pod]:
@@ -166,9 +168,8 @@ def list_required_queries(pod: Pod, state: SchedulingState) -> frozenset[PodQuer
 
 
 def _list_missing_queries(pod: Pod, state: SchedulingState) -> list[tuple[PodQuery, str]]:
-    if state.nodes.keys() - state.read_nodes <= {state.drained_node}:
-        return []
-    return [(query, key) for query, key in _iter_queries(pod) if not _is_covered(query, state)]
+    missing = [(query, key) for query, key in _iter_queries(pod) if not _is_covered(query, state)]
+    return missing if missing and state.nodes.keys() - state.read_nodes - {state.drained_node} else []
 
 
 def _describe_unread(pod: Pod, state: SchedulingState) -> tuple[dict[Domain, str], str]:

@@ -6,9 +6,10 @@ from collections import defaultdict
 from collections.abc import Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod, Taint
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, PodQuery
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, PodQuery, Pods
 
 UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
 NOT_READ_REASON = "its pods were not read"
@@ -16,10 +17,12 @@ NOT_READ_REASON = "its pods were not read"
 
 class SchedulingState(Struct, frozen=True):
     nodes: Mapping[str, Node]
-    pods: tuple[Pod, ...]
-    """The bound pods that use capacity. Finished pods and those on the drained node are left out."""
     read_nodes: frozenset[str]
     """The nodes whose pods were all read."""
+    pods_by_node: Mapping[str, Pods] = {}
+    """The bound pods that use capacity. Finished pods and those on the drained node are left out."""
+    repelling_pods: Pods = ()
+    """Those of them that have a required anti-affinity. No other pod concerns one without rules of its own."""
     node_errors: Mapping[str, str] = {}
     """The errors of failed reads of a node's pods, by node name."""
     completed_queries: tuple[PodQuery, ...] = ()
@@ -41,11 +44,20 @@ class SchedulingState(Struct, frozen=True):
         """Return whether the node will be cordoned when the pod is scheduled."""
         return node.name == self.drained_node or (node.unschedulable and node.name not in self.uncordoned)
 
-    def group_pods_by_node(self) -> Mapping[str, list[Pod]]:
-        pods_by_node: defaultdict[str, list[Pod]] = defaultdict(list)
-        for pod in self.pods:
-            pods_by_node[pod.node].append(pod)
-        return pods_by_node
+    def drain(self, node: str) -> SchedulingState:
+        """Return the state with this node cordoned and emptied of its pods."""
+        repelling = tuple(pod for pod in self.repelling_pods if pod.node != node)
+        return replace(self, drained_node=node, pods_by_node={**self.pods_by_node, node: ()}, repelling_pods=repelling)
+
+    def move(self, pod: Pod, node: str) -> SchedulingState:
+        """Return the state with the pod on this node, instead of its own."""
+        moved, by_node = replace(pod, node=node), dict(self.pods_by_node)
+        by_node[pod.node] = tuple(other for other in by_node.get(pod.node, ()) if other.uid != pod.uid)
+        by_node[node] = (*by_node.get(node, ()), moved)
+        repelling = self.repelling_pods
+        if pod.spec.anti_affinity:
+            repelling = (*(other for other in repelling if other.uid != pod.uid), moved)
+        return replace(self, pods_by_node=by_node, repelling_pods=repelling)
 
 
 def build_scheduling_state(
@@ -55,9 +67,14 @@ def build_scheduling_state(
     by_name = {volume.name: volume for volume in snapshot.volumes.value or ()}
     attach_limits = snapshot.attach_limits
     limits = {node_limits.node: node_limits.drivers for node_limits in attach_limits.value or ()}
+    pods = [pod for pod in snapshot.list_bound_pods() if not pod.is_finished and pod.node != drained]
+    pods_by_node = defaultdict[str, list[Pod]](list)
+    for pod in pods:
+        pods_by_node[pod.node].append(pod)
     return SchedulingState(
         nodes={node.name: node for node in snapshot.nodes.value or ()},
-        pods=tuple(p for p in snapshot.list_bound_pods() if not p.is_finished and p.node != drained),
+        pods_by_node={name: tuple(node_pods) for name, node_pods in pods_by_node.items()},
+        repelling_pods=tuple(pod for pod in pods if pod.spec.anti_affinity),
         read_nodes=frozenset(name for name, pods in snapshot.pods_by_node.items() if pods.value is not None),
         node_errors={name: pods.reason for name, pods in snapshot.pods_by_node.items() if pods.value is None},
         completed_queries=tuple(query for query, pods in snapshot.pods_by_query.items() if pods.value is not None),

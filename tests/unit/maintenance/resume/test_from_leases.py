@@ -600,3 +600,16 @@ async def test_lost_lease_replies_lose_no_state(tmp_path: Path, applied: bool) -
     assert run.status is RunStatus.DONE, run.message
     assert len(intents) == 4 and count[0] > 9
     assert harness.world.leases[NAMESPACE].annotations[RUN_ANNOTATION] == engine.run.id
+
+
+async def test_run_killed_among_other_pods_is_resumed_from_the_journal(tmp_path: Path) -> None:
+    """The journal's last state is older than the evictions of these pods."""
+    harness = make_resume_harness(tmp_path)
+    pods = [harness.world.add_web_pod("web", "node-2") for _ in range(8)]
+    await start_and_kill_run(harness, pod=sorted(pod.name for pod in pods)[4])
+    assert 4 <= len(harness.world.evicted) < 8
+    harness.world.leases.clear()
+    service = make_service(harness, tmp_path)
+    await harness.run_until_complete(service.resume(await get_unfinished_run(harness, service)))
+    await assert_run_completes(harness, service)
+    assert {pod.uid for pod in pods} <= {key.uid for key in harness.world.evicted}

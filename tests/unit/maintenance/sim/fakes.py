@@ -44,6 +44,7 @@ from zktui.core.zookeeper.types import (
     ServerMode,
 )
 from zktui.maintenance.service import MaintenanceService
+from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE
 
 T = TypeVar("T")
 MAX_LOOP_ITERATIONS = 60
@@ -149,6 +150,9 @@ class FakeKubeClient:
             self.reads.append(f"pods in {namespace}")
             workloads = [w for w in self.world.workloads.values() if selector in ("", f"app={w.name}")]
             return await self._reply(lambda: tuple(w.to_api_pod(pod) for w in workloads for pod in w.list_pods()))
+        if not namespace and len(self.world.nodes) > NODE_BATCH_SIZE:
+            self.reads.append("all pods")
+            return await self._reply(lambda: tuple(map(self.world.to_api_pod, self.world.pods.values())))
         assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods may be listed"
         return await self._reply(lambda: tuple(self.world.to_api_pod(p) for p in self.world.list_members()))
 
