@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import stat
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import cast
 
@@ -25,7 +25,9 @@ STATUS_RUNNING = "running"
 STATUS_BROKEN = "broken"
 """The status of a run whose journal files contain no valid line."""
 MAX_JOURNAL_BYTES = 64_000_000
-"""Larger journals are not read."""
+"""The most that is read of a journal, apart from its copies of the run's state, which grow with the number of nodes."""
+_STATE_EVENT_BYTES = 500
+"""What an event counts for once its copy of the state is dropped."""
 
 
 class PastRun(Struct, frozen=True):
@@ -121,29 +123,43 @@ def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:
 def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
     """Return a journal's events up to the first invalid line, and a description of any damage. Never raises.
 
-    An unterminated last line is not damage: the process died while writing it, and did not make that change.
+    An unterminated last line is not damage: the process died while writing it, and did not make that change. Only the
+    last copy of the run's state keeps its content.
     """
     try:
-        file_stat = path.stat()
-        if not stat.S_ISREG(file_stat.st_mode):
+        if not stat.S_ISREG(path.stat().st_mode):
             return (), f"{path.name} is not a regular file."
-        if file_stat.st_size > MAX_JOURNAL_BYTES:
-            return (), f"{path.name} is too large to read ({file_stat.st_size // 1_000_000} MB)."
-        raw = path.read_bytes()
+        with path.open("rb") as file:
+            events, problem = _parse_events(iter(lambda: file.readline(MAX_JOURNAL_BYTES + 1), b""))
     except OSError as error:
         return (), f"Cannot read {path.name}: {error.strerror}."
+    return tuple(events), problem and f"{path.name} {problem}."
+
+
+def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
     events: list[JournalEvent] = []
-    complete_lines = raw.split(b"\n")[:-1]
-    for number, line in enumerate(complete_lines, 1):
+    size, last_state = 0, None
+    for number, line in enumerate(lines, 1):
+        if size + len(line) > MAX_JOURNAL_BYTES:
+            return [], f"is too large to read (over {MAX_JOURNAL_BYTES // 1_000_000} MB)"
+        if not line.endswith(b"\n"):
+            break
         try:
             parsed = cast(JsonValue, json.loads(line))
             event = from_json(parsed if isinstance(parsed, dict) else {})
         except (ValueError, RecursionError):
-            return tuple(events), f"{path.name} is corrupted at line {number}."
+            return events, f"is corrupted at line {number}"
         if event.seq != number:
-            return tuple(events), f"{path.name} is corrupted: line {number} has sequence number {event.seq}."
+            return events, f"is corrupted: line {number} has sequence number {event.seq}"
+        size += len(line)
+        if isinstance(event.data.get("state"), dict):
+            if last_state is not None:
+                index, length = last_state
+                events[index] = replace(events[index], data={**events[index].data, "state": {}})
+                size -= max(0, length - _STATE_EVENT_BYTES)
+            last_state = len(events), len(line)
         events.append(event)
-    return tuple(events), "" if events else f"{path.name} is empty."
+    return events, "" if events else "is empty"
 
 
 def _load_run(run_id: str, paths: Sequence[Path]) -> PastRun:

@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.report import archive
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, list_runs, salvage_events, save_report
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.document import build_report_document
@@ -221,6 +222,25 @@ def test_run_is_running_while_journal_has_live_writer(tmp_path: Path) -> None:
     assert "interrupted" in to_markdown(interrupted.report)
     assert "interrupted" not in to_markdown(running.report), "its process has not ended"
     assert to_markdown(running.report).splitlines()[0].endswith(STATUS_RUNNING)
+
+
+def test_copies_of_the_state_do_not_count_toward_the_size_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(archive, "MAX_JOURNAL_BYTES", 100_000)
+    path = tmp_path / "20260101-000000-aaaa.jsonl"
+
+    def write_lines(key: str) -> None:
+        data = ({key: {"nodes": ["x" * 10_000], "at": seq}} for seq in range(1, 51))
+        events = ({"seq": d[key]["at"], "time": 1, "kind": "renew", "text": "", "data": d} for d in data)
+        path.write_text("".join(f"{json.dumps(event)}\n" for event in events))
+
+    write_lines("state")
+    events, problem = salvage_events(path)
+    assert ([event.data["state"].get("at") for event in events], problem) == ([None] * 49 + [50], "")
+    write_lines("other")
+    events, problem = salvage_events(path)
+    assert not events and "too large" in problem
 
 
 def test_salvage_stops_at_out_of_order_line(tmp_path: Path) -> None:
