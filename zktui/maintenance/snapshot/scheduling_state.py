@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -68,12 +68,9 @@ def build_scheduling_state(
     attach_limits = snapshot.attach_limits
     limits = {node_limits.node: node_limits.drivers for node_limits in attach_limits.value or ()}
     pods = [pod for pod in snapshot.list_bound_pods() if not pod.is_finished and pod.node != drained]
-    pods_by_node = defaultdict[str, list[Pod]](list)
-    for pod in pods:
-        pods_by_node[pod.node].append(pod)
     return SchedulingState(
         nodes={node.name: node for node in snapshot.nodes.value or ()},
-        pods_by_node={name: tuple(node_pods) for name, node_pods in pods_by_node.items()},
+        pods_by_node=_group_by_node(pods),
         repelling_pods=tuple(pod for pod in pods if pod.spec.anti_affinity),
         read_nodes=frozenset(name for name, pods in snapshot.pods_by_node.items() if pods.value is not None),
         node_errors={name: pods.reason for name, pods in snapshot.pods_by_node.items() if pods.value is None},
@@ -87,6 +84,13 @@ def build_scheduling_state(
         drained_node=drained,
         uncordoned=uncordoned,
     )
+
+
+def _group_by_node(pods: Iterable[Pod]) -> dict[str, Pods]:
+    groups = defaultdict[str, list[Pod]](list)
+    for pod in pods:
+        groups[pod.node].append(pod)
+    return {name: tuple(group) for name, group in groups.items()}
 
 
 def _map_claims(

@@ -16,7 +16,6 @@ from textual.screen import Screen
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.logs.incident.collect import IncidentSources, collect_evidence
 from zktui.session import Session
 from zktui.tui.ensemble.members import build_role_span
 from zktui.tui.support import timezone
@@ -123,6 +122,8 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         self.run_worker(self._load, name="history", exclusive=True)
 
     async def _load(self) -> None:
+        from zktui.logs.incident.collect import IncidentSources, collect_evidence  # noqa: PLC0415  # slow to import
+
         session, now = self._session, self._session.clock.timestamp()
         sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
         incident = await collect_evidence(sources, self._ensemble, now - HISTORY_SECONDS, now)
