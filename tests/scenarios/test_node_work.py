@@ -11,11 +11,12 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluster, run_command, wait_for
+from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, CommandResult, ScenarioCluster, run_command, wait_for
 from tests.scenarios.node_work import (
     CHOICE_PROMPT,
     NODES_PATH,
@@ -29,6 +30,7 @@ from tests.scenarios.node_work import (
 )
 from tests.scenarios.test_resume import RUNS_DIR, find_newest_run, read_journal, start_maintenance
 from tests.scenarios.waits import LEASE_PATH, PODS_PATH, SHORT_DWELL, wait_for_healthy
+from tests.unit.docs.pages import ROOT, list_code_blocks
 
 
 def list_member_nodes(api: RawApiClient) -> list[str]:
@@ -54,6 +56,36 @@ def test_one_command_reboots_every_node(cluster: ScenarioCluster, api: RawApiCli
         assert name not in [member["node"] for member in ensemble["members"]]
         assert ensemble["quorum"]["serving"] >= 2
     assert [event["kind"] for event in read_journal(cluster.folder, run_id)].count("evict") == 3
+    wait_for_healthy(cluster)
+
+
+def test_cron_example_of_the_manual(cluster: ScenarioCluster, api: RawApiClient, folder: Path) -> None:
+    """Run the script and the crontab's command as written, in cron's environment. Only ssh is a stand-in."""
+    blocks = [text for _, text in list_code_blocks(ROOT / "docs/guides/drain-a-node.md")]
+    (crontab,) = (text for text in blocks if text.startswith("MAILTO="))
+    (script,) = (text for text in blocks if text.startswith("#!/bin/sh"))
+    reboot = cluster.get_reboot_command().replace("{node}", '"$3"')
+    kubeconfig = yaml.safe_load(cluster.kubeconfig.read_text())
+    kubeconfig["contexts"][0]["name"] = "prod"
+    for name, text in {
+        "patch-zk-nodes.sh": script,
+        ".kube/config": yaml.safe_dump(kubeconfig),
+        ".local/bin/zktui": f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -m zktui "$@"\n',
+        ".local/bin/ssh": f"#!/bin/sh\ncd {shlex.quote(str(ROOT))} && PATH=$PATH:/usr/sbin:/sbin {reboot}\nexit 255\n",
+    }.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o700)
+    wait_for_healthy(cluster)
+    before, nodes = read_boot_ids(api), list_member_nodes(api)
+    command = crontab.splitlines()[1].split(maxsplit=5)[5]
+
+    env = {"HOME": str(folder), "PATH": "/usr/bin:/bin"}
+    result = run_command(["/bin/sh", "-c", command], env, timeout=3 * CLUSTER_DEADLINE)
+
+    assert result == CommandResult(0, "", "")
+    after = read_boot_ids(api)
+    assert all(after[name] != before[name] for name in nodes)
     wait_for_healthy(cluster)
 
 

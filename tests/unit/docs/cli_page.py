@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import sys
 import textwrap
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from zktui.cli.arguments import Parser, get_subcommands
 from zktui.cli.man import Option, list_options
 from zktui.cli.parser import EXIT_CODES, build_parser
 
+MIN_SHARING = 3
+"""The number of subcommands from which an option is described only in their command's section."""
 INTRODUCTION = """\
 # CLI reference
 
@@ -51,24 +54,39 @@ def _summarize(command: Parser) -> tuple[str, str]:
     return f"[`{command.prog}`](#{command.prog.replace(' ', '-')})", _escape(summary)
 
 
-def _describe_command(command: Parser, inherited: Sequence[Option] = ()) -> Iterator[str]:
-    """Yield the command's section. Options that all of its subcommands share are listed once, in this section."""
+def _describe_command(
+    command: Parser, shared_by_all: Sequence[Option] = (), shared_by_some: Sequence[Option] = ()
+) -> Iterator[str]:
+    """Yield the command's section. Options that several of its subcommands share are described once, in it."""
     subcommands = get_subcommands(command).values()
     yield f"{'#' * len(command.prog.split())} {command.prog}"
     yield _wrap(_escape(command.description or ""))
     usage = " ".join(command.format_usage().removeprefix("usage:").split())
-    yield f"```text\n{usage}\n```"
-    if options := [option for option in list_options(command) if option not in inherited]:
-        yield _format_options(options)
-    option_lists = [list_options(subcommand) for subcommand in subcommands]
-    shared = [option for options in option_lists[:1] for option in options if all(option in o for o in option_lists)]
-    if shared:
-        yield "All subcommands accept:"
-        yield _format_options(shared)
+    if usage != f"{command.prog} [options]":
+        yield f"```text\n{usage}\n```"
+    options = [option for option in list_options(command) if option not in shared_by_all]
+    if own := [option for option in options if option not in shared_by_some]:
+        yield _format_options(own)
+    if names := [f"`{_get_name(option)}`" for option in options if option in shared_by_some and _is_flag(option)]:
+        yield f"[Shared options](#{command.prog.rpartition(' ')[0].replace(' ', '-')}): {', '.join(names)}."
+    counts = Counter(option for subcommand in subcommands for option in list_options(subcommand))
+    of_all = [option for option, count in counts.items() if count == len(subcommands)]
+    of_some = [option for option, count in counts.items() if MIN_SHARING <= count < len(subcommands)]
+    for title, shared in (("All subcommands accept:", of_all), ("Several subcommands accept:", of_some)):
+        if shared:
+            yield from (title, _format_options(shared))
     if command.examples:
         yield "\n".join(("```sh", *command.format_examples(command.prog), "```"))
     for subcommand in subcommands:
-        yield from _describe_command(subcommand, shared)
+        yield from _describe_command(subcommand, of_all, of_some)
+
+
+def _is_flag(option: Option) -> bool:
+    return option.invocation.startswith("-")
+
+
+def _get_name(option: Option) -> str:
+    return option.invocation.rpartition(", ")[2].split()[0]
 
 
 def _format_options(options: Sequence[Option]) -> str:

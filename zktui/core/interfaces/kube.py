@@ -51,7 +51,11 @@ class EvictionReceipt(Struct, frozen=True):
 
 
 class KubeClient(Protocol):
-    """Sends single requests to the API server. Every read is a quorum read, without a resourceVersion."""
+    """Reads and changes the cluster.
+
+    A direct read has no resourceVersion, so it is consistent. A repeated list may instead come from a live watch, which
+    can lag: those of nodes, PVCs and PVs always may, and others if `allow_cached` is set. All other reads are direct.
+    """
 
     async def get_node(self, name: str) -> Reply[Node]: ...
     async def list_nodes(self) -> Reply[tuple[Node, ...]]: ...
@@ -61,7 +65,7 @@ class KubeClient(Protocol):
     ) -> Reply[tuple[Pod, ...]]:
         """List the pods of a namespace, or of all namespaces if it is empty. `selector` has the syntax of kubectl's -l.
 
-        `allow_cached` accepts the state of a live watch. Use it only if no decision depends on the result.
+        `allow_cached` accepts the state of a live watch. Do not use it for the members before an eviction.
         """
         ...
 

@@ -261,9 +261,9 @@ def _evict_next_other(ctx: StepContext, others: list[PodRun]) -> None:
 
 
 def _is_snapshot_uncached(ctx: StepContext) -> bool:
-    """Return whether the snapshot bypassed the watch cache, as an eviction requires.
+    """Return whether the members' pods, PDBs and StatefulSets were read directly, as an eviction requires.
 
-    A watch may lag, so no pod is evicted on its data. An uncached read follows immediately instead.
+    A watch may lag. If they came from one, a direct read follows immediately.
     """
     scope = ctx.state.scope
     return scope is None or not scope.for_gates or scope.uncached

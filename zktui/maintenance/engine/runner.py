@@ -3,7 +3,7 @@
 It runs independently of any front end. Readers can attach at any time, read `run`, `journal`, `timeline` and `members`,
 and wait on an event for changes. All time comes from the `Clock`, so that tests can use virtual time.
 
-A change in the watch cache wakes a waiting run. Cached data is never the basis of a decision, only a reason to read.
+A change in the store wakes a waiting run. The store is never the basis of a decision, only a reason to read.
 """
 
 from __future__ import annotations
