@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import platform
+import subprocess
 import sys
 from collections.abc import Generator
 from datetime import UTC, datetime
@@ -19,6 +20,7 @@ from tests.bench import tools
 from tests.bench.page import ResultsPage, format_table
 from tests.bench.resource_usage import BackgroundLoadMeter
 from tests.bench.terminal import OPEN_PROGRAMS
+from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
 from tests.scenarios.cluster import ScenarioCluster
 
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "benchmarks.md"
@@ -72,10 +74,21 @@ def other_tools(page: ResultsPage) -> tools.OtherTools:
     return built
 
 
+@pytest.fixture(scope="session")
+def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
+    """The source directory of each version, byte-compiled. Both run with this interpreter and its libraries."""
+    released = extract_release(tmp_path_factory.mktemp("release"))
+    for source in (CHECKOUT, released):
+        subprocess.run([sys.executable, "-m", "compileall", "-q", source / "zktui"], check=True)
+        locate = [sys.executable, "-c", "import zktui; print(zktui.__file__)"]
+        assert Path(subprocess.check_output(locate, env=build_import_env(source), text=True)).is_relative_to(source)
+    return {"checkout": CHECKOUT, RELEASE: released}
+
+
 @pytest.fixture(autouse=True)
 def background_load(request: pytest.FixtureRequest, page: ResultsPage) -> Generator[None]:
     """Record the load from other programs during a test, excluding the builds and cluster starts before it."""
-    for name in ("other_tools", "startup_cluster", "small_cluster", "large_cluster"):
+    for name in ("other_tools", "sources", "startup_cluster", "small_cluster", "large_cluster"):
         if name in request.fixturenames:
             request.getfixturevalue(name)
     meter = BackgroundLoadMeter()

@@ -53,7 +53,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
             target = endpoint.server + self.path
             reply = endpoint.client.pool_manager.request(
-                self.command, target, body=body, headers=headers, preload_content=False
+                self.command, target, body=body, headers=headers, preload_content=False, timeout=MAX_FOLLOW_SECONDS
             )
             code, content_type, chunks = reply.status, reply.headers.get("Content-Type", ""), reply.stream()
         self.send_response(code)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
@@ -12,12 +13,14 @@ import pytest
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
+from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster, run_command, wait_for
 from zktui.demo.cluster import load_manifest, with_members
 
 SETTLE_SECONDS = 10.0
 """The time to wait until the startup work is over."""
-WINDOW_COUNT, WINDOW_SECONDS = 4, 5.0
+ROUNDS, WINDOW_COUNT, WINDOW_SECONDS = 2, 2, 11.0
+"""A window is one cycle of the UI's full polls, which cost more than the rest."""
 
 
 class IdleCost(NamedTuple):
@@ -44,22 +47,28 @@ def measure_idle(program: TerminalProgram, is_ready: Callable[[str], object], qu
     return cost
 
 
-def add_idle_rows(page: ResultsPage, section: str, ours: IdleCost, theirs: IdleCost | str, tool: str = "k9s") -> None:
+def add_idle_rows(page: ResultsPage, section: str, ours: IdleCost, others: Mapping[str, IdleCost | str]) -> None:
     for index, (label, unit) in enumerate(
         (("CPU, share of one core", "%"), ("Terminal output", "kB/s"), ("Memory", "MB"))
     ):
-        page.add(section, label, unit, ours[index], {tool: theirs if isinstance(theirs, str) else theirs[index]})
+        baselines = {tool: cost if isinstance(cost, str) else cost[index] for tool, cost in others.items()}
+        page.add(section, label, unit, ours[index], baselines)
 
 
 def test_idle_with_healthy_ensemble(
-    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage
+    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, sources: dict[str, Path], page: ResultsPage
 ) -> None:
+    """The two versions take turns, because the machine's speed drifts by more than they differ."""
     env = tools.build_env(small_cluster)
-    ours = measure_idle(tools.start_zktui(env=env), tools.shows_roles, "q")
+    costs = {version: IdleCost([], [], []) for version in sources}
+    for version in [*sources] * page.get_rounds(ROUNDS):
+        program = tools.start_zktui(env={**env, **build_import_env(sources[version])})
+        for samples, new in zip(costs[version], measure_idle(program, tools.shows_roles, "q"), strict=True):
+            samples.extend(new)
     theirs = other_tools.k9s
     if not isinstance(theirs, str):
         theirs = measure_idle(TerminalProgram([str(theirs)], env), tools.shows_pods, tools.CTRL_C)
-    add_idle_rows(page, "Idle UI", ours, theirs)
+    add_idle_rows(page, "Idle UI", costs["checkout"], {"k9s": theirs, RELEASE: costs[RELEASE]})
 
 
 @pytest.fixture
@@ -100,4 +109,4 @@ def test_idle_with_unschedulable_ensemble(
     theirs = other_tools.k9s
     if not isinstance(theirs, str):
         theirs = measure_idle(TerminalProgram([str(theirs)], env), tools.shows_pods, tools.CTRL_C)
-    add_idle_rows(page, "Idle UI with five more members that cannot be scheduled", ours, theirs)
+    add_idle_rows(page, "Idle UI with five more members that cannot be scheduled", ours, {"k9s": theirs})

@@ -76,7 +76,7 @@ def test_large_cluster_start_and_idle(
         their_idle = measure_idle(
             TerminalProgram([str(other_tools.k9s), ALL_NAMESPACES], env), shows_all_pods_in_k9s, tools.CTRL_C
         )
-    add_idle_rows(page, f"{SECTION}: idle UI", our_idle, their_idle)
+    add_idle_rows(page, f"{SECTION}: idle UI", our_idle, {"k9s": their_idle})
 
 
 def test_large_cluster_commands(

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from tests.bench import resource_usage, tools
 from tests.bench.terminal import TerminalProgram
 from tests.bench.test_start import add_cost_rows
+from tests.release import RELEASE, build_import_env
 
 SECTION = "Logs of three members, from a synthetic log server"
 ROUNDS, KEY_PRESSES = 5, 100
@@ -64,7 +65,7 @@ def measure_history(env, lines):
     return cost, search_seconds
 
 
-def test_log_history(small_cluster, other_tools, page):
+def test_log_history(small_cluster, other_tools, sources, page):
     with run_log_server(small_cluster, 500_000) as env:
 
         def measure_tool(tool, *args):
@@ -76,15 +77,18 @@ def test_log_history(small_cluster, other_tools, page):
                 measure_tool(other_tools.stern, "zk-", "--no-follow"),
                 measure_tool(other_tools.kubectl, "logs", "-l", "app=zk", "--tail=-1"),
                 resource_usage.measure_command([*tools.ZKTUI_COMMAND, "logs"], env),
+                resource_usage.measure_command(
+                    [*tools.ZKTUI_COMMAND, "logs"], env | build_import_env(sources[RELEASE])
+                ),
             )
             for _ in range(1 + page.get_rounds(ROUNDS))
         ]
-    load_costs, search_times, stern, kubectl, ours = zip(*rounds[1:], strict=True)
+    load_costs, search_times, stern, kubectl, ours, released = zip(*rounds[1:], strict=True)
     theirs = {"stern": stern if all(stern) else other_tools.stern}
     add_cost_rows(page, SECTION, "Load 500,000 lines in the UI", load_costs, theirs)
     page.add(SECTION, "Search 500,000 lines", "s", search_times, {"k9s": "reads only the end of a log"})
     theirs["kubectl logs, unmerged"] = kubectl if all(kubectl) else other_tools.kubectl
-    add_cost_rows(page, SECTION, "Print 500,000 lines", ours, theirs)
+    add_cost_rows(page, SECTION, "Print 500,000 lines", ours, theirs | {RELEASE: released})
     with run_log_server(small_cluster, 2_000_000) as env:
         page.add(
             SECTION, "Load 2,000,000 lines in the UI: memory", "MB", [measure_history(env, 2_000_000)[0].megabytes]

@@ -2,35 +2,20 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 import time
 from collections import defaultdict
 from pathlib import Path
-
-import pytest
 
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.test_idle import SETTLE_SECONDS
 from tests.bench.test_start import add_cost_rows
-from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
+from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 
 SECTION = "Comparison with an earlier release"
 """The rows name the commit, so that `--update` replaces this section also after `RELEASE` has changed."""
 ROUNDS, LARGE_ROUNDS = 21, 3
-
-
-@pytest.fixture(scope="session")
-def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
-    """The source directory of each version, byte-compiled. Both run with this interpreter and its libraries."""
-    released = extract_release(tmp_path_factory.mktemp("release"))
-    for source in (CHECKOUT, released):
-        subprocess.run([sys.executable, "-m", "compileall", "-q", source / "zktui"], check=True)
-        locate = [sys.executable, "-c", "import zktui; print(zktui.__file__)"]
-        assert Path(subprocess.check_output(locate, env=build_import_env(source), text=True)).is_relative_to(source)
-    return {"checkout": CHECKOUT, RELEASE: released}
 
 
 def test_release_start_and_status(small_cluster: ScenarioCluster, sources: dict[str, Path], page: ResultsPage) -> None:
