@@ -75,7 +75,7 @@ def _describe_command(
     for title, shared in (("All subcommands accept:", of_all), ("Several subcommands accept:", of_some)):
         if shared:
             yield from (title, _format_options(shared))
-    if command.examples:
+    if command.examples and not subcommands:
         yield "\n".join(("```sh", *command.format_examples(command.prog), "```"))
     for subcommand in subcommands:
         yield from _describe_command(subcommand, of_all, of_some)
