@@ -22,7 +22,7 @@ class SchedulingState(Struct, frozen=True):
     pods_by_node: Mapping[str, Pods] = {}
     """The bound pods that use capacity. Finished pods and those on the drained node are left out."""
     repelling_pods: Pods = ()
-    """Those of them that have a required anti-affinity. No other pod concerns one without rules of its own."""
+    """The pods with a required anti-affinity. A pod without affinity or spread rules is checked only against these."""
     node_errors: Mapping[str, str] = {}
     """The errors of failed reads of a node's pods, by node name."""
     completed_queries: tuple[PodQuery, ...] = ()
