@@ -47,18 +47,31 @@ class BuiltCluster(ScenarioCluster):
 
     @contextmanager
     def stop_api_server(self) -> Generator[None]:
-        """Keep the API server stopped during the block. Then start it with the same flags, and wait for /readyz."""
+        """Keep the API server stopped during the block. Then start it with the same flags, and wait for /readyz.
+
+        The scheduler is restarted too, as it would be after losing its leader election Lease. Otherwise its watch can
+        miss the replacement of a pod, and it exits with "Scheduler cache is corrupted".
+        """
+        with self._stop_process("kube-scheduler"):
+            try:
+                with self._stop_process("kube-apiserver"):
+                    yield
+            finally:
+                wait_for("the API server to be ready", lambda: self.kubectl("get", "--raw", "/readyz").out == "ok")
+
+    @contextmanager
+    def _stop_process(self, name: str) -> Generator[None]:
+        """Keep a process of the control plane stopped during the block, and then start it with the same flags."""
         registry = self.backend.registry
         with registry.lock():
-            (server,) = (process for process in registry.processes if process.name == "kube-apiserver")
-            command = Path(f"/proc/{server.pid}/cmdline").read_text().split("\0")[:-1]
-            registry.stop(server)
+            (record,) = (process for process in registry.processes if process.name == name)
+            command = Path(f"/proc/{record.pid}/cmdline").read_text().split("\0")[:-1]
+            registry.stop(record)
         try:
             yield
         finally:
             with registry.lock():
-                registry.start(server.name, command)
-            wait_for("the API server to be ready", lambda: self.kubectl("get", "--raw", "/readyz").out == "ok")
+                registry.start(name, command)
 
     def stop(self) -> None:
         """Stop the cluster."""
