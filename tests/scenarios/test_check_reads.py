@@ -62,8 +62,10 @@ def assert_few_execs(cluster, folder, *scope, members=3):
     counts = Counter(request.split()[1].partition("/exec?")[0] for request in execs)
     assert len(counts) == members and max(counts.values()) <= MAX_EXECS, counts
     assert max(map(len, execs)) < MAX_REQUEST_LINE
-    for ensemble in result.json()["ensembles"]:
-        results = {check["code"]: check["result"] for check in ensemble["checks"]}
+    # On real nodes, `empty_cluster` keeps its StatefulSet, scaled to zero.
+    ensembles = {ensemble["namespace"]: ensemble for ensemble in result.json()["ensembles"]}
+    for namespace in {path.split("/")[4] for path in counts}:
+        results = {check["code"]: check["result"] for check in ensembles[namespace]["checks"]}
         assert "unknown" not in (results["identity.myid"], results["storage.room"], results["configuration.zoo-cfg"])
     return execs
 
