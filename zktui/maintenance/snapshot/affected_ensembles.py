@@ -135,10 +135,16 @@ async def _join_groups(
 
 
 async def _query_group(cluster: KubeClient, members: MemberClient, group: Ensemble) -> OwnerGroup:
-    """Read the group's pods, and ask its running servers for their membership."""
+    """Read the group's pods, and ask its running servers for their membership.
+
+    A group is often a single server, which one late reply would separate from its ensemble. It is asked a second time.
+    """
     observation = await read_ensemble_pods(cluster, group)
     pods: Pods = tuple(pod for pod in observation.value or () if group.owns(pod))
-    reply = await members.read_config(group, [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating])
+    running = [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating]
+    reply = await members.read_config(group, running)
+    if running and not isinstance(reply, Success):
+        reply = await members.read_config(group, running)
     return OwnerGroup(group, pods, reply.value if isinstance(reply, Success) else None)
 
 

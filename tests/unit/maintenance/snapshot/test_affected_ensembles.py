@@ -28,6 +28,8 @@ class FakeServers:
     configs: dict[str, EnsembleConfig] = field(default_factory=dict[str, EnsembleConfig])
     mode: ServerMode = ServerMode.FOLLOWER
     queried: list[tuple[str, ...]] = field(default_factory=list[tuple[str, ...]])
+    late: set[str] = field(default_factory=set[str])
+    """The pods that miss their first query."""
 
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
@@ -36,6 +38,9 @@ class FakeServers:
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         self.queried.append(tuple(pod.name for pod in pods))
+        if late := self.late.intersection(self.queried[-1]):
+            self.late -= late
+            return NoResponse("timed out", 1.0)
         config = next((self.configs[pod.name] for pod in pods if pod.name in self.configs), None)
         return Success(config, 1.0) if config is not None else NoResponse("it tells nobody", 1.0)
 
@@ -64,6 +69,12 @@ async def test_one_server_on_node_brings_in_its_whole_ensemble() -> None:
     servers = FakeServers(ZOO_PODS, {pod.name: ZOO_CONFIG for pod in ZOO_PODS})
     assert await find_ensemble_names(servers, "n1") == ["zoo"]
     assert await find_ensemble_names(servers, "another") == []
+
+
+async def test_server_that_misses_one_query_stays_in_its_ensemble() -> None:
+    servers = FakeServers(ZOO_PODS, {pod.name: ZOO_CONFIG for pod in ZOO_PODS}, late={ZOO_PODS[0].name})
+    assert await find_ensemble_names(servers, "n1") == ["zoo"]
+    assert [servers.queried.count((pod.name,)) for pod in ZOO_PODS] == [2, 1, 1]
 
 
 async def test_server_without_config_forms_ensemble_only_when_standalone() -> None:
