@@ -10,7 +10,7 @@ import pytest
 
 from tests.certificates import IssuedCertificate, issue_certificate
 from tests.scenarios import shapes
-from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import EXIT_NO_GO, SHORT_WAIT_FLAGS, deploy_shape, list_pods, run_kubectl
 from tests.scenarios.shapes import Shape
 
@@ -110,8 +110,11 @@ def test_status_quotes_damaged_database_error(empty_cluster: ScenarioCluster, fo
                 run_kubectl(empty_cluster, *in_pod, "cp", "/conf/zoo.cfg", f"/data/version-2/{name}")
         run_kubectl(empty_cluster, "-n", shape.name, "delete", "pod", "zk-1", "--grace-period=1")
 
+        # A real kubelet reports Error, and may not report CrashLoopBackOff until the back-off has grown to minutes.
+        back_off = ("CrashLoopBackOff", " Error ") if CLUSTER_KIND == "real" else ("CrashLoopBackOff",)
+
         def is_quoted_during_back_off() -> bool:
             status = empty_cluster.zktui("-n", shape.name, "status").out
-            return "CrashLoopBackOff" in status and "! zk-1: Unable to load database on disk" in status
+            return any(word in status for word in back_off) and "! zk-1: Unable to load database on disk" in status
 
         wait_for("status to report the cause", is_quoted_during_back_off, interval=1.0)
