@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.golden.compare import parse_documents
-from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, read_object, read_unfinished_drill
+from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, V0_3, read_object, read_unfinished_drill
 from tests.ui.fakes import FakeWorld
 from tests.unit.maintenance.resume.test_from_journals import STORED_JOURNALS_DIR as V1_JOURNALS
 from tests.unit.znodes.transfer.test_export_file import RELEASED_DIR
@@ -31,6 +31,7 @@ from zktui.maintenance.state.node_annotations import (
     build_uncordon_annotations,
     get_cordon_run_id,
 )
+from zktui.maintenance.state.run_history import HISTORY_ANNOTATION, find_finished_since
 from zktui.operations.drills.storage_recovery import is_cleared, list_unfinished_drills, write_recovery_files
 from zktui.operations.rollout.partition import build_release_patch, is_held
 from zktui.tui.app import resolve_initial_theme
@@ -47,7 +48,7 @@ JOURNALS = [
     for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl"))
     if ".report" not in file.name and file.parent.name not in ("exports", "znodes")
 ]
-for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2, V0_3], ids=lambda release: release.name)
 
 
 def load(file):
@@ -101,6 +102,19 @@ def assert_record_is_read(stored):
             "outcome": work.outcome,
         }
 
+    def encode_baseline(baseline):
+        workloads = [
+            {
+                "namespace": w.namespace,
+                "kind": w.kind,
+                "name": w.name,
+                "isReplicated": w.is_replicated,
+                "ready": w.ready,
+            }
+            for w in baseline.workloads
+        ]
+        return {"pool": baseline.pool, "workloads": workloads}
+
     def encode_node(node):
         return {
             "node": node.name,
@@ -112,6 +126,7 @@ def assert_record_is_read(stored):
             "note": node.note,
             "before": node.health and encode_info(node.health.before),
             "work": node.work and encode_work(node.work),
+            "baseline": node.baseline and encode_baseline(node.baseline),
             "pods": list(map(encode_pod, node.pods)),
         }
 
@@ -131,11 +146,13 @@ def assert_record_is_read(stored):
         "note": record.note,
         "part": record.part,
         "message": record.message,
+        "discarded": record.discarded,
+        "up": [sorted(record.up_at_start.get(ensemble, ())) for ensemble in record.ensembles],
     }
     assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
 
 
-@for_each_file(JOURNALS, 28)
+@for_each_file(JOURNALS, 49)
 def test_journal(file):
     events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
@@ -171,6 +188,16 @@ def locate_printed_report(release, run, name):
         locate_printed_report(V0_2, "20261227-132100-d875", "exec-killed"),
         locate_printed_report(V0_2, "20261227-132155-fc00", "exec-failed"),
         locate_printed_report(V0_2, "20261227-132229-d238", "exec-stopped"),
+        locate_saved_report(V0_3, "20261229-183034-e3d3", "finished"),
+        locate_saved_report(V0_3, "20261229-183103-2d55", "resumed"),
+        locate_saved_report(V0_3, "20261229-183147-4bdf", "exec-resumed"),
+        locate_saved_report(V0_3, "20261229-183226-2c21", "exec-aborted"),
+        locate_saved_report(V0_3, "20261229-183326-8602", "checks-resumed"),
+        locate_printed_report(V0_3, "20261229-183103-2d55", "unfinished"),
+        locate_printed_report(V0_3, "20261229-183147-4bdf", "exec-killed"),
+        locate_printed_report(V0_3, "20261229-183226-2c21", "exec-failed"),
+        locate_printed_report(V0_3, "20261229-183249-3fc6", "exec-stopped"),
+        locate_printed_report(V0_3, "20261229-183326-8602", "checks-killed"),
     ],
 )
 def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
@@ -190,7 +217,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 
-@for_each_file(STORED.rglob("lease-*.json"), 16)
+@for_each_file(STORED.rglob("lease-*.json"), 27)
 def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
@@ -202,6 +229,13 @@ def test_lease(file):
     assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
+def test_lease_history():
+    lease = read_object(LEASES, V0_3 / "cluster/lease-checks-killed.json")
+    stored = json.loads(lease.annotations[HISTORY_ANNOTATION])
+    finished = {uid: entry["run"] for entry in stored for uid in entry["nodes"]}
+    assert finished and find_finished_since(lease, stored[0]["run"]) == finished
+
+
 @pytest.mark.parametrize(
     ("file", "run", "keep_node"),
     [
@@ -209,6 +243,10 @@ def test_lease(file):
         ("0.2.0/cluster/node-cordoned.json", "20261227-132002-1f8f", True),
         ("0.2.0/cluster/node-exec-killed.json", "20261227-132100-d875", False),
         ("0.2.0/cluster/node-exec-failed.json", "20261227-132155-fc00", False),
+        ("0.3.0/cluster/node-cordoned.json", "20261229-183103-2d55", True),
+        ("0.3.0/cluster/node-exec-killed.json", "20261229-183147-4bdf", True),
+        ("0.3.0/cluster/node-exec-failed.json", "20261229-183226-2c21", False),
+        ("0.3.0/cluster/node-checks-killed.json", "20261229-183326-8602", True),
     ],
 )
 def test_cordoned_node(file, run, keep_node):
@@ -251,20 +289,20 @@ def test_storage_drill(release, tmp_path):
     assert list_unfinished_drills(release / STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 4)
+@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 5)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 19)
+@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 28)
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(file.parents[1]) if backup.file == file)
     assert (backup.ensemble_id, backup.description) == (header["place"], header["what"])
     assert backup.created_at == header["at"]
-    assert backup.undone == (file.stem in ("20261225-224000", "20261227-132650"))
+    assert backup.undone == (file.stem in ("20261225-224000", "20261227-132650", "20261229-183549"))
     entries = list(read_entries(backup))
     assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]
     assert [[entry.path, entry.revision] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
@@ -295,7 +333,9 @@ def test_configuration(release):
 
 
 @pytest.mark.parametrize(
-    ("release", "bookmark", "lesson"), [(V0_1, "/aaa", 2), (V0_2, "/app", 3)], ids=[V0_1.name, V0_2.name]
+    ("release", "bookmark", "lesson"),
+    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1)],
+    ids=[V0_1.name, V0_2.name, V0_3.name],
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")

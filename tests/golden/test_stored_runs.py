@@ -1,4 +1,4 @@
-"""Checks that the --exec runs that 0.2.0 left are found and resumed, on a simulated cluster."""
+"""Checks that the --exec runs that earlier releases left are found and resumed, on a simulated cluster."""
 
 import json
 import shutil
@@ -6,7 +6,7 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from tests.golden.samples import STORED_CLUSTER, V0_2, read_object
+from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, read_object
 from tests.unit.maintenance.engine.helpers import wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     advance_time,
@@ -17,6 +17,7 @@ from tests.unit.maintenance.engine.work_helpers import (
     resume_by_id,
 )
 from tests.unit.maintenance.sim.controllers import EPOCH
+from tests.unit.maintenance.sim.workloads import add_workload
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import build_overview_document
@@ -28,15 +29,22 @@ from zktui.maintenance.state.exec_process import ShellLauncher
 
 HOLDER = "operator@workstation/1"
 WORDING_KEYS = ("message", "next", "byHand")
+for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3], ids=lambda release: release.name)
 
 
-def restore_cluster(name, tmp_path):
+def read_stored_run(release, name):
+    """Return the run's ID and its first node."""
+    state = json.loads(read_object(LEASES, release / f"cluster/lease-{name}.json").annotations[STATE_ANNOTATION])
+    return state["run"], state["nodes"][0]["node"]
+
+
+def restore_cluster(release, name, tmp_path):
     """Return a harness on the run's own machine, with the stored state folder, Lease and nodes.
 
     The simulation chooses the UIDs of its StatefulSet and pods, so they replace the stored ones in the copies.
     """
-    folder = shutil.copytree(V0_2 / f"state-{name}/zktui", tmp_path / "zktui")
-    lease = read_object(LEASES, V0_2 / f"cluster/lease-{name}.json")
+    folder = shutil.copytree(release / f"state-{name}/zktui", tmp_path / "zktui")
+    lease = read_object(LEASES, release / f"cluster/lease-{name}.json")
     state = json.loads(lease.annotations[STATE_ANNOTATION])
     harness = make_work_harness(folder)
     harness.service = harness.create_service(folder, harness.launcher, HOLDER)
@@ -48,12 +56,15 @@ def restore_cluster(name, tmp_path):
     drained = state["nodes"][0]
     node = world.nodes[drained["node"]]
     if drained.get("cordoned"):
-        stored = read_object(NODES, V0_2 / f"cluster/node-{name}.json")
+        stored = read_object(NODES, release / f"cluster/node-{name}.json")
         node.unschedulable, node.annotations, node.info = stored.unschedulable, dict(stored.annotations), stored.info
         node.cordoned_by_engine = True
-    (moved,) = drained["pods"]
-    for member, place in {moved["pod"]: moved["on"], "zk-1": "node-4"}.items():
-        world.find_pod(member).node = place
+    members = [(n["node"], pod) for n in state["nodes"] for pod in n.get("pods", ()) if "ensemble" in pod]
+    places = {pod["pod"]: pod.get("on", planned) for planned, pod in members}
+    free = iter(sorted(world.nodes.keys() - {node.name, *places.values()}, reverse=True))
+    for member in ("zk-0", "zk-1", "zk-2"):
+        world.find_pod(member).node = places.get(member) or next(free)
+    _, moved = members[0]
     for pod in [pod for pod in world.pods.values() if pod.node == node.name or not pod.name.startswith("zk-")]:
         del world.pods[pod.uid]  # the stored cluster had no other workloads
 
@@ -83,7 +94,7 @@ def reboot_on_command(harness):
 
 async def resume(harness):
     (run,) = await harness.run_until_complete(harness.service.list_unfinished())
-    await harness.run_until_complete(harness.service.resume(run))
+    return await harness.run_until_complete(harness.service.resume(run))
 
 
 async def assert_finishes(harness, node, capsys):
@@ -96,55 +107,74 @@ async def assert_finishes(harness, node, capsys):
     assert (len(listed["journals"]), listed["membersMoved"]) == (2, 1)
 
 
+@for_each_release
 @pytest.mark.parametrize(("name", "count"), [("exec-killed", 1), ("exec-failed", 1), ("exec-stopped", 0)])
-async def test_unfinished_runs_are_those_that_the_release_listed(name, count, tmp_path):
-    harness = restore_cluster(name, tmp_path)
+async def test_unfinished_runs_are_those_that_the_release_listed(release, name, count, tmp_path):
+    harness = restore_cluster(release, name, tmp_path)
     runs = await harness.run_until_complete(harness.service.list_unfinished())
     actual = build_overview_document(UnfinishedOverview(STORED_CLUSTER, runs))["runs"]
-    printed = json.loads((V0_2 / f"printed/{name}.where.json").read_text("utf-8"))["runs"]
+    printed = json.loads((release / f"printed/{name}.where.json").read_text("utf-8"))["runs"]
     assert len(actual) == count
     for found, stored in zip(actual, printed, strict=True):
         keys = stored.keys() - WORDING_KEYS
         assert {key: found[key] for key in keys} == {key: stored[key] for key in keys}
 
 
-async def test_killed_run_waits_for_the_reboot_and_does_not_repeat_the_command(tmp_path, capsys):
-    harness = restore_cluster("exec-killed", tmp_path)
+@for_each_release
+async def test_killed_run_waits_for_the_reboot_and_does_not_repeat_the_command(release, tmp_path, capsys):
+    harness = restore_cluster(release, "exec-killed", tmp_path)
+    _, node = read_stored_run(release, "exec-killed")
     await resume(harness)
     await advance_time(harness)
-    assert is_cordoned(harness, "node-2")
-    reboot(harness, "node-2")
-    await assert_finishes(harness, "node-2", capsys)
+    assert is_cordoned(harness, node)
+    reboot(harness, node)
+    await assert_finishes(harness, node, capsys)
     assert not harness.launcher.processes
 
 
-async def test_failed_run_retries_the_stored_command(tmp_path, capsys):
-    harness = restore_cluster("exec-failed", tmp_path)
+@for_each_release
+async def test_failed_run_retries_the_stored_command(release, tmp_path, capsys):
+    harness = restore_cluster(release, "exec-failed", tmp_path)
+    _, node = read_stored_run(release, "exec-failed")
     reboot_on_command(harness)
     await resume(harness)
-    await assert_finishes(harness, "node-1", capsys)
+    await assert_finishes(harness, node, capsys)
     started = {attempt: process.line for attempt, process in harness.launcher.processes.items()}
-    assert started == {("node-1", 2): "./patch-node.sh node-1"}
+    assert started == {(node, 2): f"./patch-node.sh {node}"}
 
 
+async def test_killed_run_checks_the_workload_that_it_evicted(tmp_path, capsys):
+    harness = restore_cluster(V0_3, "checks-killed", tmp_path)
+    _, node = read_stored_run(V0_3, "checks-killed")
+    add_workload(harness.world, name="web", creates_pods=False).replicas = 1
+    reboot(harness, node)
+    engine = await resume(harness)
+    await assert_finishes(harness, node, capsys)
+    assert "ReplicaSet apps/web has 0 of 1 Ready pods" in engine.run.message
+
+
+@for_each_release
 @pytest.mark.parametrize(
-    ("name", "run", "node", "status", "exit_code", "last_lines"),
+    ("name", "status", "exit_code", "last_lines"),
     [
-        ("exec-killed", "20261227-132100-d875", "node-2", ExecStatus.UNKNOWN, None, []),
-        ("exec-failed", "20261227-132155-fc00", "node-1", ExecStatus.FAILED, 7, ["error: no space left on device"]),
-        ("exec-stopped", "20261227-132229-d238", "node-2", ExecStatus.SUCCEEDED, 0, ["rebooting node-2"]),
+        ("exec-killed", ExecStatus.UNKNOWN, None, []),
+        ("exec-failed", ExecStatus.FAILED, 7, ["error: no space left on device"]),
+        ("exec-stopped", ExecStatus.SUCCEEDED, 0, ["rebooting {node}"]),
     ],
 )
-async def test_command_output_and_exit_code(name, run, node, status, exit_code, last_lines, tmp_path):
-    folder = shutil.copytree(V0_2 / f"state-{name}/zktui", tmp_path / "zktui")
+async def test_command_output_and_exit_code(release, name, status, exit_code, last_lines, tmp_path):
+    run, node = read_stored_run(release, name)
+    folder = shutil.copytree(release / f"state-{name}/zktui", tmp_path / "zktui")
     lines = []
     result = await ShellLauncher(folder, STORED_CLUSTER, SystemClock()).attach(run, node, 1).wait(lines.extend)
     assert (result.status, result.exit_code) == (status, exit_code)
-    assert lines == [f"upgrading {node}", "warning: 2 packages were kept back", *last_lines]
+    expected = ["upgrading {node}", "warning: 2 packages were kept back", *last_lines]
+    assert lines == [line.format(node=node) for line in expected]
 
 
-async def test_run_stopped_between_two_nodes_continues_by_its_id(tmp_path):
-    harness = restore_cluster("exec-stopped", tmp_path)
+@for_each_release
+async def test_run_stopped_between_two_nodes_continues_by_its_id(release, tmp_path):
+    harness = restore_cluster(release, "exec-stopped", tmp_path)
     reboot_on_command(harness)
     record = read_record(harness)
     _, remaining = (node["node"] for node in record["nodes"])
