@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-RELEASE = "46ae3541"
-"""The last release, 0.2.0."""
+RELEASE = "97c2fd1a"
+"""The last release, 0.3.0."""
+RELEASE_WITHOUT_CHECKS = "46ae3541"
+"""Release 0.2.0, which has no node checks."""
 RELEASE_WITHOUT_EXEC = "4ae89d2"
 """The last commit that was released as 0.1.0. It knows neither --exec nor --until."""
 CHECKOUT = Path(__file__).parents[1]

@@ -26,8 +26,8 @@ counts as showing the members when it shows their roles, and k9s when it shows t
 
 Startup is measured on the [real cluster](../tests/e2e/README.md), with a DaemonSet pod on each node. The other sections
 use the [demo cluster](guides/demo.md), on which k9s starts more slowly than on a real one. `tests/e2e/go` pins the
-versions of kubectl, k9s and stern. A commit ID stands for the last release. The idle UI shows pods so young that their
-age changes every second.
+versions of kubectl, k9s and stern. A commit ID stands for an earlier release. The idle UI shows pods so young that
+their age changes every second.
 """
 
 
