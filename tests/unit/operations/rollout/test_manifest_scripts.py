@@ -78,14 +78,15 @@ def test_start_script_preserves_shell_metacharacters(scripts_dir: Path, tmp_path
     assert "4lw.commands.whitelist=*, a&b$(c)\\1\n" in (tmp_path / "conf" / "zoo.cfg").read_text()
 
 
-# Each stub reports that it has started, and then blocks on a FIFO until the test lets it continue.
+# Each stub reports that it has started, and then blocks on a FIFO until the test lets it continue. Each has
+# its own, because closing a shared one after the write would also end the next stub's read.
 BLOCKING_STUBS = {
     "zkServer.sh": """#!/usr/bin/env bash
-trap 'echo stopping; read -r _ < "$FIFO"; exit 7' TERM
+trap 'echo stopping; read -r _ < "$FIFO.server"; exit 7' TERM
 echo "server $$"
 while :; do read -r -t 0.05 _ <> "$FIFO.idle"; done
 """,
-    "sleep": '#!/bin/sh\necho "sleep $1"\nread -r _ < "$FIFO"\n',
+    "sleep": '#!/bin/sh\necho "sleep $1"\nread -r _ < "$FIFO.sleep"\n',
 }
 
 
@@ -100,8 +101,8 @@ class RunningScript:
     def read_server_pid(self) -> int:
         return int(self.read_line().removeprefix("server "))
 
-    def unblock_stub(self) -> None:
-        self._fifo.write_text("\n")
+    def unblock_stub(self, name: str) -> None:
+        self._fifo.with_suffix(f".{name}").write_text("\n")
 
     def finish(self) -> tuple[int, str]:
         """Return the exit code and the remaining output."""
@@ -115,8 +116,8 @@ def start_script(scripts_dir: Path, linger: str | None, **stubs: str) -> Generat
         (scripts_dir / "bin" / name).write_text(text)
         (scripts_dir / "bin" / name).chmod(0o755)
     fifo = scripts_dir / "fifo"
-    os.mkfifo(fifo)
-    os.mkfifo(f"{fifo}.idle")
+    for name in ("server", "sleep", "idle"):
+        os.mkfifo(f"{fifo}.{name}")
     env = {"PATH": f"{scripts_dir / 'bin'}:{os.environ['PATH']}", "FIFO": str(fifo)}
     env |= {} if linger is None else {"ZK_LINGER_SECONDS": linger}
     argv = [str(scripts_dir / "start-zookeeper"), *make_start_flags(scripts_dir.parent)]
@@ -137,12 +138,12 @@ def test_sigterm_stops_server_then_lingers_and_returns_its_exit_code(scripts_dir
         script.process.terminate()
         assert script.read_line() == "stopping"
         script.process.terminate()
-        script.unblock_stub()
+        script.unblock_stub("server")
         assert script.read_line() == "sleep 5"
         with pytest.raises(ProcessLookupError):
             os.kill(server, 0)
         os.killpg(script.process.pid, signal.SIGTERM)
-        script.unblock_stub()
+        script.unblock_stub("sleep")
         assert script.finish() == (7, "")
 
 
@@ -152,7 +153,7 @@ def test_script_does_not_linger_when_only_the_server_is_killed(scripts_dir: Path
         os.kill(script.read_server_pid(), number)
         if number == signal.SIGTERM:
             assert script.read_line() == "stopping"
-            script.unblock_stub()
+            script.unblock_stub("server")
         assert script.finish() == (exit_code, "")
 
 
@@ -162,7 +163,7 @@ def test_sigterm_before_server_starts_is_not_lost(scripts_dir: Path) -> None:
         assert script.read_line() == "preparing"
         script.process.terminate()
         assert script.read_line() == "sleep 5"
-        script.unblock_stub()
+        script.unblock_stub("sleep")
         assert script.finish() == (143, "")
 
 
