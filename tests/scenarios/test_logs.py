@@ -6,6 +6,7 @@ import asyncio
 import json
 import re
 import sys
+from collections import Counter
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -22,6 +23,8 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
 
 CONTAINER = "kubernetes-zookeeper"
+ELECTED = "LEADING - LEADER ELECTION TOOK"
+"""A server logs this before any follower has joined it, so the newest such line need not be the leader's."""
 
 
 @pytest.mark.e2e_smoke
@@ -123,16 +126,22 @@ def test_logs_command_prints_same_lines_as_kubectl(cluster: ScenarioCluster) -> 
         assert [line["text"] for line in records if line["pod"] == name][: len(lines)] == lines
     timestamps = [line["time"].removesuffix("Z") for line in records if line["source"]]
     assert timestamps == sorted(timestamps)
-    (election_line,) = cluster.zktui(
-        "logs", "--grep", "LEADING - LEADER ELECTION TOOK", "--tail", "2000"
-    ).out.splitlines()[-1:]
-    assert before["leader"] in election_line
+
+    matches = cluster.zktui("logs", "--grep", ELECTED, "-o", "json").json_lines()
+    assert all(ELECTED in line["text"] for line in matches)
+    assert before["leader"] in {line["pod"] for line in matches}
+    for name, lines in kubectl_lines.items():
+        expected = [line for line in lines if ELECTED in line]
+        assert [line["text"] for line in matches if line["pod"] == name][: len(expected)] == expected
+
+    tails = cluster.zktui("logs", "--health-checks", "--tail", "5", "-o", "json").json_lines()
+    assert Counter(line["pod"] for line in tails) == dict.fromkeys(kubectl_lines, 5)
 
 
 def test_incident_names_elected_leader(cluster: ScenarioCluster) -> None:
     leader = wait_for_healthy(cluster)["leader"]
+    logged = [line for line in kubectl(cluster, "logs", leader).splitlines() if ELECTED in line]
     result = cluster.zktui("incident", "--since", "1d", "-o", "json")
     assert result.code == 0, result
     elections = [event for event in result.json()["events"] if event["kind"] == "leads"]
-    assert elections[-1]["pod"] == leader
-    assert "LEADER ELECTION TOOK" in elections[-1]["lines"][0]["text"]
+    assert {event["pod"] for event in elections if logged[-1] in [line["text"] for line in event["lines"]]} == {leader}
