@@ -125,7 +125,7 @@ class FakeCluster:
     async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return self._succeed(())
 
-    async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
+    async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         return self._succeed(True)
 
     async def cordon(
@@ -172,7 +172,9 @@ class FakeCluster:
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
         return self._succeed(lease)
 
-    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(
+        self, verb: str, resource: str, namespace: str = "", subresource: str = "", name: str = ""
+    ) -> Reply[bool]:
         return self._succeed(True)
 
     def _succeed(self, value: T) -> Success[T]:

@@ -37,26 +37,32 @@ class Shortage(Struct, frozen=True):
     disk: Disk
     needed: int
 
-    def describe(self) -> str:
-        return f"{format_size(self.disk.free)} free in {self.disk.path}, needs {format_size(self.needed)}"
+    def describe(self, verb: str = "needs") -> str:
+        return f"{format_size(self.disk.free)} free in {self.disk.path}, {verb} {format_size(self.needed)}"
 
 
-def find_data_size(reports: Iterable[MemberReport]) -> int | None:
+def find_data_size(reports: Iterable[MemberReport], inspections: Iterable[MemberStorage] = ()) -> int | None:
     """Return `zk_approximate_data_size`, if any member reports it. All members hold the same tree."""
-    sizes = (report.detail.data_bytes for report in reports if report.detail is not None)
+    sizes = [report.detail.data_bytes for report in reports if report.detail is not None]
+    sizes += (storage.data_bytes for storage in inspections)
     return max((size for size in sizes if size is not None), default=None)
 
 
 def find_shortage(storage: MemberStorage, data_bytes: int | None) -> Shortage | None:
     """Return the directory that lacks room for the next snapshot and a new log, if any.
 
-    The newest snapshot can be far smaller than the tree. Without `data_bytes`, everything that was logged since that
-    snapshot is assumed to have grown the tree.
+    The newest snapshot can be far smaller than the tree. A compressed one always is, so the tree then proves nothing.
     """
-    if data_bytes is None:
-        next_snapshot = storage.snapshot_bytes + storage.later_log_bytes
-    else:
-        next_snapshot = max(storage.snapshot_bytes, data_bytes)
+    return _find_shortage(storage, max(storage.snapshot_bytes, 0 if storage.is_compressed else data_bytes or 0))
+
+
+def find_possible_shortage(storage: MemberStorage, data_bytes: int | None) -> Shortage | None:
+    """Return the directory that lacks room if everything that was logged since the snapshot has grown the tree."""
+    grown = storage.snapshot_bytes + storage.later_log_bytes
+    return _find_shortage(storage, grown if data_bytes is None else min(grown, data_bytes))
+
+
+def _find_shortage(storage: MemberStorage, next_snapshot: int) -> Shortage | None:
     needs = ((storage.data, next_snapshot + RESERVE_BYTES), (storage.log, RESERVE_BYTES))
     return next((Shortage(disk, needed) for disk, needed in needs if disk is not None and disk.free < needed), None)
 
@@ -81,11 +87,14 @@ async def read_storage(executor: PodExecutor, pod: Pod, container: str, dirs: Da
     codes = {name: reply.value.exit_code for name, reply in replies.items() if isinstance(reply, Success)}
     disks = {path: _parse_disk(path, outputs, mount_paths) for path in (data, log)}
     failed = next((replies[f"df {path}"] for path, disk in disks.items() if disk is None), None)
+    snapshot_bytes, later_log_bytes, is_compressed = _measure_files(outputs.get("files", ""))
     return MemberStorage(
         now,
         disks[data],
         disks[log] if log != data else None,
-        *_measure_files(outputs.get("files", "")),
+        snapshot_bytes,
+        later_log_bytes,
+        is_compressed=is_compressed,
         error=_describe_failure(failed) if failed is not None else "",
         denied=isinstance(failed, Rejection) and failed.is_forbidden,
         unwritable=tuple(d for d in file_dirs if codes.get(f"test -d {d}") == 0 and codes.get(f"test -w {d}") == 1),
@@ -127,8 +136,8 @@ def _find_mount(path: str, outputs: Mapping[str, str], mount_paths: Sequence[str
     return declared.get(deepest, deepest)
 
 
-def _measure_files(listing: str) -> tuple[int, int]:
-    """Return the size of the newest snapshot, and the space that the logs use which were written since.
+def _measure_files(listing: str) -> tuple[int, int, bool]:
+    """Return the newest snapshot's size, the space that the logs use which were written since, and its compression.
 
     The listing starts with the newest file. A log's size is no measure, because it is preallocated as a sparse file.
     """
@@ -140,4 +149,7 @@ def _measure_files(listing: str) -> tuple[int, int]:
         if file["kind"] == "log"
         and (newest is None or file.start() < newest.start() or int(file["zxid"], 16) > int(newest["zxid"], 16))
     )
-    return int(newest["size"]) if newest is not None else 0, sum(int(file["used"]) for file in later) * 1024
+    later_bytes = sum(int(file["used"]) for file in later) * 1024
+    if newest is None:
+        return 0, later_bytes, False
+    return int(newest["size"]), later_bytes, newest[0].endswith((".gz", ".snappy"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, closing
 from functools import partial
 from pathlib import Path
@@ -24,7 +24,7 @@ from zktui.core.interfaces import (
     MemberClient,
     PodExecutor,
 )
-from zktui.core.kube.objects import Node
+from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Reports, ServerMode
 from zktui.maintenance.engine.manual_cordon import set_cordon
 from zktui.maintenance.engine.remediate import run_remediation
@@ -62,7 +62,13 @@ from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
 from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
 from zktui.maintenance.snapshot.collect import read_snapshot
-from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
+from zktui.maintenance.snapshot.dependencies import Restart
+from zktui.maintenance.snapshot.restart_facts import (
+    InspectionClients,
+    RestartFacts,
+    read_container_findings,
+    read_restart_facts,
+)
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.debug_log import log_plan
 from zktui.maintenance.state.exec_files import remove_resume_files, save_command
@@ -120,7 +126,7 @@ class MaintenanceService:
         self.holder = holder
         self._probe_factory = probe_factory
         self._event_recorder = event_recorder
-        self._inspection = InspectionClients(members, clock, executor, logs)
+        self._inspection = InspectionClients(cluster, members, clock, executor, logs, objects)
         self._logs = logs
         self._objects = objects
         self._launcher = launcher
@@ -177,12 +183,13 @@ class MaintenanceService:
         self._reviewed.update((e.key, e) for e in ensembles)
         facts = {} if facts is None else facts
         new_facts, reports = await asyncio.gather(
-            self._read_facts(snapshot, names, options, [e for e in ensembles if e.key not in facts]),
+            self._read_facts(snapshot, names, options, ensembles, facts),
             self._recount_clients(snapshot, ensembles),
         )
         facts |= new_facts
-        storage = {uid: s for known in facts.values() for uid, s in known.storage.items()}
-        snapshot = replace(snapshot, reports={**snapshot.reports, **reports}, storage=storage)
+        snapshot = replace(snapshot, reports={**snapshot.reports, **reports})
+        for known in facts.values():
+            snapshot = known.add_to(snapshot)
         plan_nodes = partial(build_plan, snapshot, names, options, snapshot.timestamp, ensembles)
         # A plan for hundreds of nodes takes seconds, during which the UI must respond.
         reviewed = await asyncio.to_thread(plan_nodes) if len(names) > NODE_BATCH_SIZE else plan_nodes()
@@ -192,12 +199,11 @@ class MaintenanceService:
             *self._check_stopped_runs(snapshot, reviewed),
             *check_out_of_service(snapshot.nodes.value or ()),
         )
-        moved = {member.ensemble for node in reviewed.nodes for member in node.members} & facts.keys()
         restarts = dict.fromkeys(
             finding
             for e in ensembles
-            if e.key in moved
-            for finding in check_restart_facts(snapshot, e, facts[e.key], options.acknowledged)
+            if e.key in facts and (pods := _list_moved_pods(snapshot, e, reviewed))
+            for finding in check_restart_facts(snapshot, e, facts[e.key], pods, Restart.EVICTION, options.acknowledged)
         )
         reviewed = replace(
             reviewed,
@@ -216,20 +222,30 @@ class MaintenanceService:
         return list(check_default_cluster(options, await asyncio.to_thread(self._find_default_server)))
 
     async def _read_facts(
-        self, snapshot: ClusterSnapshot, nodes: Sequence[str], options: Options, ensembles: Sequence[Ensemble]
+        self,
+        snapshot: ClusterSnapshot,
+        nodes: Sequence[str],
+        options: Options,
+        ensembles: Sequence[Ensemble],
+        known: Mapping[EnsembleKey, RestartFacts],
     ) -> dict[EnsembleKey, RestartFacts]:
         """Read the restart facts of each ensemble that has a member on one of the nodes."""
         affected = (e for e in ensembles if any(pod.node in nodes for pod in snapshot.get_member_pods(e)))
         return await gather_by_key(
-            {e.key: read_restart_facts(self._inspection, snapshot, e, options.acknowledged) for e in affected}
+            {
+                e.key: read_restart_facts(self._inspection, snapshot, e, options.acknowledged, known.get(e.key))
+                for e in affected
+            }
         )
 
-    async def _check_certificates(
+    async def _check_containers(
         self, snapshot: ClusterSnapshot, plan: Plan, ensembles: Sequence[Ensemble]
     ) -> list[Finding]:
-        """Check the certificates before a resume. The other facts close a gate, at which the run can wait."""
-        facts = await self._read_facts(snapshot, [node.name for node in plan.nodes], plan.options, ensembles)
-        return [finding for known in facts.values() for finding in known.certificates]
+        """Check the containers before a resume. The other facts close a gate, at which the run can wait."""
+        nodes, acknowledged = {node.name for node in plan.nodes}, plan.options.acknowledged
+        affected = (e for e in ensembles if any(pod.node in nodes for pod in snapshot.get_member_pods(e)))
+        checks = (read_container_findings(self._inspection, snapshot, e, acknowledged) for e in affected)
+        return [finding for findings in await asyncio.gather(*checks) for finding in findings]
 
     def _check_unfinished_runs(self, snapshot: ClusterSnapshot, plan: Plan) -> Iterator[Finding]:
         """Yield a STOP finding for each Lease with another unfinished run, because two runs would undo each other."""
@@ -325,7 +341,7 @@ class MaintenanceService:
         """
         leased = await self._find_for_takeover(run, confirmation)
         return self._launch(
-            await self._loader.load_for_resume(leased, changes or OptionChanges(), self._check_certificates)
+            await self._loader.load_for_resume(leased, changes or OptionChanges(), self._check_containers)
         )
 
     async def abandon(self, run: UnfinishedRun, confirmation: str = "") -> Engine:
@@ -449,6 +465,13 @@ class MaintenanceService:
         journal.close()
         if run.status is RunStatus.DONE:
             remove_resume_files(self._folder, run.id)
+
+
+def _list_moved_pods(snapshot: ClusterSnapshot, ensemble: Ensemble, plan: Plan) -> list[Pod]:
+    """Return the ensemble's pods in the order of their first eviction."""
+    pods = {pod.uid: pod for pod in snapshot.get_member_pods(ensemble)}
+    uids = dict.fromkeys(member.pod.uid for node in plan.nodes for member in node.members)
+    return [pods[uid] for uid in uids if uid in pods]
 
 
 def _refresh_ensemble(ensemble: Ensemble, snapshot: ClusterSnapshot) -> Ensemble:

@@ -1,6 +1,6 @@
 """Looks up why a member is down or has no pod, for `status` and for code that waits for a member to rejoin.
 
-A cause is only displayed. No decision depends on it, and a source that cannot be read is skipped silently.
+No cause lets a member be stopped, so a source that cannot be read is skipped silently.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ LOOKUP_INTERVAL = 5.0
 MAX_ABSENCES = 9
 MAX_CAUSE_LENGTH = 600
 
-_EVENTS = ApiResource("/api/v1", "events")
+EVENTS = ApiResource("/api/v1", "events")
 _SETUP_FAILURE_REASONS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox")
 _SETUP_SUCCESS_REASONS = ("Pulling", "Pulled", "Created", "Started")
 _EVENT_SOURCE = "Kubernetes"
@@ -134,7 +134,7 @@ class CauseFinder:
         """List an object's Events by UID, which excludes those of an earlier pod with the same name."""
         if self._objects is None or namespace in self._forbidden:
             return []
-        reply = await self._objects.list(_EVENTS, namespace, fields=f"involvedObject.uid={uid}")
+        reply = await self._objects.list(EVENTS, namespace, fields=f"involvedObject.uid={uid}")
         if isinstance(reply, Rejection) and reply.is_forbidden:
             self._forbidden.add(namespace)
         return list(reply.value) if isinstance(reply, Success) else []
@@ -142,15 +142,15 @@ class CauseFinder:
 
 def _quote_latest(events: Sequence[Document], failures: Sequence[str], successes: Sequence[str] = ()) -> str:
     """Quote the latest failure that no success has followed. The cluster's own timestamps are compared."""
-    recovered_at = max((_parse_last_time(e) for e in events if get_text(e, "reason") in successes), default=-1.0)
-    current = [e for e in events if get_text(e, "reason") in failures and _parse_last_time(e) > recovered_at]
+    recovered_at = max((parse_event_time(e) for e in events if get_text(e, "reason") in successes), default=-1.0)
+    current = [e for e in events if get_text(e, "reason") in failures and parse_event_time(e) > recovered_at]
     # The kubelet's periodic summary is less specific than the failure that precedes it.
     specific = [event for event in current if "timed out waiting for the condition" not in get_text(event, "message")]
-    latest = max(specific or current, key=_parse_last_time, default=None)
+    latest = max(specific or current, key=parse_event_time, default=None)
     return f"{get_text(latest, 'reason')}: {get_text(latest, 'message')}" if latest is not None else ""
 
 
-def _parse_last_time(event: Document) -> float:
+def parse_event_time(event: Document) -> float:
     paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
     return find_timestamp(event, *paths) or 0.0
 

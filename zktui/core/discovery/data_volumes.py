@@ -39,6 +39,7 @@ _USUAL_DATA_DIRS = (
 
 class VolumeKind(enum.Enum):
     CLAIM = "claim"
+    TERMINATING_CLAIM = "Terminating PVC"
     EMPTY_DIR = "emptyDir"
     EPHEMERAL = "ephemeral volume"
     HOST_PATH = "hostPath"
@@ -60,7 +61,8 @@ class DataVolume(NamedTuple):
 
     @property
     def is_deleted_with_pod(self) -> bool:
-        return self.is_deleted_with_container or self.kind in (VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL)
+        kinds = (VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL, VolumeKind.TERMINATING_CLAIM)
+        return self.is_deleted_with_container or self.kind in kinds
 
     def describe(self) -> str:
         return "not on a volume" if self.kind is VolumeKind.NONE else f"on {self.kind.value} {self.name}"
@@ -126,20 +128,24 @@ def find_volatile_dirs(
     *,
     leaves_node: bool = True,
     lost_claims: Collection[str] = (),
+    terminating_claims: Collection[str] = (),
     mounts: Mapping[str, str] | None = None,
 ) -> tuple[VolatileDir, ...]:
     """Return the data directories that are lost when the pod is replaced.
 
     A hostPath is lost only if the replacement runs on another node (`leaves_node`), and a PVC only if it is among
-    `lost_claims`. `mounts` has the directories' mounts in the running container, by path.
+    `lost_claims` or `terminating_claims`. `mounts` has the directories' mounts in the running container, by path.
     """
     dirs = resolve_data_dirs(pod, container, reported)
     paths = dict.fromkeys(path for path in (dirs.data, dirs.log) if path)
     located = [VolatileDir(path, find_storage(pod, path, container, (mounts or {}).get(path, ""))) for path in paths]
     if not dirs.data and (storage := _guess_storage(pod, container)) is not None:
         located.insert(0, VolatileDir("", storage))
-    elif not dirs.data and lost_claims:  # it may be on any of the pod's volumes, and unknown is not safe
-        located.insert(0, VolatileDir("", DataVolume(VolumeKind.CLAIM, next(iter(lost_claims)))))
+    elif not dirs.data and (claims := (*terminating_claims, *lost_claims)):
+        # It may be on any of the pod's volumes, and unknown is not safe.
+        located.insert(0, VolatileDir("", DataVolume(VolumeKind.CLAIM, claims[0])))
+    deleted = {DataVolume(VolumeKind.CLAIM, c): DataVolume(VolumeKind.TERMINATING_CLAIM, c) for c in terminating_claims}
+    located = [VolatileDir(path, deleted.get(storage, storage)) for path, storage in located]
     if pod.spec.durable_volumes is None:  # The pod's volumes are unknown, so a missing mount proves nothing.
         located = [directory for directory in located if not directory.storage.is_deleted_with_container]
     return tuple(

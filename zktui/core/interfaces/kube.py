@@ -96,7 +96,9 @@ class KubeClient(Protocol):
         """List the volume attachment limits of each node, from its CSINode."""
         ...
 
-    async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]: ...
+    async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
+        """Return whether the object exists. Only its metadata is requested."""
+        ...
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
@@ -147,6 +149,8 @@ class KubeClient(Protocol):
         """Replace the Lease. The reply is 409 if its resourceVersion is out of date."""
         ...
 
-    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(
+        self, verb: str, resource: str, namespace: str = "", subresource: str = "", name: str = ""
+    ) -> Reply[bool]:
         """Send a SelfSubjectAccessReview. `resource` is `plural.group`, without the group for core resources."""
         ...

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Mapping, Sequence
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from zktui.core.interfaces.replies import Reply
 from zktui.core.kube.objects import Pod, PodKey
@@ -18,6 +18,9 @@ from zktui.core.zookeeper.types import (
     MemberStorage,
 )
 from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
+
+if TYPE_CHECKING:
+    from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 
 
 class DialError(OSError):
@@ -61,7 +64,7 @@ class MemberClient(Protocol):
         ...
 
     async def read_metrics(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberDetail:
-        """Return the expired sessions and ephemeral znodes from `mntr` or the AdminServer, if any. Never raises."""
+        """Return the metrics of sessions and data from `mntr` or the AdminServer, if any. Never raises."""
         ...
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
@@ -70,6 +73,10 @@ class MemberClient(Protocol):
 
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         """Inspect the data directories in the server's container, with one exec. Never raises."""
+        ...
+
+    async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        """Try the paths from the server's container to other voters, with at most two execs. Never raises."""
         ...
 
     async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:

@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.kube.overrides import NO_OVERRIDE, Override
+from zktui.core.kube.required_objects import RequiredObject
 
 FIELD_MANAGER = "zktui"
 """The name under which the API server records zktui's writes in `managedFields`."""
@@ -130,6 +131,9 @@ class Container(Struct, frozen=True):
     """The (volume name, mountPath) pairs, or None if only the combined mounts of all containers are known."""
     has_exec_probe: bool = False
     """Whether a startup, readiness or liveness probe runs a command in the container."""
+    liveness_command: tuple[str, ...] = ()
+    required_objects: tuple[RequiredObject, ...] = ()
+    """The sources of its environment."""
 
 
 class PodSpec(Struct, frozen=True):
@@ -164,6 +168,11 @@ class PodSpec(Struct, frozen=True):
     """The terminationGracePeriodSeconds."""
     sidecars: tuple[Container, ...] = ()
     """The init containers that keep running alongside the others (restartPolicy: Always)."""
+    required_objects: tuple[RequiredObject, ...] = ()
+    """The sources of the mounted volumes and of every container's environment."""
+    priority: int = 0
+    can_preempt: bool = True
+    """Whether the scheduler may delete pods of a lower priority to make room for it (preemptionPolicy)."""
 
     def get_mounts(self, container: str) -> tuple[tuple[str, str], ...]:
         """Return the mounts of the named container, or those of all containers if its own are unknown."""
@@ -209,6 +218,13 @@ class Pod(Struct, frozen=True):
     """The reason of a true DisruptionTarget condition, or "" if there is none."""
     spec: PodSpec = PodSpec()
     override: Override = NO_OVERRIDE
+    nominated_node: str = ""
+    """The node on which the scheduler is preempting other pods for this one."""
+
+    @property
+    def is_unschedulable(self) -> bool:
+        """Whether the scheduler has found no node for the pod, not even by preemption."""
+        return not self.node and self.reason == "Unschedulable" and not self.nominated_node
 
     @property
     def key(self) -> PodKey:
@@ -389,6 +405,8 @@ class VolumeClaim(Struct, frozen=True):
     volume: str = ""
     storage_class: str = ""
     capacity: int = 0
+    is_terminating: bool = False
+    """Whether it was deleted, and remains only for as long as a pod uses it."""
 
 
 class PersistentVolume(Struct, frozen=True):

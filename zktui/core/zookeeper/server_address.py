@@ -27,6 +27,10 @@ def is_wildcard_host(host: str) -> bool:
     return address is not None and address.is_unspecified
 
 
+def is_ip_address(host: str) -> bool:
+    return _parse_ip(host) is not None
+
+
 @lru_cache(maxsize=4096)  # as above
 def normalize_host(host: str, namespace: str) -> str:
     """Return one canonical form for all spellings of a host.

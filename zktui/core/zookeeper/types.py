@@ -194,6 +194,10 @@ class MemberStorage(Struct, frozen=True):
     """Whether `pods/exec` is forbidden, so that asking again cannot help."""
     unwritable: tuple[str, ...] = ()
     """The directories for snapshots and logs in which the container's user cannot create a file."""
+    is_compressed: bool = False
+    """Whether the newest snapshot is compressed."""
+    data_bytes: int | None = None
+    """The size of the tree, if it was asked for because no report had it."""
 
     @property
     def disks(self) -> tuple[Disk, ...]:
@@ -210,6 +214,12 @@ class ServerRole(enum.StrEnum):
     OBSERVER = "observer"
 
 
+class PeerAddress(NamedTuple):
+    host: str
+    quorum_port: int
+    election_port: int
+
+
 class Server(Struct, frozen=True):
     """One `server.N=` line of the running configuration."""
 
@@ -222,6 +232,8 @@ class Server(Struct, frozen=True):
     """The weight applies only if groups are configured."""
     extra_hosts: tuple[str, ...] = ()
     """The other addresses, if the line has several."""
+    addresses: tuple[PeerAddress, ...] = ()
+    """Where the other servers connect to it. Empty if the source does not show that, as with a host of 0.0.0.0."""
 
     def matches_pod(self, pod: Pod) -> bool:
         return host_matches_pod(self.host, pod) or any(host_matches_pod(host, pod) for host in self.extra_hosts)

@@ -442,8 +442,10 @@ EMULATED_COMMANDS: dict[str, Callable[[RunningContainer, list[str]], Awaitable[C
     "rm": _run_rm,
     "stat": _run_stat,
     "test": _run_test,
+    "timeout": exec_netcat.run_socket_test,
     "touch": _run_touch,
     "true": _run_true,
+    "wait": _run_true,
     "zkServer.sh": _run_zk_server,
     "zookeeper-ready": _run_zookeeper_ready,
 }

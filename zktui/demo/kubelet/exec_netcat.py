@@ -1,6 +1,6 @@
 """Emulation of `sh -c "echo WORD | nc HOST PORT | grep ..."`, with which users and many probes query a member.
 
-`printf` may replace `echo`. Other scripts are run by `exec_shell.py`.
+`printf` may replace `echo`. bash's `/dev/tcp` is emulated here too. Other scripts are run by `exec_shell.py`.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from zktui.demo.kubelet.zk_custom_config import refuses_localhost
 
 LOCAL_HOSTS = ("localhost", "127.0.0.1", "0.0.0.0", "::1")  # noqa: S104  # nothing binds to these
 _NC_OPTIONS_WITH_VALUE = "wqi"
+_SOCKET_SCRIPT = 'exec 3<>"/dev/$0/$1/$2"'
 
 
 def parse_pipeline(argv: Sequence[str]) -> list[list[str]]:
@@ -75,6 +76,37 @@ async def _run_nc(container: RunningContainer, host: str, port: int, text: str, 
         return CommandResult()
     except OSError:
         return CommandResult(exit_code=1)
+
+
+async def run_socket_test(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `timeout SECONDS bash -c 'exec 3<>"/dev/$0/$1/$2"' PROTOCOL HOST PORT`, within the demo's addresses."""
+    match args:
+        case [seconds, "bash", "-c", script, protocol, host, port] if (
+            _SOCKET_SCRIPT in script and (seconds + port).isdigit()
+        ):
+            pass
+        case _:
+            return CommandResult(stderr="timeout: the demo cluster supports only bash's /dev/tcp\n", exit_code=125)
+    records = (line.split() for line in container.hosts_file.read_text().splitlines())
+    subnet = container.ip.rsplit(".", 2)[0]
+    is_literal = re.fullmatch(rf"{re.escape(subnet)}\.\d+\.\d+", host) is not None
+    address = host if is_literal else next((record[0] for record in records if host in record[1:]), "")
+    path = f"{protocol}: line 1: /dev/{protocol}/{host}/{port}"
+    if not address.startswith(f"{subnet}."):
+        return CommandResult(
+            stderr=f"{protocol}: {host}: Name or service not known\n{path}: Invalid argument\n", exit_code=1
+        )
+    try:
+        if protocol == "tcp":
+            _, writer = await asyncio.wait_for(asyncio.open_connection(address, int(port)), int(seconds))
+            writer.close()
+    except TimeoutError:
+        return CommandResult(exit_code=124)
+    except (OSError, OverflowError):
+        return CommandResult(
+            stderr=f"{protocol}: connect: Connection refused\n{path}: Connection refused\n", exit_code=1
+        )
+    return CommandResult()
 
 
 def _run_grep(text: str, args: Sequence[str]) -> CommandResult:

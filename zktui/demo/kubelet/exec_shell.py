@@ -1,8 +1,8 @@
 """An interpreter for the part of the shell language that scripts in `kubectl exec` commonly use.
 
-It has lists (`;`, `&&`, `||`), pipelines, `{ }` groups, functions, quotes, the parameters `$1`, `$@` and `$?`, globs,
-and the redirections `>&2`, `2>&1` and `2>/dev/null`. Variables have lower-case names, are set only by `name=$(...)`,
-and are expanded only in double quotes. It cannot write files. The stages of a pipeline run one after another.
+It has lists (`;`, `&`, `&&`, `||`), pipelines, `{ }` groups, functions, quotes, the parameters `$1`, `$@` and `$?`,
+globs, and the redirections `>&2`, `2>&1` and `2>/dev/null`. Variables have lower-case names, are set only by
+`name=$(...)`, and are expanded only in double quotes. It cannot write files. No two commands run at the same time.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from zktui.demo.kubelet.container import CommandResult
 _PARAMETER = r"\$(?:[\d?@]|[a-z]+\b)"
 _PART_PATTERN = re.compile(rf"""'[^']*'|"(?:[^"$`\\]|{_PARAMETER})*"|[\w./:=*?\[\]@%+,-]+""")
 _TOKEN_PATTERN = re.compile(
-    rf"[ \t]*(>&2|2>&1|2>/dev/null|&&|\|\||\(\)|[a-z]+=\$\(|[|;\n{{}})]|(?:{_PART_PATTERN.pattern})+)", re.ASCII
+    rf"[ \t]*(>&2|2>&1|2>/dev/null|&&|\|\||\(\)|[a-z]+=\$\(|[|&;\n{{}})]|(?:{_PART_PATTERN.pattern})+)", re.ASCII
 )
 _REDIRECTIONS = (">&2", "2>&1", "2>/dev/null")
-_SEPARATORS = (";", "\n", "&&", "||")
+_SEPARATORS = (";", "\n", "&", "&&", "||")
 MAX_CALL_DEPTH = 20
 
 

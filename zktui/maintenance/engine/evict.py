@@ -65,9 +65,9 @@ def is_eviction_imminent(ctx: StepContext) -> bool:
 
 
 def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
-    """Return how old the members' disk space may be in the next snapshot, or None if no gate needs it.
+    """Return how old the restart facts may be in the next snapshot, or None if no gate needs them.
 
-    It is read anew for each snapshot that can decide the eviction of a member.
+    Disks and dependencies are read anew for each snapshot that can decide the eviction of a member.
     """
     node, snapshot = ctx.run.node, ctx.state.snapshot
     if node is None:
@@ -289,6 +289,9 @@ def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
 def _evict(ctx: StepContext, pod: PodRun) -> None:
     grace = _get_grace_period(ctx, pod)
     ctx.update_drain(evicted=ctx.state.drain.evicted | {pod.pod.uid})
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    if not pod.member and observed is not None and observed.owner is not None:
+        ctx.update_drain(evicted_owners=ctx.state.drain.evicted_owners | {observed.owner.uid})
     ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
     ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
     ctx.send(EvictPod(pod.pod, grace), JournalKind.EVICT, f"Evicting {ctx.name_pod(pod.pod)}", pod.pod)

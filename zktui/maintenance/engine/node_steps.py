@@ -14,6 +14,7 @@ from zktui.maintenance.engine import (
     cordon_ahead,
     election_budget,
     evict,
+    give_back,
     hold,
     lease_renewal,
     node_health,
@@ -25,10 +26,11 @@ from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
 from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run
 from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, PodListing, list_pods
+from zktui.maintenance.gates.exec_checks import missing_quorum_reason
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
-from zktui.maintenance.model.options import ELECTIONS_CODE
+from zktui.maintenance.model.options import ELECTIONS_CODE, NO_HOLD
 from zktui.maintenance.model.plan import Gate, GateName
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
@@ -122,11 +124,16 @@ def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
     if key not in ctx.state.wait_started:
         ctx.start_wait(key)
         ctx.note("already-cordoned", reason)
+    _fail_at_limit(ctx, key, reason)
+    return True
+
+
+def _fail_at_limit(ctx: StepContext, key: str, reason: str) -> None:
+    options = ctx.run.plan.options
     limit, flag = (options.timeout, "--timeout") if options.timeout > 0 else (options.hold_timeout, "--hold-timeout")
     if 0 < limit <= ctx.get_wait_time(key):
         ctx.update_run(blocked=True)
         fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} ({flag}). {reason}")
-    return True
 
 
 def _pause_for_elections(ctx: StepContext) -> bool:
@@ -291,6 +298,8 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
                 ctx.update_cordon(accepted_uncordon="")
                 ctx.update_node(cordoned_by_us=True)
                 _enter_drain(ctx)
+            elif ctx.state.drain.give_back_reason:
+                give_back.finish_give_back(ctx)
             else:
                 ctx.update_node(cordoned_by_us=False, uncordoned=True)
                 _enter_rejoin(ctx)
@@ -390,14 +399,37 @@ def _skip_remaining_pods(ctx: StepContext) -> None:
 
 
 def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
-    """Wait for the members that moved to other nodes, then hold. Members that need the uncordon are not awaited."""
+    """Wait for the members that moved to other nodes, and for quorum. Then hold.
+
+    Members that need the uncordon are not awaited.
+    """
+    name = ctx.node.name
     pending = [p for p in ctx.node.pods if p.member and p.step in (PodStep.DELETED, PodStep.SCHEDULED)]
     if pending:
         _wait_for_rejoin(ctx, pending)
         return
-    hold.enter_hold(ctx)
+    options, reason = ctx.run.plan.options, "" if is_node_gone(ctx) else missing_quorum_reason(ctx, ctx.run.nodes)
+    if not reason:
+        hold.enter_hold(ctx)
+    elif options.hold == NO_HOLD and not options.has_work:  # nobody waits to work on it, and the uncordon may help
+        ctx.enter_node_step(NodeStep.UNCORDON)
+    else:
+        _wait_for_quorum(ctx, reason)
+        return
+    ctx.end_wait(f"{name} quorum")
     if ctx.run.node is not None and ctx.node.step is NodeStep.HOLD:
         _step_hold(ctx, has_leases=has_leases)
+    elif ctx.run.node is not None and ctx.node.step is NodeStep.UNCORDON and has_leases:
+        _step_uncordon(ctx)
+
+
+def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
+    key, text = f"{ctx.node.name} quorum", f"{ctx.node.name} is not ready for maintenance: {reason}"
+    ctx.update_node(note=reason)
+    ctx.set_message(text)
+    if key not in ctx.state.wait_started:
+        ctx.start_wait(key)
+    _fail_at_limit(ctx, key, text)
 
 
 def _step_hold(ctx: StepContext, *, has_leases: bool) -> None:

@@ -123,9 +123,8 @@ def _track_cordon(ctx: StepContext) -> None:
         return
     if observed.uid == node.uid and not observed.unschedulable:
         # This run's uncordon removes the run's id in the same request, while kubectl uncordon leaves it.
-        by_us = (
-            node.step is NodeStep.UNCORDON and ctx.state.cordon.attempts and RUN_ANNOTATION not in observed.annotations
-        )
+        is_releasing = node.step is NodeStep.UNCORDON or ctx.state.drain.give_back_reason
+        by_us = is_releasing and ctx.state.cordon.attempts and RUN_ANNOTATION not in observed.annotations
         author = "by this run (the reply was lost)" if by_us else "by someone else"
         ctx.note("uncordon-confirmed" if by_us else "foreign-uncordon", f"{node.name} was uncordoned {author}")
         ctx.update_node(cordoned_by_us=False)
@@ -205,7 +204,7 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
     planned = ctx.state.find_planned_member(pod, ctx.node.name)
     expected = planned is not None and planned.placement.needs_uncordon
     step = pod.step if pod.step is PodStep.UNSCHEDULABLE else PodStep.DELETED
-    if expected or (successor.reason == "Unschedulable" and ctx.get_wait_time(pod.pod.uid) >= UNSCHEDULABLE_AFTER):
+    if expected or (successor.is_unschedulable and ctx.get_wait_time(pod.pod.uid) >= UNSCHEDULABLE_AFTER):
         step = PodStep.UNSCHEDULABLE
     note = f"Pending{': ' + successor.message if successor.message else ''}"
     if step is PodStep.UNSCHEDULABLE and pod.step is not PodStep.UNSCHEDULABLE:

@@ -121,7 +121,7 @@ def _is_change_ahead(ctx: StepContext) -> bool:
 def _has_waiting_member(ctx: StepContext) -> bool:
     """Return whether a member cannot be scheduled while the run has the current node cordoned."""
     pods = (pod for ensemble in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(ensemble))
-    return ctx.node.cordoned_by_us and any(not pod.node and pod.reason == "Unschedulable" for pod in pods)
+    return ctx.node.cordoned_by_us and any(pod.is_unschedulable for pod in pods)
 
 
 def on_foreign_uncordon(ctx: StepContext, text: str) -> None:

@@ -20,6 +20,7 @@ from zktui.maintenance.engine import (
     election_budget,
     evict,
     exec_steps,
+    give_back,
     hold,
     lease_renewal,
     node_steps,
@@ -145,6 +146,8 @@ def _start(ctx: StepContext) -> None:
     ctx.record(JournalKind.PLAN, f"Maintenance of {names}", data=plan_to_json(ctx.state))
     for node in (node for node in run.nodes if node.finished_by):
         ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
+    for finding in start.warnings:
+        ctx.note(finding.code, f"Warning: {finding.text}")
     if run.note:
         ctx.record(JournalKind.NOTE, f"Note from {ctx.user}: {run.note}", data={"note": run.note})
     exec_steps.attach_to_command(ctx)
@@ -227,7 +230,9 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         checks=check_waits.build_check_scope(ctx),
         storage_max_age=evict.get_storage_max_age(ctx, uncached=uncached),
     )
-    return unknown_servers.widen_scope(state, scope if node is None else _build_scope_for_node(state, node, scope))
+    if node is not None:
+        scope = give_back.widen_scope(ctx, _build_scope_for_node(state, node, scope))
+    return unknown_servers.widen_scope(state, scope)
 
 
 def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotScope) -> SnapshotScope:
@@ -236,10 +241,13 @@ def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotSco
     needs_pod_list = is_draining and not state.drain.pods_listed
     # A held node's member waits only for the uncordon, which the configuration query would delay.
     is_stuck = not is_held and any(pod.member and pod.step is PodStep.UNSCHEDULABLE for pod in node.pods)
+    lacks_config = (
+        node.step is NodeStep.DRAINED and bool(node.note) and len(state.observed.configs) < len(state.ensembles)
+    )
     planned = (state.find_planned_member(pod, node.name) for pod in node.pods if pod.member)
     return replace(
         scope,
-        for_gates=scope.for_gates or is_stuck or _has_gate_ahead(state, node),
+        for_gates=scope.for_gates or is_stuck or lacks_config or _has_gate_ahead(state, node),
         preferred_nodes=tuple(dict.fromkeys(n for member in filter(None, planned) for n in member.placement.nodes)),
         for_drain_filters=scope.for_drain_filters or needs_pod_list or node.step.is_untouched,
         namespaces=frozenset(pod.pod.namespace for pod in node.pods if is_draining and not pod.member),
@@ -284,6 +292,8 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         return
     if ctx.state.start.resume_message and not ctx.state.leases.acquired:
         return  # another process that resumes the run at the same time may acquire the Lease first
+    if give_back.advance_give_back(ctx, has_leases=has_leases):
+        return
     if ctx.run.status is RunStatus.PAUSED:
         advance_pause(ctx)
         return

@@ -31,8 +31,15 @@ def find_volatile_data(
     container, dirs = ensemble.get_owner_group(pod).container, snapshot.data_dirs.get(pod.uid)
     local_claims = _list_local_claims(snapshot, pod) if loses_node else ()
     mounts = snapshot.find_mounts(ensemble, pod)
+    claims = read.value or () if (read := snapshot.claims.get(pod.namespace)) is not None else ()
     return find_volatile_dirs(
-        pod, container, dirs, leaves_node=leaves_node or loses_node, lost_claims=local_claims, mounts=mounts
+        pod,
+        container,
+        dirs,
+        leaves_node=leaves_node or loses_node,
+        lost_claims=local_claims,
+        terminating_claims=[claim.name for claim in claims if claim.is_terminating and claim.name in pod.spec.claims],
+        mounts=mounts,
     )
 
 

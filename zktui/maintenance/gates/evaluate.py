@@ -16,16 +16,17 @@ from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates import phrases, quorum_rule
-from zktui.maintenance.gates.disk_space import find_shortage_gate
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.gates.no_rollout import evaluate_no_rollout_gate
 from zktui.maintenance.gates.rejoin import not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
+from zktui.maintenance.gates.restart_checks import find_restart_gate
 from zktui.maintenance.gates.schedulable import evaluate_schedulable_gate
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, PlannedMember, RemedyKind
 from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.placement import find_uncordon_candidates
 from zktui.util.text import format_count, format_duration
 
@@ -113,12 +114,13 @@ def _is_recovering(request: GateInput) -> bool:
 def evaluate_shared_gates(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> tuple[Gate, ...]:
     """Evaluate the quorum, settled and alone gates, which everything that stops a member must pass.
 
-    A command without options takes no acknowledgment here, so it checks the disk space among its findings instead.
+    A command without options takes no acknowledgment here, so it checks the restart facts among its findings instead.
     """
-    # A shortage comes first, because the rest of the quorum gate can be overridden.
-    shortage = find_shortage_gate(snapshot, request.ensemble, request.options.acknowledged)
+    # The restart facts come first, because the rest of the quorum gate can be overridden.
+    restart = Restart.EVICTION if request.node else Restart.UPDATE
+    stop = find_restart_gate(snapshot, request.ensemble, pod, restart, request.options.acknowledged)
     gates = (
-        shortage if shortage is not None and request.has_options else evaluate_quorum_gate(snapshot, request, pod, now),
+        stop if stop is not None and request.has_options else evaluate_quorum_gate(snapshot, request, pod, now),
         evaluate_settled_gate(snapshot, request, pod, now),
         evaluate_alone_gate(snapshot, request, now),
     )

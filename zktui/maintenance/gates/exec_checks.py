@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
@@ -42,7 +42,9 @@ def check_exec(ctx: StepContext) -> ExecVerdict:
     undrained, tolerated = _split_replacements(ctx, [pod for pod, _ in verdicts])
     if undrained:
         return ExecVerdict(undrained=undrained)
-    return ExecVerdict(_check_quorums(ctx) or _check_servers(ctx, observation.value), tolerated=tolerated)
+    return ExecVerdict(
+        missing_quorum_reason(ctx, (ctx.node,)) or _check_servers(ctx, observation.value), tolerated=tolerated
+    )
 
 
 def list_landed_pods(ctx: StepContext) -> tuple[Pod, ...]:
@@ -85,11 +87,12 @@ def is_outage_accepted(node: NodeRun, ensemble: Ensemble) -> bool:
     return any(pod.outage_accepted and pod.step.is_down and pod.ensemble == ensemble.key for pod in node.pods)
 
 
-def _check_quorums(ctx: StepContext) -> str:
+def missing_quorum_reason(ctx: StepContext, nodes: Sequence[NodeRun]) -> str:
+    """Return which ensemble is not known to have quorum, unless that is an outage accepted on one of the nodes."""
     for ensemble in ctx.state.ensembles:
         observation = ctx.state.observed.quorums.get(ensemble.key)
         health = observation.health if observation is not None and not observation.late else QuorumHealth.UNKNOWN
-        if health != QuorumHealth.QUORUM and not is_outage_accepted(ctx.node, ensemble):
+        if health != QuorumHealth.QUORUM and not any(is_outage_accepted(node, ensemble) for node in nodes):
             is_lost = health == QuorumHealth.NO_QUORUM
             name = ctx.qualify_name(ensemble.namespace, ensemble.name)
             return f"{name} has no quorum" if is_lost else f"the quorum of {name} is unknown"

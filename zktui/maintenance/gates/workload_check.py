@@ -115,7 +115,7 @@ def list_unscheduled(snapshot: ClusterSnapshot, workloads: Sequence[Workload]) -
 
 def list_held_pods(snapshot: ClusterSnapshot, pods: Iterable[Pod], cordons: Cordons) -> list[Pod]:
     """Return the pods that the scheduler has rejected, and that would fit on a node if its cordon were lifted."""
-    rejected = [pod for pod in pods if not pod.node and pod.reason == "Unschedulable"]
+    rejected = [pod for pod in pods if pod.is_unschedulable]
     if not rejected or not cordons.nodes:
         return []
     state = build_scheduling_state(snapshot, uncordoned=cordons.nodes)

@@ -35,7 +35,7 @@ from zktui.maintenance.planner.clients import assess_client_impact, check_sessio
 from zktui.maintenance.planner.failure_domains import check_crowding, check_zones
 from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.node_order import NodeOrder, count_elections, describe_order_reason, order_nodes
-from zktui.maintenance.planner.pdb_deadlock import find_deadlocks
+from zktui.maintenance.planner.pdb_deadlock import find_deadlocks, find_preemptions
 from zktui.maintenance.planner.preflight import (
     check_autoscalers,
     check_ensemble,
@@ -218,8 +218,11 @@ class _NodePlanBuilder:
             *_explain_cordon_ahead(visit),
             *self._check_multiple_pending(name, members),
         )
-        findings += tuple(
-            find_deadlocks(self.snapshot, self._scheduling.drain(name), self.selections[name], self.options)
+        drained, selection = self._scheduling.drain(name), self.selections[name]
+        member_pods = [pod for ensemble in self.ensembles for pod in self.snapshot.get_member_pods(ensemble)]
+        findings += (
+            *find_deadlocks(self.snapshot, drained, selection, self.options),
+            *find_preemptions(drained, selection, member_pods),
         )
         return NodePlan(
             name=name,

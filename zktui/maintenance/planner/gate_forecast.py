@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
-from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.gates.restart_checks import RESTART_CODES
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import (
     GATE_CLOSED_CODE,
@@ -45,8 +45,8 @@ def find_closed_gate(
     be acknowledged.
     """
     snapshot = _assume_leases(snapshot, ensembles)
-    # A shortage has a stop of its own, so no run starts unless it is acknowledged or gone.
-    options = replace(options, acknowledged=options.acknowledged | {DISK_SPACE_CODE})
+    # These have stops of their own, so no run starts unless they are acknowledged or gone.
+    options = replace(options, acknowledged=options.acknowledged | RESTART_CODES)
     moved: set[str] = set()
     recovering: set[str] = set()
     for node in nodes:

@@ -1,4 +1,4 @@
-"""Find drains that can never finish, because pods with nowhere else to run use up their PDB."""
+"""Find the harm that evicted pods do if no node has room for them: they use up their PDB, or preempt a member."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
-from zktui.maintenance.snapshot.placement import find_first_node
+from zktui.maintenance.snapshot.placement import find_first_node, iter_preemption_nodes, may_preempt
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState
 from zktui.util.text import format_count, summarize_names
 
 DEADLOCK_CODE = "pdb-deadlock"
+PREEMPTION_CODE = "preempts-member"
 
 
 def find_deadlocks(
@@ -38,6 +39,24 @@ def find_deadlocks(
             if sum(pod is not covered[-1] for pod in stuck) >= limit:
                 is_certain = _is_fully_read(covered, state)
                 yield _build_finding(budget, state.drained_node, stuck, limit, options, is_certain=is_certain)
+
+
+def find_preemptions(state: SchedulingState, selection: DrainSelection, members: Sequence[Pod]) -> Iterator[Finding]:
+    """Warn of each pod that fits only in a member's place. The scheduler preempts even if a PDB forbids it."""
+    verdicts = (*selection.others, *((pod, verdict) for _, pod, verdict in selection.members))
+    evicted = [pod for pod, verdict in verdicts if verdict.action is DrainAction.EVICT and may_preempt(pod, members)]
+    uids = {member.uid for member in members}
+    for pod in evicted if not state.node_errors else ():
+        if node := find_first_node(pod, state, uids):
+            state = state.move(pod, node)
+        elif not pod.spec.tolerates_cordon and (nodes := set(iter_preemption_nodes(pod, state))):
+            victims = [m.name for m in members if m.node in nodes and m.spec.priority < pod.spec.priority]
+            target = f"one of {summarize_names(victims)}" if victims[1:] else victims[0]
+            text = (
+                f"{pod.namespace}/{pod.name} fits on another node only by preempting {target}, whatever the PDB allows"
+            )
+            remedy = "free capacity on another node, or give the members a higher priority"
+            yield Finding(FindingLevel.WARN, text, remedy, PREEMPTION_CODE)
 
 
 def _is_counted(pod: Pod, budget: DisruptionBudget) -> bool:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.member_storage import find_data_size
 from zktui.core.zookeeper.quorum import QuorumHealth, describe_voter_conflicts, is_indispensable
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
@@ -196,7 +197,7 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
         if pod.revision and revision and pod.revision != revision:
             text = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
             yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, "upgrade")
-    yield from _check_data_size(ensemble, member, pod)
+    yield from _check_data_size(snapshot, ensemble, pod)
 
 
 def check_member_data(
@@ -227,11 +228,15 @@ def check_member_data(
         yield unknown
 
 
-def _check_data_size(ensemble: Ensemble, member: Member, pod: Pod) -> Iterator[Finding]:
+def _check_data_size(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> Iterator[Finding]:
     """Warn if a snapshot transfer may exceed initLimit ticks, in which case the member would never join."""
-    size = member.report.detail.data_bytes if member.report.detail is not None else None
+    members = snapshot.list_members(ensemble)
+    inspections = [snapshot.storage[member.pod.uid] for member in members if member.pod.uid in snapshot.storage]
+    size = find_data_size((member.report for member in members), inspections)
+    if size is None:
+        size = max((storage.snapshot_bytes for storage in inspections), default=0)
     limit = ensemble.init_limit * ensemble.tick_time / 1000
-    if size is not None and size / SNAPSHOT_BYTES_PER_SECOND > limit:
+    if size / SNAPSHOT_BYTES_PER_SECOND > limit:
         text = f"{pod.name} may not rejoin: syncing {size / 1e6:.0f} MB can exceed initLimit ({format_duration(limit)})"
         yield Finding(FindingLevel.WARN, text, "increase initLimit", "init-limit")
 

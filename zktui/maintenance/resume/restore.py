@@ -88,11 +88,14 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
     if inputs.snapshot.nodes.value is not None:
         unconfirmed -= {n.name for n in nodes if n.cordoned_by_us}  # just read with the run's id on them
     message = inputs.message or f"Run {record.run_id} resumed"
+    current = run.node
+    is_drain_open = current is not None and current.cordoned_by_us and not current.step.is_untouched
+    continued = current.name if current is not None and (is_drain_open or current.health is not None) else ""
     return MachineState(
         run,
         inputs.ensembles,
         inputs.holder,
-        start=StartState(record.started, record.part + 1, message, abandoning=inputs.abandoning),
+        start=StartState(record.started, record.part + 1, message, inputs.abandoning, continued),
         leases=LeaseState(takeover_versions=inputs.takeover_versions, expected_records=inputs.expected_records),
         cordon=CordonState(
             unconfirmed=frozenset(unconfirmed),

@@ -159,7 +159,9 @@ class RunLoader:
             advice = f"Fix the problem and resume, or discard the run: {_format_abort(run.run_id)}"
             raise RunStartError(_describe_blocker(stop), advice)
         leases = {n: r.value for n, r in snapshot.leases.items() if r.value is not None}
-        return self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
+        state = self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
+        warnings = tuple(finding for finding in findings if not finding.needs_acknowledgment)
+        return replace(state, start=replace(state.start, warnings=warnings))
 
     async def load_for_abandon(self, run: LeasedRun) -> MachineState:
         """Return the state of a run that only releases its Lease and reports its leftovers.

@@ -113,7 +113,8 @@ def _has_enough_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> b
     """Return whether every evicted pod can have a node of its own among those that are not drained."""
     leaving_count = sum(map(len, search.leaving.values()))
     for pods, state in _iter_drains(search, snapshot):
-        if any(len(set(find_placement(pod, state).nodes) - search.leaving.keys()) < leaving_count for pod in pods):
+        placements = (find_placement(pod, state, preempts=False) for pod in pods)
+        if any(len(set(placement.nodes) - search.leaving.keys()) < leaving_count for placement in placements):
             return False
     return True
 

@@ -35,7 +35,7 @@ STRAGGLER_TIMEOUT = 1.0
 LOG_TIMEOUT = 2.0
 STARTUP_LINES = 500
 STARTUP_SECONDS = 30.0
-"""A start script may still write the key store this long after the container has started."""
+"""A start script may still write a file this long after the container has started."""
 
 _TLS_LOG_PATTERN = re.compile(r"Using (TLS encrypted|insecure \(non-TLS\)) quorum communication")
 _TLS_SETTING_PATTERN = re.compile(r"(ssl_?quorum|tls_quorum_enable)\s*[=:]\s*[\"']?(true|yes)", re.IGNORECASE)
@@ -98,15 +98,20 @@ class _MemberTls:
         """Return why the certificate that the server uses is unknown, or "" if it is the one that was read."""
         if self.expiry is None:
             return self.read_error
-        started = self.pod.get_start_time(self.container)
-        if self.expiry.modified is None or started is None:
+        loaded_by = compute_load_deadline(self.pod, self.spec)
+        if self.expiry.modified is None or loaded_by is None:
             return f"{self.expiry.path} is valid, but may be newer than the running server"
-        loaded_by = started + STARTUP_SECONDS
-        if self.spec.readiness and self.pod.ready and self.pod.ready_since is not None:
-            loaded_by = min(loaded_by, max(started, self.pod.ready_since))
         if self.expiry.modified > loaded_by:
             return f"{self.expiry.path} is valid, but newer than the running server, which may still use an expired one"
         return ""
+
+
+def compute_load_deadline(pod: Pod, container: Container) -> float | None:
+    """Return the time by which the server had read its files, or None if its start is unknown."""
+    started = pod.get_start_time(container.name)
+    if started is not None and container.readiness and pod.ready and pod.ready_since is not None:
+        return min(started + STARTUP_SECONDS, max(started, pod.ready_since))
+    return None if started is None else started + STARTUP_SECONDS
 
 
 async def _read_all(members: Sequence[_MemberTls]) -> None:

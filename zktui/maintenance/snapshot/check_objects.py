@@ -35,7 +35,7 @@ async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
     }
     daemonsets = {
         OwnerKey(namespace, "DaemonSet", name): observe(
-            cluster.owner_exists(namespace, "DaemonSet", "apps/v1", name), f"DaemonSet {namespace}/{name}"
+            cluster.object_exists(namespace, "DaemonSet", "apps/v1", name), f"DaemonSet {namespace}/{name}"
         )
         for namespace, name in wanted.daemonsets
     }

@@ -21,6 +21,8 @@ from zktui.core.kube.objects import (
     StatefulSet,
     VolumeClaim,
 )
+from zktui.core.kube.required_objects import RequiredObject
+from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.quorum import QuorumStatus, assemble_members, evaluate_quorum, find_blocking_leader
 from zktui.core.zookeeper.standalone import mark_standalone
 from zktui.core.zookeeper.types import (
@@ -87,6 +89,8 @@ async def gather_by_key(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
 
 
 Pods = tuple[Pod, ...]
+Dependency = tuple[str, RequiredObject]
+"""A namespace, and an object in it."""
 PodQuery = tuple[str, Selector]
 """A namespace and a label selector. An empty namespace means all namespaces."""
 
@@ -122,6 +126,10 @@ class ClusterSnapshot(Struct, frozen=True):
     """The data directories that members report, by pod UID."""
     storage: Mapping[str, MemberStorage] = {}
     """The latest inspection of each member's data directories, by pod UID. See `SnapshotScope.storage_max_age`."""
+    paths: PathResults = {}
+    """The latest result of each election path that was tried."""
+    dependencies: Mapping[Dependency, Observation[bool]] = {}
+    """Whether each object exists that a member needs to start, as of its latest read."""
     target_nodes: Mapping[str, Observation[Node]] = {}
     """The nodes under maintenance, by name."""
     node_lease: Observation[Lease] = Observation()

@@ -6,7 +6,7 @@ A failed read becomes an unknown observation with a reason, never an exception.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from itertools import islice
 
 from msgspec import Struct
@@ -16,7 +16,7 @@ from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
 from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
-from zktui.core.zookeeper.types import Ensemble, MemberReport, MemberStorage, Reports
+from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_all_pods, read_capacity
 from zktui.maintenance.snapshot.check_objects import read_check_objects
@@ -29,6 +29,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import (
     observe,
     to_observation,
 )
+from zktui.maintenance.snapshot.dependencies import refresh_dependencies
 from zktui.maintenance.snapshot.member_queries import (
     has_responded,
     poll_member,
@@ -39,7 +40,9 @@ from zktui.maintenance.snapshot.member_queries import (
     read_sessions,
     sync_members,
 )
-from zktui.maintenance.snapshot.restart_facts import refresh_storage
+from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
+from zktui.maintenance.snapshot.placement import may_preempt
+from zktui.maintenance.snapshot.restart_facts import RestartFacts, refresh_storage
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 
 MAX_DELAY = 0.8
@@ -72,26 +75,43 @@ async def read_snapshot(
     """Read everything in `scope`.
 
     Waiting for an unresponsive member would let all other evidence expire. If one causes a delay, its report is kept
-    and everything else is read again without it. `previous` selects what to prefetch. Only its `storage` is in the
-    result.
+    and everything else is read again without it. Everything is also read again after election paths were tried.
+    `previous` selects what to prefetch. Only its restart facts are in the result.
     """
-    storage = await _read_storage(cluster, members, clock, scope, previous)  # first, because an exec can be slow
+    facts = await _refresh_facts(cluster, members, clock, scope, previous)  # first, because an exec can be slow
+    snapshot = facts.add_to(await _read_responsive(cluster, members, clock, scope, previous))
+    due = {e.key: list_due_in_scope(scope, snapshot, e, clock.now()) for e in scope.ensembles}
+    if not any(due.values()):
+        return snapshot
+    paths = dict(snapshot.paths)
+    for results in await asyncio.gather(*(try_paths(members, clock, snapshot, e, due[e.key]) for e in scope.ensembles)):
+        paths |= results
+    return replace(facts, paths=paths).add_to(await _read_responsive(cluster, members, clock, scope, snapshot))
+
+
+async def _read_responsive(
+    cluster: KubeClient, members: MemberClient, clock: Clock, scope: SnapshotScope, previous: ClusterSnapshot | None
+) -> ClusterSnapshot:
     snapshot = await _read_all(cluster, members, clock, scope, previous, {})
     if unresponsive := _find_delaying_members(snapshot, clock.now()):
         hints = replace(snapshot, pods_by_node=previous.pods_by_node) if previous is not None else snapshot
         snapshot = await _read_all(cluster, members, clock, scope, hints, unresponsive)
-    return replace(snapshot, storage=storage)
+    return snapshot
 
 
-async def _read_storage(
+async def _refresh_facts(
     cluster: KubeClient, members: MemberClient, clock: Clock, scope: SnapshotScope, previous: ClusterSnapshot | None
-) -> Mapping[str, MemberStorage]:
+) -> RestartFacts:
     known = previous or ClusterSnapshot(clock.now(), clock.timestamp())
     if scope.storage_max_age is None:
-        return known.storage
+        return RestartFacts.from_snapshot(known)
     unlisted = {e.key: read_ensemble_pods(cluster, e) for e in scope.ensembles if not known.get_member_pods(e)}
     known = replace(known, pods={**known.pods, **await gather_by_key(unlisted)})
-    return await refresh_storage(members, clock, known, scope.ensembles, scope.storage_max_age)
+    storage, dependencies = await asyncio.gather(
+        refresh_storage(members, clock, known, scope.ensembles, scope.storage_max_age),
+        refresh_dependencies(cluster, clock, known, scope.ensembles, scope.storage_max_age),
+    )
+    return RestartFacts(storage, known.paths, dependencies)
 
 
 def _find_delaying_members(snapshot: ClusterSnapshot, now: float) -> dict[str, MemberReport]:
@@ -334,10 +354,13 @@ async def _read_member_capacity(
 
 
 async def _read_other_capacity(cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> ClusterSnapshot:
-    """Search for capacity for other pods that share a node and a PDB, because their drain can deadlock."""
+    """Search for capacity for other pods that can preempt a member, or that share a node and a PDB and can deadlock."""
     leaving: dict[str, list[Pod]] = {}
+    members = [pod for ensemble in scope.ensembles for pod in snapshot.get_member_pods(ensemble)]
     for node in scope.nodes:
         pods = snapshot.pods_by_node[node].value or ()
+        if urgent := [pod for pod in pods if may_preempt(pod, members)]:
+            leaving[node] = urgent
         for budget in (budget for observation in snapshot.budgets.values() for budget in observation.value or ()):
             covered = [pod for pod in pods if budget.covers(pod)]
             others = [pod for pod in covered if not any(ensemble.owns(pod) for ensemble in scope.ensembles)]
@@ -372,7 +395,7 @@ async def _read_drain_filter_objects(
         owners = group.create_task(
             gather_by_key(
                 {
-                    key: observe(cluster.owner_exists(key.namespace, key.kind, owner.api_version, key.name), key.name)
+                    key: observe(cluster.object_exists(key.namespace, key.kind, owner.api_version, key.name), key.name)
                     for key, owner in daemonsets.items()
                 }
             )

@@ -35,7 +35,7 @@ _SETTING_PATTERN = rf"^[[:space:]]*(sslQuorum|{_KEY_STORE_PATTERN})[[:space:]=:]
 _PEM_BEGIN, _PEM_END = "-----BEGINCERTIFICATE-----", "-----ENDCERTIFICATE-----"
 
 # A whole command line must stay in the pod, because it can hold a password.
-_GREP_ARGUMENTS_SCRIPT = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
+GREP_ARGUMENTS_SCRIPT = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
 _CERTIFICATE_FILTER = rf"""tr -d ' \t\r\n' | grep -a -o -E -e '{_PEM_BEGIN}[A-Za-z0-9+/=]+{_PEM_END}'"""
 _FILE_SEPARATOR = "#"
 _READ_FILE_FUNCTION = (
@@ -86,7 +86,7 @@ class KeyStoreReader:
 
     async def read_settings(self) -> QuorumTlsSettings | None:
         """Return the settings, or None if `sslQuorum` is off. Raise `KeyStoreReadError` if that is unknown."""
-        arguments = await self._run_script(_GREP_ARGUMENTS_SCRIPT, f"{_MAIN_CLASS_PATTERN}|{_PROPERTY_PATTERN}")
+        arguments = await self._run_script(GREP_ARGUMENTS_SCRIPT, f"{_MAIN_CLASS_PATTERN}|{_PROPERTY_PATTERN}")
         # A wrapper script's command line can name the main class too, with a variable in place of the file.
         configs = dict.fromkeys(
             _as_operand(path) for _, path in re.findall(_MAIN_CLASS_PATTERN, arguments.stdout.replace("\n", " "))

@@ -7,7 +7,7 @@ look at what its pods leave free: resources, host ports and volume attachments.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from zktui.core.kube.labels import Labels, Requirement
 from zktui.core.kube.objects import NODE_NAME_FIELD, Node, PersistentVolume, Pod
@@ -107,11 +107,13 @@ MIB = 1024 * 1024
 BYTE_RESOURCE_PREFIXES = ("ephemeral-storage", "hugepages-")
 
 
-def capacity_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
-    """Return why the pod does not fit beside the node's pods, or "" if it does. The pod's own usage is not counted."""
+def capacity_reason(pod: Pod, node: Node, state: SchedulingState, victims: Collection[str] = ()) -> str:
+    """Return why the pod does not fit beside the node's pods, or "". It and the `victims` (UIDs) take no room."""
     if node.name not in state.read_nodes:
         return state.node_errors.get(node.name) or NOT_READ_REASON
-    others = [other for other in state.pods_by_node.get(node.name, ()) if other.uid != pod.uid]
+    others = [
+        other for other in state.pods_by_node.get(node.name, ()) if other.uid != pod.uid and other.uid not in victims
+    ]
     return (
         _resources_reason(pod, node, others)
         or _host_port_reason(pod, others)

@@ -7,7 +7,8 @@ attach limits are reported as a caveat.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from itertools import chain
 
 from msgspec.structs import replace
 
@@ -23,12 +24,15 @@ from zktui.maintenance.snapshot.node_filters import (
     unknown_volume_reason,
     volume_binding_reason,
 )
-from zktui.maintenance.snapshot.pod_affinity import AffinityState, build_affinity_state
+from zktui.maintenance.snapshot.pod_affinity import AffinityState, build_affinity_state, is_constrained_by
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 
 
-def find_placement(pod: Pod, state: SchedulingState) -> Placement:
-    """Return where the pod's successor can be scheduled. The pod itself uses no capacity, since it will be deleted."""
+def find_placement(pod: Pod, state: SchedulingState, *, preempts: bool = True) -> Placement:
+    """Return where the pod's successor can be scheduled. The pod itself uses no capacity, since it will be deleted.
+
+    Like the scheduler, it counts on preemption only if no node has room.
+    """
     feasible: list[str] = []
     rejections: list[tuple[str, str]] = []
     affinity = build_affinity_state(pod, state)
@@ -37,16 +41,50 @@ def find_placement(pod: Pod, state: SchedulingState) -> Placement:
             rejections.append((node.name, reason))
         else:
             feasible.append(node.name)
+    if preempts and not feasible:
+        feasible = list(iter_preemption_nodes(pod, state))
+        rejections = [(name, reason) for name, reason in rejections if name not in feasible]
     mountable = [n.name for n in state.nodes.values() if not volume_binding_reason(pod, n, state)]
     tied = bool(state.drained_node) and mountable == [state.drained_node]
     caveat = _uncertainty_reason(pod, state) if feasible else _unread_reason(pod, rejections, state)
     return Placement(tuple(feasible), tuple(rejections), tied, caveat)
 
 
-def find_first_node(pod: Pod, state: SchedulingState) -> str:
-    """Return the first node of `find_placement`, or "" if there is none, without evaluating the others."""
+def find_first_node(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> str:
+    """Return the first node of `find_placement`, or "" if there is none. No pod in `spared` (UIDs) is preempted."""
     affinity = build_affinity_state(pod, state)
-    return next((node.name for node in state.nodes.values() if not _rejection_reason(affinity, node, state)), "")
+    free = (node.name for node in state.nodes.values() if not _rejection_reason(affinity, node, state))
+    return next(chain(free, iter_preemption_nodes(pod, state, spared)), "")
+
+
+def may_preempt(pod: Pod, others: Iterable[Pod]) -> bool:
+    """Return whether the pod has a replacement after a drain that could preempt any of the others."""
+    is_replaced = pod.owner is not None and pod.owner.kind not in ("DaemonSet", "Node") and not pod.is_finished
+    return is_replaced and pod.spec.can_preempt and any(other.spec.priority < pod.spec.priority for other in others)
+
+
+def iter_preemption_nodes(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> Iterator[str]:
+    """Yield the nodes that could take the pod without their pods of a lower priority, other than the `spared` UIDs."""
+    affinity = build_affinity_state(pod, state)
+    for node in state.nodes.values() if pod.spec.can_preempt else ():
+        lower = (other for other in state.pods_by_node.get(node.name, ()) if other.spec.priority < pod.spec.priority)
+        victims = {other.uid: other for other in lower if other.uid not in spared}
+        if not victims or _fixed_reason(pod, node, state) or capacity_reason(pod, node, state, victims):
+            continue
+        remaining = affinity
+        if any(is_constrained_by(pod, victim) for victim in victims.values()):  # this scans all pods again
+            remaining = build_affinity_state(pod, state.preempt(node.name, victims.values()))
+        if not (remaining.rejection_reason(node) or remaining.unknown_reason(node)):
+            yield node.name
+
+
+def _fixed_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
+    """Return why the node cannot take the pod, whichever other pods it has."""
+    return _node_reason(pod, node, state) or volume_binding_reason(pod, node, state)
+
+
+def _node_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
+    return node_state_reason(pod, node, state) or taint_reason(pod, node) or node_affinity_reason(pod, node)
 
 
 def _rejection_reason(affinity: AffinityState, node: Node, state: SchedulingState) -> str:
@@ -96,10 +134,4 @@ def find_uncordon_candidates(pod: Pod, snapshot: ClusterSnapshot) -> tuple[str, 
 def _unfit_reason(affinity: AffinityState, node: Node, state: SchedulingState) -> str:
     """Return why the node cannot take the pod regardless of free capacity, or "" if it passes these filters."""
     pod = affinity.pod
-    return (
-        node_state_reason(pod, node, state)
-        or taint_reason(pod, node)
-        or node_affinity_reason(pod, node)
-        or affinity.rejection_reason(node)
-        or volume_binding_reason(pod, node, state)
-    )
+    return _node_reason(pod, node, state) or affinity.rejection_reason(node) or volume_binding_reason(pod, node, state)

@@ -125,6 +125,13 @@ def _selects(term: AffinityTerm, owner: Pod, other: Pod) -> bool | None:
     return covers is not False and term.selector is not None and term.selector.matches(other.labels) and covers
 
 
+def is_constrained_by(pod: Pod, other: Pod) -> bool:
+    """Return whether the other pod's presence can decide where this one may run."""
+    selectors = (rule.selector for rule in (*pod.spec.affinity, *pod.spec.anti_affinity, *pod.spec.spread))
+    is_repelled = any(_selects(term, other, pod) is not False for term in other.spec.anti_affinity)
+    return is_repelled or any(selector is not None and selector.matches(other.labels) for selector in selectors)
+
+
 def _map_domain_to_pod(key: str, node: Node, pod: Pod) -> dict[Domain, Pod]:
     return {(key, node.labels[key]): pod} if key in node.labels else {}
 

@@ -1,79 +1,164 @@
-"""The facts inside the members' containers that predict a failed restart or election.
+"""The facts that predict a failed restart or election.
 
-An ensemble with a full disk or an expired quorum certificate looks healthy until a member restarts. `check`, the review
-of a maintenance, rollouts and drills all get these facts here, and `gates.restart_checks` judges them. Reading them can
-take longer than other evidence stays fresh, so never do it between reading that evidence and acting on it.
+A running ensemble lives on the connections, files and volumes that it got when it started, and looks healthy until a
+member restarts. `check`, the review of a maintenance, rollouts and drills all get these facts here, and
+`gates.restart_checks` judges them. Reading them can take longer than other evidence stays fresh, so never do it between
+reading that evidence and acting on it.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterable, Mapping
+import math
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Clock, LogSource, MemberClient, PodExecutor
+from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Ensemble, MemberStorage, ServerMode
+from zktui.core.member_storage import find_data_size
+from zktui.core.zookeeper.peer_paths import PathResults
+from zktui.core.zookeeper.types import Ensemble, MemberStorage, Reports, ServerMode
 from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.snapshot.certificates import check_certificates
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key
+from zktui.maintenance.snapshot.dependencies import find_failed_mounts, refresh_dependencies
+from zktui.maintenance.snapshot.paths import list_due, list_paths, try_paths
+from zktui.maintenance.snapshot.server_files import check_server_files
 
 STORAGE_MAX_AGE = 5.0
-"""The seconds between two inspections of a member's data directories while a gate waits."""
+"""The seconds between two reads of a member's data directories and dependencies while a gate waits."""
 STORAGE_TIMEOUT = 6.0
 """The time limit in seconds for finding and inspecting one member's data directories."""
 
 
 class RestartFacts(Struct, frozen=True):
-    """The facts about one ensemble."""
+    """The facts about one ensemble. The first three are those of `ClusterSnapshot`, which gates read again."""
 
     storage: Mapping[str, MemberStorage] = {}
-    """By pod UID."""
-    certificates: tuple[Finding, ...] = ()
+    paths: PathResults = {}
+    dependencies: Mapping[Dependency, Observation[bool]] = {}
+    findings: tuple[Finding, ...] = ()
+    """Those of `check_containers`."""
+    failed_mounts: frozenset[Dependency] = frozenset()
+
+    @classmethod
+    def from_snapshot(cls, snapshot: ClusterSnapshot) -> RestartFacts:
+        return cls(snapshot.storage, snapshot.paths, snapshot.dependencies)
+
+    def add_to(self, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        return replace(
+            snapshot,
+            storage={**snapshot.storage, **self.storage},
+            paths={**snapshot.paths, **self.paths},
+            dependencies={**snapshot.dependencies, **self.dependencies},
+        )
 
 
 class InspectionClients(Struct, frozen=True):
     """The clients through which the facts are read."""
 
+    cluster: KubeClient
     members: MemberClient
     clock: Clock
     executor: PodExecutor | None
     logs: LogSource | None
+    objects: DynamicClient | None
 
 
 async def read_restart_facts(
-    clients: InspectionClients, snapshot: ClusterSnapshot, ensemble: Ensemble, acknowledged: Collection[str] = ()
+    clients: InspectionClients,
+    snapshot: ClusterSnapshot,
+    ensemble: Ensemble,
+    acknowledged: Collection[str] = (),
+    known: RestartFacts | None = None,
 ) -> RestartFacts:
-    """Read the facts of the ensemble's pods in the snapshot, except those that it already has. Never raises."""
-    storage = refresh_storage(clients.members, clients.clock, snapshot, (ensemble,), STORAGE_MAX_AGE)
-    if clients.executor is None:
-        return RestartFacts(await storage)
+    """Read the facts of the ensemble's pods, except those that the snapshot has or that are `known`. Never raises."""
+    snapshot, max_age = (snapshot, STORAGE_MAX_AGE) if known is None else (known.add_to(snapshot), math.inf)
+    members, clock = clients.members, clients.clock
+
+    async def read_findings() -> tuple[Finding, ...]:
+        return (
+            await read_container_findings(clients, snapshot, ensemble, acknowledged)
+            if known is None
+            else known.findings
+        )
+
+    storage, paths, dependencies, findings = await asyncio.gather(
+        refresh_storage(members, clock, snapshot, (ensemble,), max_age),
+        try_paths(members, clock, snapshot, ensemble, list_due(snapshot, list_paths(snapshot, ensemble), clock.now())),
+        refresh_dependencies(clients.cluster, clock, snapshot, (ensemble,), max_age),
+        read_findings(),
+    )
+    failed_mounts = await find_failed_mounts(clients.objects, replace(snapshot, dependencies=dependencies), ensemble)
+    return RestartFacts(storage, {**snapshot.paths, **paths}, dependencies, findings, failed_mounts)
+
+
+async def read_container_findings(
+    clients: InspectionClients, snapshot: ClusterSnapshot, ensemble: Ensemble, acknowledged: Collection[str]
+) -> tuple[Finding, ...]:
+    executor = BatchingExecutor(clients.executor) if clients.executor is not None else None
     pods, timestamp = snapshot.get_member_pods(ensemble), clients.clock.timestamp()
-    certificates = check_certificates(clients.executor, clients.logs, ensemble, pods, timestamp, acknowledged)
-    return RestartFacts(*await asyncio.gather(storage, certificates))
+    return await check_containers(executor, clients.logs, ensemble, pods, snapshot.reports, timestamp, acknowledged)
+
+
+async def check_containers(
+    executor: PodExecutor | None,
+    logs: LogSource | None,
+    ensemble: Ensemble,
+    pods: Sequence[Pod],
+    reports: Reports,
+    timestamp: float,
+    acknowledged: Collection[str] = (),
+) -> tuple[Finding, ...]:
+    """Return the findings about certificates, JAAS files and probes, which are not read again while members move."""
+    files = check_server_files(executor, ensemble, [pod for pod in pods if _can_inspect(reports, pod)])
+    if executor is None:
+        return tuple(await files)
+    certificates = check_certificates(executor, logs, ensemble, pods, timestamp, acknowledged)
+    return tuple(finding for findings in await asyncio.gather(certificates, files) for finding in findings)
+
+
+async def read_data_size(
+    members: MemberClient, ensemble: Ensemble, pods: Sequence[Pod], reports: Reports
+) -> int | None:
+    """Ask one member for the size of the tree, unless a report has it. By default, only the AdminServer answers."""
+    own = {pod.uid: reports[pod.uid] for pod in pods if pod.uid in reports and not pod.is_terminating}
+    serving = next((pod for pod in pods if pod.uid in own and own[pod.uid].has_serving_role), None)
+    if serving is None or find_data_size(own.values()) is not None:
+        return None
+    return (await members.read_metrics(ensemble, serving)).data_bytes
 
 
 async def refresh_storage(
     members: MemberClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
 ) -> dict[str, MemberStorage]:
     """Return the inspections of the snapshot's members, and repeat those that are at least `max_age` seconds old."""
-    pods = [(ensemble, pod) for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble)]
-    known = {pod.uid: snapshot.storage[pod.uid] for _, pod in pods if pod.uid in snapshot.storage}
-    current = {uid for uid, storage in known.items() if storage.denied or clock.now() - storage.at < max_age}
-    due = {
-        pod.uid: _inspect(members, clock, ensemble, pod, known.get(pod.uid))
-        for ensemble, pod in pods
-        if pod.uid not in current and _can_inspect(snapshot, pod)
-    }
-    kept = {pod.uid: known[pod.uid] for _, pod in pods if pod.uid in current}
-    return kept | await gather_by_key(due)
+    inspections = await asyncio.gather(*(_refresh_storage(members, clock, snapshot, e, max_age) for e in ensembles))
+    return {uid: storage for by_uid in inspections for uid, storage in by_uid.items()}
 
 
-def _can_inspect(snapshot: ClusterSnapshot, pod: Pod) -> bool:
+async def _refresh_storage(
+    members: MemberClient, clock: Clock, snapshot: ClusterSnapshot, ensemble: Ensemble, max_age: float
+) -> dict[str, MemberStorage]:
+    pods = snapshot.get_member_pods(ensemble)
+    known = {pod.uid: snapshot.storage[pod.uid] for pod in pods if pod.uid in snapshot.storage}
+    kept = {uid: storage for uid, storage in known.items() if storage.denied or clock.now() - storage.at < max_age}
+    due = [pod for pod in pods if pod.uid not in kept and _can_inspect(snapshot.reports, pod)]
+    inspections, size = await asyncio.gather(
+        gather_by_key({pod.uid: _inspect(members, clock, ensemble, pod, known.get(pod.uid)) for pod in due}),
+        read_data_size(members, ensemble, pods if due else (), snapshot.reports),
+    )
+    if size is None:  # One failed request must not make a shortage disappear.
+        size = find_data_size((), known.values())
+    return kept | {uid: replace(storage, data_bytes=size) for uid, storage in inspections.items()}
+
+
+def _can_inspect(reports: Reports, pod: Pod) -> bool:
     """Return whether an exec is likely to return. One into a pod on a dead node only times out."""
-    report = snapshot.reports.get(pod.uid)
+    report = reports.get(pod.uid)
     is_silent = report is not None and report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
     return pod.phase == "Running" and not pod.is_terminating and not is_silent
 

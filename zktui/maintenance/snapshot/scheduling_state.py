@@ -30,7 +30,7 @@ class SchedulingState(Struct, frozen=True):
     query_errors: Mapping[PodQuery, str] = {}
     """The errors of failed queries."""
     volumes: Mapping[tuple[str, str], PersistentVolume | None] = {}
-    """The volume for each (namespace, PVC name). It is None for an unbound PVC, which can be bound anywhere."""
+    """The volume for each (namespace, PVC name). It is None if a new one, anywhere, is still to be bound."""
     volumes_by_claim_ref: Mapping[tuple[str, str], PersistentVolume] = {}
     """The same mapping built from the volumes' claimRef, for PVCs in namespaces that were not read."""
     attach_limits: Mapping[str, Mapping[str, int]] | None = None
@@ -48,6 +48,13 @@ class SchedulingState(Struct, frozen=True):
         """Return the state with this node cordoned and emptied of its pods."""
         repelling = tuple(pod for pod in self.repelling_pods if pod.node != node)
         return replace(self, drained_node=node, pods_by_node={**self.pods_by_node, node: ()}, repelling_pods=repelling)
+
+    def preempt(self, node: str, victims: Iterable[Pod]) -> SchedulingState:
+        """Return the state without these pods of the node."""
+        uids = {pod.uid for pod in victims}
+        staying = tuple(pod for pod in self.pods_by_node.get(node, ()) if pod.uid not in uids)
+        repelling = tuple(pod for pod in self.repelling_pods if pod.uid not in uids)
+        return replace(self, pods_by_node={**self.pods_by_node, node: staying}, repelling_pods=repelling)
 
     def move(self, pod: Pod, node: str) -> SchedulingState:
         """Return the state with the pod on this node, instead of its own."""
@@ -97,4 +104,5 @@ def _map_claims(
     snapshot: ClusterSnapshot, volumes: Mapping[str, PersistentVolume]
 ) -> dict[tuple[str, str], PersistentVolume | None]:
     claims = ((namespace, claim) for namespace, read in snapshot.claims.items() for claim in read.value or ())
-    return {(ns, c.name): volumes.get(c.volume) for ns, c in claims if not c.volume or c.volume in volumes}
+    bound = {(ns, claim.name): "" if claim.is_terminating else claim.volume for ns, claim in claims}
+    return {key: volumes.get(name) for key, name in bound.items() if not name or name in volumes}

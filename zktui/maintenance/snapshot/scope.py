@@ -67,10 +67,12 @@ class SnapshotScope(Struct, frozen=True):
     """Whether to list the nodes even without `for_gates`."""
     checks: CheckScope = CheckScope()
     storage_max_age: float | None = None
-    """The age in seconds from which a member's data directories are inspected again, or None to inspect none.
+    """The age in seconds from which data directories and dependencies are read again, or None to read no restart fact.
 
-    That takes an exec, so the previous snapshot's inspections are kept in between.
+    The previous snapshot's facts are kept in between. Election paths have an age of their own.
     """
+    names_since: float | None = None
+    """The time before which a lookup of a member's name is too old, even if no other restart fact is read."""
 
     @property
     def allows_cached(self) -> bool:

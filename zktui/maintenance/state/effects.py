@@ -127,7 +127,7 @@ class StartInput(Struct, frozen=True):
 class SnapshotInput(Struct, frozen=True):
     snapshot: ClusterSnapshot
     causes: tuple[AbsenceCause, ...] = ()
-    """The reasons why members are down. They are only displayed, and no decision depends on them."""
+    """The reasons why members are down. Only giving a node back depends on them."""
 
 
 class ReplyInput(Struct, frozen=True):

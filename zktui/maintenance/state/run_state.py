@@ -14,7 +14,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
-from zktui.maintenance.model.plan import Action, GateName, PlannedMember
+from zktui.maintenance.model.plan import Action, Finding, GateName, PlannedMember
 from zktui.maintenance.model.run import (
     JournalEvent,
     JournalKind,
@@ -148,6 +148,10 @@ class StartState(Struct, frozen=True):
     """The first journal message of a resumed run, or "" for a new run."""
     abandoning: bool = False
     """Whether the run was resumed only to end it."""
+    continued_node: str = ""
+    """The node that an earlier process may have announced as ready, so that someone may be working on it."""
+    warnings: tuple[Finding, ...] = ()
+    """What the resume found in the members' containers. A new run has shown that in its review."""
 
 
 class LeaseState(Struct, frozen=True):
@@ -206,6 +210,10 @@ class DrainState(Struct, frozen=True):
     """How often the current node was drained again without its command starting."""
     evicted: frozenset[str] = frozenset()
     """The UIDs of the pods whose eviction has been sent."""
+    evicted_owners: frozenset[str] = frozenset()
+    """The UIDs of the controllers of the pods that this process has evicted, other than members."""
+    give_back_reason: str = ""
+    """Why the current node is being given back. Once it is set, the run only uncordons that node and ends."""
     overrides: frozenset[tuple[str, GateName]] = frozenset()
     rejections: Mapping[str, tuple[str, str]] = {}
     """By pod UID, the message of the last rejected eviction and the PDB's resourceVersion at that time."""

@@ -13,7 +13,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
 from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
-from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import Chapter, CheckReport
 from zktui.operations.checks.runner import run_checks
 
@@ -59,7 +59,7 @@ class CheckService:
             await collect_inventory(ensemble, self._clients, writes=writes, on_progress=partial(on_progress, ensemble))
             for ensemble in ensembles
         ]
-        facts = {inventory.ensemble.key: _to_restart_facts(inventory) for inventory in inventories if inventory.pods}
+        facts = {i.ensemble.key: RestartFacts(i.storage, findings=i.container_findings) for i in inventories if i.pods}
         if not chapters or Chapter.MAINTENANCE in chapters:
             # This comes last, because its evidence expires and members that are busy with the other queries reply late.
             for n, inventory in enumerate(inventories):
@@ -69,8 +69,3 @@ class CheckService:
                 inventories[n] = replace(inventory, drain_preview=Lookup(preview, reason))
         # With thousands of nodes this takes tens of milliseconds, which would freeze the screen.
         return [await asyncio.to_thread(run_checks, inventory, chapters) for inventory in inventories]
-
-
-def _to_restart_facts(inventory: Inventory) -> RestartFacts:
-    storage = {pod.uid: inventory.get_inspection(pod.name).storage for pod in inventory.pods}
-    return RestartFacts({uid: known for uid, known in storage.items() if known is not None}, inventory.certificates)

@@ -2,26 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine.monitor import MemberMonitor
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts
 from zktui.maintenance.model.plan import Finding
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
 from zktui.operations.drills.model import DrillClients
 
 
-def check_latest_poll(monitor: MemberMonitor, pods: Iterable[Pod], *, replaces_pod: bool) -> tuple[Finding, ...]:
-    """Return the findings that are evaluated again at each poll: data loss and disk space."""
+def check_latest_poll(
+    monitor: MemberMonitor, pods: Sequence[Pod], restart: Restart, facts: RestartFacts | None = None
+) -> tuple[Finding, ...]:
+    """Return the findings on the latest poll. Without a review's `facts`, those that are read only once are missing."""
     snapshot, ensemble = monitor.snapshot, monitor.ensemble
     return (
-        *check_restarts(snapshot, ensemble, pods, replaces_pod=replaces_pod),
-        *check_restart_facts(snapshot, ensemble, RestartFacts(snapshot.storage)),
+        *check_restarts(snapshot, ensemble, pods, replaces_pod=restart is not Restart.CONTAINER),
+        *check_restart_facts(snapshot, ensemble, facts or RestartFacts(), pods, restart),
     )
 
 
-async def review_certificates(clients: DrillClients, monitor: MemberMonitor) -> tuple[Finding, ...]:
-    """Check the quorum certificates of the pods in the monitor's latest snapshot."""
-    inspection = InspectionClients(clients.members, clients.clock, clients.executor, clients.logs)
-    return (await read_restart_facts(inspection, monitor.snapshot, monitor.ensemble)).certificates
+async def review_restarts(
+    clients: DrillClients, monitor: MemberMonitor, pods: Sequence[Pod], restart: Restart
+) -> tuple[Finding, ...]:
+    """Return all findings about the pods in the monitor's latest snapshot."""
+    inspection = InspectionClients(
+        clients.cluster, clients.members, clients.clock, clients.executor, clients.logs, clients.objects
+    )
+    facts = await read_restart_facts(inspection, monitor.snapshot, monitor.ensemble)
+    return check_latest_poll(monitor, pods, restart, facts)

@@ -26,12 +26,13 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.recreation import describe_update_in_progress
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
-from zktui.operations.drills.findings import check_latest_poll, review_certificates
+from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
 from zktui.operations.drills.restart_watch import RestartWatcher
 from zktui.util.text import format_duration
@@ -52,8 +53,8 @@ async def review_process_drill(clients: DrillClients, ensemble: Ensemble, member
     remedy = f"For details: {command_hints.format_zktui('where')}"
     lease_gate = Gate(GateName.ALONE, GateStatus.BLOCKED, conflict, clients.clock.now(), remedy=remedy)
     gates = tuple(lease_gate if conflict and gate.name is GateName.ALONE else gate for gate in review.gates)
-    certificates = await review_certificates(clients, monitor)
-    return replace(review, gates=gates, findings=(*review.findings, *certificates))
+    findings = await review_restarts(clients, monitor, (review.pod,), Restart.CONTAINER) if review.pod else ()
+    return replace(review, gates=gates, findings=findings)
 
 
 async def _evaluate(
@@ -76,7 +77,7 @@ async def _evaluate(
         gates=(quorum, _check_no_rollout(snapshot, ensemble, pod, clients.clock.now()), *others),
         process=process if isinstance(process, Process) else None,
         blockers=() if isinstance(process, Process) else (process,),
-        findings=check_latest_poll(monitor, (pod,), replaces_pod=False),
+        findings=check_latest_poll(monitor, (pod,), Restart.CONTAINER),
     )
 
 

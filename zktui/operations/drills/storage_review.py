@@ -23,10 +23,11 @@ from zktui.maintenance.gates.data_loss import describe_dirs, find_volatile_data
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update, describe_paused_update
 from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
-from zktui.operations.drills.findings import check_latest_poll, review_certificates
+from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, StorageReview
 
 MAX_QUORUM_POLLS, QUORUM_POLL_INTERVAL = 10, 1.0
@@ -43,7 +44,7 @@ async def review_storage_drill(
     monitor = create_monitor(clients, ensemble)
     review = await evaluate_storage_drill(clients, monitor, None, orphan=orphan, accept_outage=accept_outage)
     if not orphan:
-        review = replace(review, findings=(*review.findings, *await review_certificates(clients, monitor)))
+        review = replace(review, findings=await review_restarts(clients, monitor, review.pods, Restart.UPDATE))
     return replace(review, blockers=(*review.blockers, conflict)) if conflict else review
 
 
@@ -72,7 +73,7 @@ async def evaluate_storage_drill(
     remarks = _build_remarks(document, pods, orphan=orphan)
     if not orphan and not accept_outage:
         blockers = (*blockers, "All members would stop at once. Use --accept-outage, or --cascade orphan")
-    findings = () if orphan else check_latest_poll(monitor, pods, replaces_pod=True)
+    findings = () if orphan else check_latest_poll(monitor, pods, Restart.UPDATE)
     return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings=findings, gates=gates)
 
 
@@ -134,7 +135,7 @@ def _find_data_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble, *, orphan
     volatile = {p.name: find_volatile_data(snapshot, ensemble, p, leaves_node=True) for p in pods}
     names = [pod.name for pod in pods if volatile[pod.name] or not pod.spec.claims]
     cause = next((f": {describe_dirs(dirs)}" for dirs in volatile.values() if dirs), "")
-    return (f"The data of {', '.join(names)} is not on a PVC and would be lost{cause}",) if names else ()
+    return (f"The data of {', '.join(names)} would be lost{cause or ': it is not on a PVC'}",) if names else ()
 
 
 def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:

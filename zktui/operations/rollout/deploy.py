@@ -11,7 +11,10 @@ from zktui.core import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import StatefulSet
+from zktui.core.kube.required_objects import RequiredObject
+from zktui.core.kube.unstructured import get_mapping, get_text
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates.peer_links import PEER_CONNECTIONS_CODE
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply_object, describe_warnings, preview
@@ -123,7 +126,17 @@ async def plan_deploy(
         return plan
     snapshot = await read_stable_snapshot(ensemble, clients)
     obstacles = await find_obstacles(snapshot, clients, on_progress)
-    return replace(plan, obstacles=obstacles, findings=await review_replacements(clients, snapshot, partition=0))
+    changed = [result.document for result in results if result.status is not ApplyStatus.UNCHANGED]
+    findings = await review_replacements(
+        clients,
+        snapshot,
+        partition=0,
+        template=next(get_mapping(r.after, "spec", "template") for r in results if r.replaces_members),
+        applied=[RequiredObject(get_text(d, "kind"), get_text(d, "metadata", "name")) for d in changed],
+        # The rollout's gate tries the paths again, after the Service was applied.
+        repairs=[PEER_CONNECTIONS_CODE] if any(get_text(d, "kind") == "Service" for d in changed) else (),
+    )
+    return replace(plan, obstacles=obstacles, findings=findings)
 
 
 def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Obstacle | None:

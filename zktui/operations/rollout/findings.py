@@ -2,38 +2,59 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from msgspec.structs import replace
 
+from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
+from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.types import parse_ordinal
-from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts
 from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.restart_facts import InspectionClients, read_restart_facts
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot
 
 
 async def review_replacements(
-    clients: RolloutClients, snapshot: RolloutSnapshot, partition: int, revision: str = "", *, rollback: bool = False
+    clients: RolloutClients,
+    snapshot: RolloutSnapshot,
+    partition: int,
+    revision: str = "",
+    *,
+    template: Document | None = None,
+    applied: Collection[RequiredObject] = (),
+    repairs: Collection[str] = (),
 ) -> tuple[Finding, ...]:
     """Check the members that the rollout replaces: those at or above `partition` that do not run `revision` yet.
 
-    Disk space does not stop a `rollback`, because the template that it removes may be the greater danger.
+    `template` is the pod template that replaces the current one, and `applied` are the objects that come with it. The
+    stops with a code in `repairs` only warn, because the change may remove their cause.
     """
     min_ordinal = snapshot.statefulset.first_ordinal + partition
-    pods = [member.pod for member in snapshot.members]
+    pods = [member.pod for member in reversed(snapshot.members)]
     replaced = [
         pod for pod in pods if parse_ordinal(pod.name) >= min_ordinal and (not revision or pod.revision != revision)
     ]
     if not replaced:
         return ()
-    inspection = InspectionClients(clients.members, clients.clock, clients.executor, clients.logs)
-    facts = await read_restart_facts(inspection, snapshot.cluster_snapshot, snapshot.ensemble)
-    inspected = replace(snapshot.cluster_snapshot, storage=facts.storage)
+    cluster_snapshot, ensemble = snapshot.cluster_snapshot, snapshot.ensemble
+    if template:
+        cluster_snapshot = _assume_required(snapshot, [r for r in iter_required_objects(template) if r not in applied])
+    inspection = InspectionClients(
+        clients.cluster, clients.members, clients.clock, clients.executor, clients.logs, clients.objects
+    )
+    facts = await read_restart_facts(inspection, cluster_snapshot, ensemble)
     findings = (
-        *check_restarts(inspected, snapshot.ensemble, replaced),
-        *check_restart_facts(inspected, snapshot.ensemble, facts),
+        *check_restarts(facts.add_to(cluster_snapshot), ensemble, reversed(replaced)),
+        *check_restart_facts(cluster_snapshot, ensemble, facts, replaced, Restart.UPDATE),
     )
-    return tuple(
-        Finding(FindingLevel.WARN, f.text, code=f.code) if rollback and f.code == DISK_SPACE_CODE else f
-        for f in findings
-    )
+    return tuple(Finding(FindingLevel.WARN, f.text, code=f.code) if f.code in repairs else f for f in findings)
+
+
+def _assume_required(snapshot: RolloutSnapshot, required: Collection[RequiredObject]) -> ClusterSnapshot:
+    current, namespace = snapshot.statefulset, snapshot.ensemble.namespace
+    changed = replace(current, template=replace(current.template, required_objects=tuple(required)))
+    statefulsets = replace(snapshot.cluster_snapshot.statefulsets[namespace], value=(changed,))
+    return replace(snapshot.cluster_snapshot, statefulsets={namespace: statefulsets})

@@ -31,9 +31,8 @@ from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
-from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE
 from zktui.maintenance.gates.evaluate import MovedMember
-from zktui.maintenance.gates.restart_checks import check_restarts, require_acknowledged
+from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.options import Options
@@ -450,7 +449,7 @@ class RollingUpdate:
         if not self._lease_valid:
             return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
         accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
-        acknowledged = waivers.acknowledged | {DISK_SPACE_CODE} if self._rollback else waivers.acknowledged
+        acknowledged = waivers.acknowledged | RESTART_CODES if self._rollback else waivers.acknowledged
         gates = self._monitor.evaluate_gates(
             pod,
             Options(

@@ -9,8 +9,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
+from zktui.core.kube.unstructured import get_mapping
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.restart_checks import require_acknowledged
+from zktui.maintenance.gates.restart_checks import RESTART_CODES, require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.rollout import deploy
 from zktui.operations.rollout.apply import ApplyResult
@@ -112,7 +113,12 @@ class RolloutService:
             )
             obstacles = (*obstacles, held)
         findings = await review_replacements(
-            self.clients, snapshot, get_original_partition(reply.value), plan.revision, rollback=plan.rollback
+            self.clients,
+            snapshot,
+            get_original_partition(reply.value),
+            plan.revision,
+            template=get_mapping(plan.patch, "spec", "template") if action is UpdateAction.UNDO else None,
+            repairs=RESTART_CODES if plan.rollback else (),  # The template that it removes may be the greater danger.
         )
         return replace(plan, obstacles=obstacles, findings=(*plan.findings, *findings))
 

@@ -209,7 +209,7 @@ async def test_deleted_daemonset_is_not_awaited(tmp_path):
 
     def uninstall(name):
         del harness.world.pods[get_agent(harness, name).uid]
-        harness.cluster.deleted_owners.add("daemon-4")
+        harness.cluster.deleted_objects.add("daemon-4")
 
     on_command(harness, uninstall)
     await start_run(harness, ("node-4",), replace(REBOOT, **SHORT))

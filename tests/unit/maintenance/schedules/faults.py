@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -10,6 +11,7 @@ from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.controllers import SimNode
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.kube.objects import Taint
+from zktui.core.zookeeper.peer_paths import PathKind
 from zktui.maintenance.model.plan import Action, ActionKind, GateName
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 
@@ -18,6 +20,7 @@ if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.sim_engine import SimEngine
 
 FaultAction = Callable[["Schedule"], None]
+LOST_PATH_PROBABILITY = 0.1
 UNOFFERED_ACTION = Action(ActionKind.ABORT, "", "nothing that zktui offers")
 AUTOSCALER_TAINT = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
 UNRELATED_TAINT = Taint("example.com/under-repair", "NoSchedule")
@@ -100,6 +103,19 @@ def scale_down(schedule: Schedule) -> None:
     world = schedule.rng.choice(schedule.worlds)
     world.scaled_replicas = world.replicas - 1
     schedule.call_at(schedule.now + schedule.rng.uniform(3, 12), lambda: setattr(world, "scaled_replicas", None))
+
+
+def add_lost_paths(schedule: Schedule) -> None:
+    """Make election paths fail in some schedules, for a while or for good. This has its own random numbers."""
+    rng = random.Random(f"lost paths {schedule.seed}")
+    if not schedule.randomized or not schedule.faults.events or rng.random() >= LOST_PATH_PROBABILITY:
+        return
+    world, kind = rng.choice(schedule.worlds), rng.choice(list(PathKind))
+    names = rng.choice(((), (f"{world.name}-{rng.randrange(world.replicas)}",)))
+    start = rng.choice((0.0, rng.uniform(0, schedule.horizon * 0.3)))
+    schedule.call_at(start, lambda: world.lose_paths(kind, names))
+    if rng.random() < 0.5:
+        schedule.call_at(start + rng.uniform(5, 40), world.lost_paths.clear)
 
 
 # -- PDBs -------------------------------------------------------------------------------------------------------------

@@ -14,10 +14,12 @@ from tests.unit.maintenance.sim.cluster import TICK, SimWorld
 from tests.unit.maintenance.sim.controllers import SimNode, parse_uid_serial
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
+from zktui.core.zookeeper.peer_paths import PathKind
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.snapshot.paths import PATH_MAX_AGE
 from zktui.maintenance.state.effects import (
     AppendEvent,
     Change,
@@ -87,6 +89,8 @@ class InvariantChecker:
     """When the last cordon or uncordon was answered or timed out, by run ID and node."""
     uncertain_cordons: set[tuple[str, str]] = field(default_factory=set[tuple[str, str]])
     """The run ID and node of each cordon or uncordon with an unknown outcome, which may arrive after later requests."""
+    announced: set[tuple[str, str]] = field(default_factory=set[tuple[str, str]])
+    """The run ID and node of each hold that has begun."""
     killed_engines: list[SimEngine] = field(default_factory=list["SimEngine"])
     """The engines that were killed. Their requests may still arrive."""
     on_step: Callable[[SimEngine, MachineState, Input], None] = lambda engine, before, event: None
@@ -119,7 +123,24 @@ class InvariantChecker:
         assert bool(run.in_flight) == in_flight, (
             f"in_flight is {run.in_flight!r}, but the pending effect is {engine.state.pending_effect}"
         )
+        self._check_readiness(engine, before)
         self.on_step(engine, before, event)
+
+    def _check_readiness(self, engine: SimEngine, before: MachineState) -> None:
+        """Assert that a node is announced as ready only with quorum, and given back only before that."""
+        old, new = before.run.node, engine.state.run.node
+        if new is None or old is None or new.name != old.name or new.name not in self.world.nodes:
+            return
+        if new.step is NodeStep.HOLD and old.step is not NodeStep.HOLD:
+            self.announced.add((engine.run_id, new.name))
+            has_outage = any(pod.outage_accepted for node in engine.state.run.nodes for pod in node.pods)
+            for world in (self.world, *self.world.neighbors):
+                is_planned = world.get_ensemble().key in engine.plan.ensembles
+                is_up = any(p.last_serving_at >= self.now - EVIDENCE_WINDOW for p in world.list_members())
+                is_replaced = self.world.nodes[new.name].uid != new.uid
+                assert is_up or has_outage or is_replaced or not is_planned, f"{new.name} is ready without quorum"
+        if engine.state.drain.give_back_reason:
+            assert (engine.run_id, new.name) not in self.announced, f"{new.name} is given back after it was ready"
 
     def _check_command(self, engine: SimEngine, before: MachineState, command: RunCommand) -> None:
         run, commands = engine.state.run, self.get_commands(engine)
@@ -282,6 +303,7 @@ class InvariantChecker:
             )
         if pod.is_member:
             self._assert_quorum_remains(engine, pod)
+            self._assert_links_remain(engine, pod)
             self._assert_others_rejoined(engine, pod)
             self._assert_same_revision(engine, pod)
 
@@ -300,6 +322,30 @@ class InvariantChecker:
         assert len(others) >= required, (
             f"{pod.name} is evicted with {len(others)} other voters serving, but {required} are required"
         )
+
+    def _assert_links_remain(self, engine: SimEngine, pod: SimPod) -> None:
+        """A path counts if it was lost before the run began, or for longer than a result may be reused."""
+        world, settled = self.world.get_owner_world(pod), self.now - EVIDENCE_WINDOW
+        if not world.lost_paths or pod.serving_since > settled or self._is_overridden(engine, pod, GateName.QUORUM):
+            return
+        lost = {path for path, at in world.lost_paths.items() if at == 0 or at < settled - PATH_MAX_AGE}
+        voters = [p for p in world.list_members() if p is not pod and world.is_voter(p) and self._was_serving(p)]
+
+        def is_cut(a: SimPod, b: SimPod) -> bool:
+            kinds = [
+                PathKind.NAME,
+                *[PathKind.ELECTION] * (a.name > b.name),
+                *[PathKind.QUORUM] * (b.uid != world.leader),
+            ]
+            is_testable = not a.hides_voters and parse_ordinal(b.name) in world.get_voter_ordinals(a)
+            is_steady = all(p.serving_since < settled and p.deletion_timestamp is None for p in (a, b))
+            return is_testable and is_steady and any((a.name, b.name, kind) in lost for kind in kinds)
+
+        for voter in voters:
+            linked = [other for other in voters if not (is_cut(voter, other) or is_cut(other, voter))]
+            assert world.is_quorum(voter, linked) or not world.is_quorum(voter, voters), (
+                f"{pod.name} is evicted, but {voter.name} is linked only to {[other.name for other in linked]}"
+            )
 
     def _was_serving(self, pod: SimPod) -> bool:
         """Return whether the pod was actually serving and not terminating within the evidence window."""

@@ -15,7 +15,13 @@ from typing import Self
 from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.coverage import ACTIVE_STEPS
-from tests.unit.maintenance.schedules.faults import FAULT_ACTIONS, TARGETED_KINDS, simulate_user, trigger_targeted_fault
+from tests.unit.maintenance.schedules.faults import (
+    FAULT_ACTIONS,
+    TARGETED_KINDS,
+    add_lost_paths,
+    simulate_user,
+    trigger_targeted_fault,
+)
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import EPOCH, SimWorld
 from tests.unit.maintenance.sim.scaled_ensembles import VoterViewChecker, maybe_assign_weights, maybe_scale_up
@@ -285,6 +291,7 @@ class Schedule:
             kind = self.rng.choice(self.faults.kinds)
             self.call_at(self.rng.uniform(0, self.horizon * 0.6), lambda k=kind: self.inject_fault(k))
         add_unknown_server_faults(self)
+        add_lost_paths(self)
         self.targeted_faults = self.pick_targeted_faults()
         if self.rng.random() < self.faults.rival_rate:
             self.call_at(self.rng.uniform(0, self.horizon * 0.4), self.start_rival)

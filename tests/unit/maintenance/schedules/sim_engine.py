@@ -189,7 +189,7 @@ class SimEngine:
     def _start_next_round(self, reader: SnapshotReader, rounds: Any) -> None:
         requests = next(rounds, None)
         if requests is None:
-            self.schedule.deliver(self, SnapshotInput(reader.snapshot))
+            self.schedule.deliver(self, SnapshotInput(reader.add_paths(self.state.snapshot)))
         else:
             self._start_round(reader, requests, lambda: self._start_next_round(reader, rounds))
 

@@ -32,6 +32,7 @@ from zktui.core.kube.objects import (
     Taint,
     VolumeClaim,
 )
+from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import (
     DataDirs,
@@ -121,7 +122,7 @@ class FakeKubeClient:
     on_replica_read: Callable[[], Reply[ReplicaCounts] | None] = lambda: None
     reads: list[str] = field(default_factory=list[str])
     """The reads of other workloads."""
-    deleted_owners: set[str] = field(default_factory=set[str])
+    deleted_objects: set[str] = field(default_factory=set[str])
 
     async def _reply(self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
@@ -195,8 +196,9 @@ class FakeKubeClient:
     async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return await self._reply(tuple[AttachLimits, ...])
 
-    async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
-        return await self._reply(lambda: name not in self.deleted_owners)
+    async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
+        self.reads += [f"{kind} {name}"] if kind in ("ConfigMap", "Secret") else []
+        return await self._reply(lambda: name not in self.deleted_objects)
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
@@ -249,7 +251,9 @@ class FakeKubeClient:
         await self.clock.sleep(self.delay)
         return self.on_lease_write() or self.world.put_lease(lease, create=False)
 
-    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(
+        self, verb: str, resource: str, namespace: str = "", subresource: str = "", name: str = ""
+    ) -> Reply[bool]:
         return await self._reply(lambda: f"{verb} {resource}" not in self.denied)
 
 
@@ -266,6 +270,8 @@ class FakeMemberClient:
     expired: Counter[str] = field(default_factory=Counter)
     """The sessions that each server has expired, by pod UID."""
     ephemerals: int = 12
+    tried: list[tuple[float, PeerPath]] = field(default_factory=list)
+    data_bytes: int | None = None
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         at = self.clock.now()
@@ -294,7 +300,9 @@ class FakeMemberClient:
         sim_pod = self.world.pods.get(pod.uid)
         if not self.has_counter or sim_pod is None or not self.world.get_mode(sim_pod).is_serving:
             return MemberDetail()
-        return MemberDetail(ephemerals=self.ephemerals, expired_sessions=self.expired[pod.uid])
+        return MemberDetail(
+            ephemerals=self.ephemerals, expired_sessions=self.expired[pod.uid], data_bytes=self.data_bytes
+        )
 
     def expire_sessions(self, count: int) -> None:
         """Let the leader expire sessions that have one ephemeral znode each."""
@@ -308,6 +316,13 @@ class FakeMemberClient:
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         self.inspections.append(pod.name)
         return replace(self.storage.get(pod.name, MemberStorage(0.0)), at=self.clock.now())
+
+    async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        self.tried += [(self.clock.now(), path) for path in paths]
+        results = {path: self.world.try_path(path) for path in paths}
+        if any(result.reason == "timed out" for result in results.values()):
+            await self.clock.sleep(6.0)
+        return results
 
     async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         await self.clock.sleep(0.01)

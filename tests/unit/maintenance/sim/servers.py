@@ -6,16 +6,20 @@ leader only after syncLimit. In an idle ensemble, a healthy follower's zxid stay
 
 from __future__ import annotations
 
+import itertools
 import math
 import random
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus, PeerPath
 from zktui.core.zookeeper.types import (
     EnsembleConfig,
     MemberDetail,
+    PeerAddress,
     Server,
     ServerMode,
     ServerRole,
@@ -105,6 +109,8 @@ class SimServers:
     """Whether a sync and a read succeed through a member that has joined."""
     first_served: dict[str, tuple[str, float]] = field(default_factory=dict[str, tuple[str, float]])
     """The name of every pod that has ever served and the time at which it first did, by UID."""
+    lost_paths: dict[tuple[str, str, PathKind], float] = field(default_factory=dict)
+    """Since when new attempts fail, by the names of both pods and the kind. Open connections are not affected."""
 
     @property
     def voter_count(self) -> int:
@@ -240,6 +246,7 @@ class SimServers:
         roles = [ServerRole.PARTICIPANT] * self.voter_count + [ServerRole.OBSERVER] * self.observers
         weights = self.weights or (1,) * self.voter_count * self.has_groups
         servers = [Server(n + 1, f"{self.name}-{n}.{domain}", role) for n, role in enumerate(roles)]
+        servers = [replace(server, addresses=(PeerAddress(server.host, 2888, 3888),)) for server in servers]
         servers[: len(weights)] = [replace(s, group=1, weight=w) for s, w in zip(servers, weights, strict=False)]
         servers += [Server(90 + n, f"far-{n}.example.com") for n in range(self.external_voters)]
         if not any(p.configured_voters or p.hides_voters for p in self.list_members()):
@@ -253,6 +260,19 @@ class SimServers:
             for p in self.list_members()
         }
         return EnsembleConfig(tuple(servers), at=self.now, voter_views=voter_views)
+
+    def lose_paths(self, kind: PathKind, names: Collection[str] = ()) -> None:
+        """Fail the paths of this kind from and to the named members, or among all."""
+        for pair in itertools.permutations((f"{self.name}-{n}" for n in range(self.replicas)), 2):
+            if not names or set(pair) & set(names):
+                self.lost_paths.setdefault((*pair, kind), self.now)
+
+    def try_path(self, path: PeerPath) -> PathResult:
+        ends = path.source.pod.name, path.target.pod.name
+        if (*ends, PathKind.NAME) in self.lost_paths:
+            return PathResult(PathStatus.FAILED, "lookup failed")
+        is_lost = (*ends, path.kind) in self.lost_paths
+        return PathResult(PathStatus.FAILED, "timed out") if is_lost else PathResult(PathStatus.OPEN)
 
     def get_detail(self, pod: SimPod) -> MemberDetail | None:
         """Return the details from `mntr`. A leader still counts a frozen follower as synced for a while."""

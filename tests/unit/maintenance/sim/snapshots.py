@@ -18,6 +18,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey, MemberReport, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, to_observation
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
+from zktui.maintenance.snapshot.paths import list_due_in_scope
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
@@ -51,6 +52,17 @@ class SnapshotReader:
     def snapshot(self) -> ClusterSnapshot:
         """The snapshot of everything that has been read so far."""
         return ClusterSnapshot(self.started_at, self.timestamp or 0.0, **self.fields)
+
+    def add_paths(self, previous: ClusterSnapshot | None) -> ClusterSnapshot:
+        """Return the snapshot with the earlier results of election paths, after trying those that are due."""
+        snapshot = replace(self.snapshot, paths=previous.paths if previous is not None else {})
+        now = self.world.now + self.clock_offset
+        results = {
+            path: replace(self._get_world(ensemble.key).try_path(path), at=now)
+            for ensemble in self.scope.ensembles
+            for path in list_due_in_scope(self.scope, snapshot, ensemble, now)
+        }
+        return replace(snapshot, paths={**snapshot.paths, **results})
 
     def iter_rounds(self) -> Iterator[list[ReadRequest]]:
         """Yield each round of requests. Rounds depend on earlier results, so complete each before taking the next."""

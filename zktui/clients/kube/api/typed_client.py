@@ -62,6 +62,7 @@ PROBE_TIMEOUT = 2.0
 """Seconds to wait for the probe that confirms that a watch can be trusted."""
 READ_TIMEOUT = 30.0
 """Seconds after which a read counts as unanswered, even if its response is still trickling in."""
+METADATA_CONTENT_TYPE = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 _NODE_PODS_KEY = ("", "spec.nodeName")
 """Stands for the latest uncached list of any node's pods among the lists by namespace and selector."""
 
@@ -225,13 +226,13 @@ class HttpKubeClient:
     async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return await self._list(CSI_NODES)
 
-    async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
+    async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         """Return whether the object exists.
 
         Its resource is found by API discovery, and an unknown kind gives `NoResponse`.
         """
         return await self._read(
-            lambda retry_budget: self._owner_exists(namespace, kind, api_version, name, retry_budget)
+            lambda retry_budget: self._object_exists(namespace, kind, api_version, name, retry_budget)
         )
 
     async def cordon(
@@ -311,10 +312,12 @@ class HttpKubeClient:
         body = codec.encode_lease(lease)
         return await self._writers.run(lambda: self._transport.write("PUT", path, body, decode))
 
-    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(
+        self, verb: str, resource: str, namespace: str = "", subresource: str = "", name: str = ""
+    ) -> Reply[bool]:
         plural, _, group = resource.partition(".")
         fields = {"verb": verb, "group": group, "resource": plural, "namespace": namespace, "subresource": subresource}
-        attributes = {key: value for key, value in fields.items() if value}
+        attributes = {key: value for key, value in {**fields, "name": name}.items() if value}
         version = "authorization.k8s.io/v1"
         body = {
             "apiVersion": version,
@@ -393,7 +396,7 @@ class HttpKubeClient:
         finally:
             retry_budget.cancel()
 
-    def _owner_exists(
+    def _object_exists(
         self, namespace: str, kind: str, api_version: str, name: str, retry_budget: RetryBudget
     ) -> Reply[bool]:
         root = join_path(*(["apis", *api_version.split("/")] if "/" in api_version else ["api", api_version]))
@@ -411,7 +414,8 @@ class HttpKubeClient:
             return NoResponse(f"the API server has no {kind} in {api_version}", self._transport.clock.now())
         scope = ["namespaces", namespace] if resources_by_kind[kind].namespaced and namespace else []
         path = root + join_path(*scope, resources_by_kind[kind].name, name)
-        reply = self._transport.get(path, structs.get_decoder(structs.KubeObject).decode, retry_budget=retry_budget)
+        decode = structs.get_decoder(structs.KubeObject).decode
+        reply = self._transport.get(path, decode, retry_budget=retry_budget, accept=METADATA_CONTENT_TYPE)
         if isinstance(reply, Success):
             return Success(True, reply.at)
         if not isinstance(reply, NoResponse) and reply.is_not_found:

@@ -88,6 +88,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         disruption_target=(target.reason or "DisruptionTarget") if target and target.status == "True" else "",
         spec=decode_pod_spec(item.spec, labels, meta.name),
         override=parse_override_annotations(meta.annotations),
+        nominated_node=status.nominated_node_name,
     )
 
 
@@ -225,6 +226,7 @@ def decode_claim(item: structs.PersistentVolumeClaim) -> VolumeClaim:
         volume=item.spec.volume_name,
         storage_class=item.spec.storage_class_name or "",
         capacity=parse_int_quantity((item.status.capacity or {}).get("storage", "0")),
+        is_terminating=item.metadata.deletion_timestamp is not None,
     )
 
 

@@ -12,6 +12,7 @@ from zktui.clients.kube.codec import structs
 from zktui.clients.kube.codec.scalars import parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.kube.objects import AffinityTerm, Container, HostPort, PodSpec, SpreadConstraint, Toleration
+from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
 
 DEFAULT_GRACE_SECONDS = 30
 """The API server's default for terminationGracePeriodSeconds, used if the object lacks the field."""
@@ -47,10 +48,32 @@ def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name:
         durable_volumes=tuple(v.name for v in volumes if _outlives_pod(v)),
         grace_period=DEFAULT_GRACE_SECONDS if grace is None else grace,
         sidecars=tuple(decode_container(c) for c in spec.init_containers or () if c.restart_policy == "Always"),
+        required_objects=_list_required_objects(spec),
+        priority=spec.priority or 0,
+        can_preempt=spec.preemption_policy != "Never",
     )
 
 
+def _list_required_objects(spec: structs.PodSpec) -> tuple[RequiredObject, ...]:
+    """The kubelet skips a volume that no container mounts. Every new pod gets a service account volume of its own."""
+    containers = (*(spec.init_containers or ()), *(spec.containers or ()))
+    mounted = {m.name for c in containers for m in c.volume_mounts or () if not m.name.startswith("kube-api-access-")}
+    volumes = [
+        {"configMap": v.config_map, "secret": v.secret, "projected": v.projected}
+        for v in spec.volumes or ()
+        if v.name in mounted and (v.config_map or v.secret or v.projected)
+    ]
+    from_env = (required for container in containers for required in _list_env_objects(container))
+    return tuple(dict.fromkeys((*iter_required_objects(volumes), *from_env)))
+
+
+def _list_env_objects(item: structs.Container) -> tuple[RequiredObject, ...]:
+    sources = [*(item.env_from or ()), *(e.value_from for e in item.env or () if e.value_from)]
+    return tuple(iter_required_objects(sources)) if sources else ()
+
+
 def decode_container(item: structs.Container) -> Container:
+    liveness = item.liveness_probe.exec if item.liveness_probe is not None else None
     return Container(
         name=item.name,
         image=item.image,
@@ -63,6 +86,8 @@ def decode_container(item: structs.Container) -> Container:
             probe is not None and probe.exec is not None
             for probe in (item.startup_probe, item.readiness_probe, item.liveness_probe)
         ),
+        liveness_command=tuple(liveness.command or ()) if liveness is not None else (),
+        required_objects=_list_env_objects(item),
     )
 
 

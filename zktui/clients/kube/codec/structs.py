@@ -144,6 +144,7 @@ class ContainerPort(WireStruct):
 class EnvVar(WireStruct):
     name: str = ""
     value: str | None = None
+    value_from: dict[str, Any] | None = None
 
 
 class VolumeMount(WireStruct):
@@ -175,6 +176,7 @@ class Container(WireStruct):
     args: list[str] | None = None
     ports: list[ContainerPort] | None = None
     env: list[EnvVar] | None = None
+    env_from: list[dict[str, Any]] | None = None
     resources: ResourceRequirements | None = None
     readiness_probe: Probe | None = None
     liveness_probe: Probe | None = None
@@ -193,9 +195,9 @@ class PodVolume(WireStruct):
     empty_dir: dict[str, msgspec.Raw] | None = None
     ephemeral: dict[str, msgspec.Raw] | None = None
     host_path: dict[str, msgspec.Raw] | None = None
-    config_map: dict[str, msgspec.Raw] | None = None
-    secret: dict[str, msgspec.Raw] | None = None
-    projected: dict[str, msgspec.Raw] | None = None
+    config_map: dict[str, Any] | None = None
+    secret: dict[str, Any] | None = None
+    projected: dict[str, Any] | None = None
     downward: dict[str, msgspec.Raw] | None = msgspec.field(default=None, name="downwardAPI")
     image: dict[str, msgspec.Raw] | None = None
 
@@ -219,6 +221,8 @@ class PodSpec(WireStruct):
     overhead: StringMap | None = None
     volumes: list[PodVolume] | None = None
     termination_grace_period_seconds: int | None = None
+    priority: int | None = None
+    preemption_policy: str | None = None
 
 
 class ContainerStateWaiting(WireStruct):
@@ -260,6 +264,7 @@ class PodStatus(WireStruct):
     reason: str = ""
     message: str = ""
     pod_ip: str = msgspec.field(default="", name="podIP")
+    nominated_node_name: str = ""
     conditions: list[Condition] | None = None
     container_statuses: list[ContainerStatus] | None = None
     init_container_statuses: list[ContainerStatus] | None = None

@@ -149,13 +149,17 @@ class Transport:
         decode: Callable[[bytes], T],
         query: Query | None = None,
         retry_budget: RetryBudget | None = None,
+        accept: str = JSON_CONTENT_TYPE,
     ) -> Reply[T]:
         timeout = self.timeouts.connect, self.timeouts.read
-        return self._get_with_retry(path, decode, query, timeout, retry_budget)
+        while not isinstance(reply := self._get_once(path, decode, query, timeout, accept), Success):
+            if retry_budget is None or not retry_budget.wait_for_retry(reply):
+                break
+        return reply
 
     def probe(self, path: str, timeout: float) -> Rejection | NoResponse | None:
         """Return None if a GET succeeds within `timeout` seconds, and otherwise the failure."""
-        reply = self._get_with_retry(path, bytes, None, (timeout, timeout))
+        reply = self._get_once(path, bytes, None, (timeout, timeout), JSON_CONTENT_TYPE)
         return None if isinstance(reply, Success) else reply
 
     def write(
@@ -261,23 +265,12 @@ class Transport:
         response.release_conn()
         return self._to_failure(response, data, sent_at, is_write=False)
 
-    def _get_with_retry(
-        self,
-        path: str,
-        decode: Callable[[bytes], T],
-        query: Query | None,
-        timeout: Timeout,
-        retry_budget: RetryBudget | None = None,
+    def _get_once(
+        self, path: str, decode: Callable[[bytes], T], query: Query | None, timeout: Timeout, accept: str
     ) -> Reply[T]:
-        while not isinstance(reply := self._get_once(path, decode, query, timeout), Success):
-            if retry_budget is None or not retry_budget.wait_for_retry(reply):
-                break
-        return reply
-
-    def _get_once(self, path: str, decode: Callable[[bytes], T], query: Query | None, timeout: Timeout) -> Reply[T]:
         sent_at = self.clock.now()
         try:
-            response = self._send_idempotent("GET", path, query, timeout)
+            response = self._send_idempotent("GET", path, query, timeout, accept)
             data = _read_body(response, path)
             response.release_conn()
         except (urllib3_errors.HTTPError, OSError) as error:
@@ -287,16 +280,16 @@ class Transport:
         return self._to_reply(response, data, decode, sent_at, is_write=False)
 
     def _send_idempotent(
-        self, method: str, path: str, query: Query | None, timeout: Timeout
+        self, method: str, path: str, query: Query | None, timeout: Timeout, accept: str = JSON_CONTENT_TYPE
     ) -> urllib3.BaseHTTPResponse:
         """Send a read, and repeat it once if a pooled connection was dead, and once if the credentials had expired."""
         try:
-            response = self._send(method, path, query, timeout)
+            response = self._send(method, path, query, timeout, accept=accept)
         except urllib3_errors.ProtocolError:
-            response = self._send(method, path, query, timeout)
+            response = self._send(method, path, query, timeout, accept=accept)
         if response.status == 401 and self.endpoint.renew():
             response.drain_conn()
-            response = self._send(method, path, query, timeout)
+            response = self._send(method, path, query, timeout, accept=accept)
         return response
 
     def _send(
@@ -308,8 +301,9 @@ class Transport:
         *,
         body: object = None,
         content_type: str = "",
+        accept: str = JSON_CONTENT_TYPE,
     ) -> urllib3.BaseHTTPResponse:
-        headers = urllib3.HTTPHeaderDict({"Accept": JSON_CONTENT_TYPE, "User-Agent": "zktui"})
+        headers = urllib3.HTTPHeaderDict({"Accept": accept, "User-Agent": "zktui"})
         for name, value in self.endpoint.build_headers():
             headers.add(name, value)
         if content_type:

@@ -6,6 +6,7 @@ It also works where `srvr` does not: behind TLS, and on a leader that serves no 
 from __future__ import annotations
 
 import errno
+import re
 import socket
 from http.client import HTTPException, HTTPResponse
 
@@ -15,11 +16,13 @@ from zktui.clients.zookeeper.admin.request_log import log_query
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
-from zktui.core.kube.unstructured import get_mapping, get_objects, get_string, parse_object
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
+from zktui.core.kube.unstructured import get_mapping, get_objects, get_string, get_strings, parse_object
+from zktui.core.zookeeper.server_address import is_ip_address
+from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, PeerAddress, Server, ServerMode, Zxid
 
 SOURCE = "AdminServer"
 _MAX_REPLY_BYTES = 1_048_576
+_ADDRESS_PATTERN = re.compile(r"([\w.-]+):(\d{1,5})", re.ASCII)
 
 
 class AdminServerError(Exception):
@@ -120,11 +123,11 @@ def parse_stats(body: bytes) -> ServerStatus:
 
 
 def parse_monitor(body: bytes) -> MemberDetail:
-    """Return the session metrics in a reply to `monitor`. The Prometheus metrics provider writes them as floats."""
+    """Return the metrics in a reply to `monitor`. The Prometheus metrics provider writes them as floats."""
     reply = parse_object(body)
-    numbers = (reply.get(key) for key in ("ephemerals_count", "stale_sessions_expired"))
-    ephemerals, expired = (_as_count(int(n) if isinstance(n, float) and n.is_integer() else n) for n in numbers)
-    return MemberDetail(ephemerals=ephemerals, expired_sessions=expired)
+    numbers = (reply.get(key) for key in ("ephemerals_count", "stale_sessions_expired", "approximate_data_size"))
+    ephemerals, expired, size = (_as_count(int(n) if isinstance(n, float) and n.is_integer() else n) for n in numbers)
+    return MemberDetail(ephemerals=ephemerals, data_bytes=size, expired_sessions=expired)
 
 
 def parse_client_port(body: bytes) -> int | None:
@@ -142,7 +145,7 @@ def parse_voting_view(body: bytes) -> EnsembleConfig | str:
     for myid, server in view.items():
         if not myid.isdecimal():
             return f"invalid server id {format_excerpt(myid)}"
-        servers.append(Server(int(myid), _parse_host(server), ServerRole.PARTICIPANT))
+        servers.append(Server(int(myid), _parse_host(server), addresses=_parse_addresses(server)))
     return EnsembleConfig(tuple(sorted(servers, key=lambda server: server.myid)), source=SOURCE)
 
 
@@ -161,6 +164,16 @@ def parse_clients(body: bytes) -> dict[str, str]:
 
 def _parse_host(server: object) -> str:
     return get_string(server, "server_addresses", 0).rpartition(":")[0].strip("[]")
+
+
+def _parse_addresses(server: object) -> tuple[PeerAddress, ...]:
+    """Return the addresses that have a name. An IP address may be what a name resolved to long ago."""
+    quorum_ports, election_ports = (
+        {match[1]: int(match[2]) for text in get_strings(server, key) if (match := _ADDRESS_PATTERN.fullmatch(text))}
+        for key in ("server_addresses", "election_addresses")
+    )
+    named = (host for host in quorum_ports if host in election_ports and not is_ip_address(host))
+    return tuple(PeerAddress(host, quorum_ports[host], election_ports[host]) for host in named)
 
 
 def _as_count(value: object) -> int | None:

@@ -133,7 +133,7 @@ class MemberPoller:
         return PollOutcome(leader_report or report, reached=True)
 
     def read_metrics(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberDetail:
-        """Return the session metrics from `mntr`, or else from the AdminServer. Before 3.6, neither counts expiries."""
+        """Return the metrics from `mntr`, or else from the AdminServer. Before 3.6, neither counts expiries."""
         takes_words = not (endpoint.tls_only or endpoint.bound or endpoint.foreign_reason)
         if takes_words and (mntr := self._query_mntr(endpoint.port, pod, timeout)) is not None:
             return mntr.detail

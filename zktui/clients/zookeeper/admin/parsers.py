@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.core.zookeeper.timing import UNKNOWN_TIMING, parse_timing
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
+from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, PeerAddress, Server, ServerMode, ServerRole, Zxid
 
 NOT_SERVING_MESSAGE = "This ZooKeeper instance is not currently serving requests"
 _DISABLED_PATTERN = re.compile(r"^(\w{4}) is not executed because it is not in the whitelist")
@@ -267,14 +267,17 @@ def parse_server(myid: int, line: str, *, group: int | None = None, weight: int 
     peers, _, client = line.partition(";")
     role = ServerRole.PARTICIPANT
     hosts: list[str] = []
+    addresses: list[PeerAddress] = []
     for address in peers.split("|"):
         match = _ADDRESS_PATTERN.fullmatch(address.strip())
         if match is None or match["role"] not in (None, "participant", "observer"):
             raise ConfigParseError(f"cannot parse server.{myid}={format_excerpt(line)}")
         hosts.append(match["host"].strip("[]"))
+        if match["election"] and not is_wildcard_host(hosts[-1]):
+            addresses.append(PeerAddress(hosts[-1], int(match["peer"]), int(match["election"])))
         role = ServerRole(match["role"]) if match["role"] else role
     port = _parse_count(client.rpartition(":")[2])
-    return Server(myid, hosts[0], role, port, group, weight, extra_hosts=tuple(hosts[1:]))
+    return Server(myid, hosts[0], role, port, group, weight, tuple(hosts[1:]), tuple(addresses))
 
 
 def format_excerpt(text: str, limit: int = 80) -> str:

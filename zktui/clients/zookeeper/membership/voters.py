@@ -463,8 +463,9 @@ def _with_file(report: MembershipReport, file_config: EnsembleConfig) -> Members
 
 def _with_hosts(view: EnsembleConfig, znode_config: EnsembleConfig) -> EnsembleConfig:
     """Take the host names from the znode, because the AdminServer may report resolved addresses."""
-    hosts = {server.myid: server.host for server in znode_config.servers}
-    servers = (replace(s, host=hosts[s.myid]) if s.myid in hosts else s for s in view.servers)
+    named = {server.myid: server for server in znode_config.servers}
+    pairs = ((server, named.get(server.myid, server)) for server in view.servers)
+    servers = (replace(own, host=other.host, addresses=own.addresses or other.addresses) for own, other in pairs)
     return replace(view, servers=tuple(servers), version=znode_config.version)
 
 
@@ -505,6 +506,8 @@ def merge_reports(reports: Sequence[MembershipReport]) -> EnsembleConfig | None:
         if previous is None or promoted or (server.group, server.weight) != (None, 1):
             servers[server.myid] = server
         elif is_wildcard_host(previous.host):  # A server's own line may be 0.0.0.0, but its peers' lines have its name.
-            servers[server.myid] = replace(previous, host=server.host, extra_hosts=server.extra_hosts)
+            servers[server.myid] = replace(
+                previous, host=server.host, extra_hosts=server.extra_hosts, addresses=server.addresses
+            )
     timing = find_slowest_timing(config.timing for config in authoritative if config.timing is not None)
     return replace(configs[0], servers=tuple(servers[myid] for myid in sorted(servers)), timing=timing)

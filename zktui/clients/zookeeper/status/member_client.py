@@ -59,6 +59,7 @@ from zktui.util.text import format_duration
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
+    from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 
 _TIMEOUT_MARGIN = 0.5
 
@@ -491,6 +492,11 @@ class PodMemberClient:
 
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         return await self._data_dirs.read_storage(ensemble, pod, await self.read_data_dirs(ensemble, pod))
+
+    async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        from zktui.core.peer_connections import try_paths  # noqa: PLC0415 - late, as `_data_dirs` is
+
+        return {} if self._executor is None else await try_paths(self._executor, pod.key, ensemble.container, paths)
 
     async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         """Return the client address of each session.

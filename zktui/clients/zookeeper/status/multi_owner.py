@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from zktui.core.discovery.merge_groups import OwnerGroup, merge_configs
 from zktui.core.interfaces import FourLetterClient, MemberClient, Reply, Success
@@ -21,6 +21,9 @@ from zktui.core.zookeeper.types import (
     MemberSessions,
     MemberStorage,
 )
+
+if TYPE_CHECKING:
+    from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 
 
 class ServerClient(MemberClient, FourLetterClient, Protocol):
@@ -66,6 +69,9 @@ class MultiOwnerClient:
 
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         return await self._members.read_storage(ensemble.get_owner_group(pod), pod)
+
+    async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        return await self._members.try_paths(ensemble.get_owner_group(pod), pod, paths)
 
     async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         return await self._members.read_client_addresses(ensemble.get_owner_group(pod), pod, timeout)

@@ -26,6 +26,7 @@ from zktui.core.interfaces import (
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.core.zookeeper.quorum import assemble_members
+from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.types import (
     Ensemble,
     EnsembleConfig,
@@ -35,8 +36,8 @@ from zktui.core.zookeeper.types import (
     parse_ordinal,
 )
 from zktui.core.zookeeper.write_check import WriteCheckResult
-from zktui.maintenance.snapshot.certificates import check_certificates
 from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
+from zktui.maintenance.snapshot.restart_facts import check_containers, read_data_size
 from zktui.operations.checks.inventory.containers import ContainerInspector
 from zktui.operations.checks.inventory.log_discovery import lacks_log_config, read_log_tails
 from zktui.operations.checks.inventory.model import (
@@ -47,7 +48,6 @@ from zktui.operations.checks.inventory.model import (
     Lookup,
     to_lookup,
 )
-from zktui.operations.checks.inventory.peer_dns import is_ip_address
 
 CORE_API, APPS_API = "/api/v1", "/apis/apps/v1"
 STATEFULSETS = ApiResource(APPS_API, "statefulsets")
@@ -121,10 +121,15 @@ async def collect_inventory(
     on_progress("inspecting the containers")
     inspector = ContainerInspector(ensemble, clients.executor, clients.clock)
     confs = {pod.name: word_replies.result()[pod.name, "conf"].value or "" for pod in running}
-    inspections, certificates = await asyncio.gather(
+    inspections, findings, data_bytes = await asyncio.gather(
         gather_by_key({p.name: inspector.inspect(p, documents.get(p.name, {}), confs[p.name], hosts) for p in running}),
-        check_certificates(inspector.reads, clients.logs, ensemble, pods, clients.clock.timestamp()),
+        check_containers(inspector.reads, clients.logs, ensemble, pods, reports.result(), clients.clock.timestamp()),
+        read_data_size(clients.members, ensemble, pods, reports.result()),
     )
+    inspections = {
+        name: replace(known, storage=known.storage and replace(known.storage, data_bytes=data_bytes))
+        for name, known in inspections.items()
+    }
     inspections = await _add_log_tails(ensemble, running, inspections, clients.logs)
     if writes:
         on_progress("testing writes")
@@ -142,7 +147,7 @@ async def collect_inventory(
         members=members,
         config=config,
         inspections=inspections,
-        certificates=certificates,
+        container_findings=findings,
         word_replies=word_replies.result(),
         statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Document]()),
         controllers=controllers.result(),

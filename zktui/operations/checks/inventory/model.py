@@ -101,8 +101,8 @@ class Inventory(Struct, frozen=True):
     config: Lookup[EnsembleConfig] = Lookup()
     inspections: Mapping[str, ContainerInspection] = {}
     """The container inspections, by pod name."""
-    certificates: tuple[Finding, ...] = ()
-    """The findings about the quorum certificates."""
+    container_findings: tuple[Finding, ...] = ()
+    """The findings about certificates, JAAS files and probes."""
     word_replies: Mapping[tuple[str, str], Lookup[str]] = {}
     """The replies to `conf`, `envi` and `srvr`, by (pod name, four-letter word)."""
     statefulset: Lookup[Document] = Lookup()
@@ -131,6 +131,11 @@ class Inventory(Struct, frozen=True):
         if self.ensemble.is_statefulset:
             return self.statefulset
         return self.controllers.get(group.owner_names[0], Lookup[Document]())
+
+    @property
+    def storage(self) -> dict[str, MemberStorage]:
+        """The inspections of the members' data directories, by pod UID."""
+        return {pod.uid: storage for pod in self.pods if (storage := self.get_inspection(pod.name).storage) is not None}
 
     def get_inspection(self, pod_name: str) -> ContainerInspection:
         """Return the inspection of the pod's container, which is empty if the pod is not running."""

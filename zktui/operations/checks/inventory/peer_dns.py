@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_strings, get_text
-from zktui.core.zookeeper.server_address import is_wildcard_host
+from zktui.core.zookeeper.server_address import is_ip_address, is_wildcard_host
 from zktui.operations.checks.inventory.model import Inventory
 
 
@@ -30,10 +30,6 @@ def normalize_host(host: str) -> str:
         return str(ipaddress.ip_address(host.strip("[]")))
     except ValueError:
         return host.rstrip(".").lower()
-
-
-def is_ip_address(host: str) -> bool:
-    return ":" in host or normalize_host(host).replace(".", "").isdecimal()
 
 
 def parse_route(inventory: Inventory, host: str) -> DnsRoute | None:

@@ -14,12 +14,13 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_strings, get_text
+from zktui.maintenance.snapshot.server_files import FOLLOWER_COUNT_PATTERN
 
 _TUTORIAL_PROBE_PATTERN = re.compile(r"\bzookeeper-ready\s+\d+$")
 """Matches the tutorial's script, which is in its image's /usr/bin and takes only the port."""
 
 _STATUS_WORD_PATTERN = re.compile(r"\b(?:srvr|stat|mntr)\b")
-_MODE_PATTERN = re.compile(r"\bMode\b|zk_server_state")
+_MODE_PATTERN = re.compile(rf"\bMode\b|zk_server_state|{FOLLOWER_COUNT_PATTERN}")
 _STATUS_SCRIPT_PATTERN = re.compile(r"zkServer\.sh\s+(?:\S+\s+)*status\b")
 _RUOK_PATTERN = re.compile(r"\bruok\b")
 _SERVING_ARGUMENT_PATTERN = re.compile(r"=\s*[\"']?serving[\"']?\s*\]")

@@ -15,6 +15,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.quorum_verifier import compute_margin, format_voters, majority_size
+from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Member, VoterView
 from zktui.operations.checks.inventory.model import Inventory
@@ -22,7 +23,6 @@ from zktui.operations.checks.inventory.peer_dns import (
     find_route_error,
     find_service,
     is_headless,
-    is_ip_address,
     list_peer_services,
     list_selected_pods,
     list_server_hosts,

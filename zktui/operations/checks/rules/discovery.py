@@ -13,14 +13,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_strings, get_text
-from zktui.core.zookeeper.server_address import is_wildcard_host
+from zktui.core.zookeeper.server_address import is_ip_address, is_wildcard_host
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
 from zktui.operations.checks.inventory.peer_dns import (
     find_route_error,
     find_service,
     is_headless,
-    is_ip_address,
     list_peer_services,
     list_pod_ips,
     list_reachable_ips,

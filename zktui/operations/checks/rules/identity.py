@@ -9,12 +9,12 @@ from collections.abc import Iterable, Iterator
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import get_text
+from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.types import EnsembleConfig, parse_ordinal
 from zktui.operations.checks.inventory.model import STANDALONE_SOURCE, Inventory
 from zktui.operations.checks.inventory.peer_dns import (
     get_subdomain,
     has_dedicated_service,
-    is_ip_address,
     list_server_hosts,
     resolves_to,
 )

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from zktui.core import command_hints
+from zktui.maintenance.gates.restart_checks import RESTART_CODES
 from zktui.maintenance.model.client_impact import LINGERING_WORST_GAP
 from zktui.maintenance.model.plan import (
     GATE_CLOSED_CODE,
@@ -101,6 +102,7 @@ def _check_start(preview: DrainPreview, inventory: Inventory) -> Check:
     is_incomplete = any(_to_check_result(finding) is CheckResult.UNKNOWN for finding in problems)
     first = _find_first_drainable(preview)
     closed = _list_closed_gates(preview.by_node[first.name]) if first is not None else ()
+    closed = tuple((member, gate) for member, gate in closed if all(f.text != gate.evidence for f in problems))
     evidence += [_gate_to_evidence(*member_gate, is_incomplete=is_incomplete) for member_gate in closed]
     if first is None and all(item.result is CheckResult.WARN for item in evidence):
         stops = [
@@ -213,6 +215,8 @@ def _to_check_result(finding: Finding) -> CheckResult:
         return CheckResult.WARN
     if finding.code.endswith("-unknown") or finding.remedy_kind is RemedyKind.PERMISSION:
         return CheckResult.UNKNOWN
+    if finding.code in RESTART_CODES:
+        return CheckResult.FAIL
     # An option or more permissions would let the run start, so neither case is a fault of the ensemble.
     return CheckResult.WARN if finding.remedy_kind.is_user_choice or finding.code == "permission" else CheckResult.FAIL
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from zktui.core.discovery.data_volumes import DataVolume, VolumeKind, find_storage
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
-from zktui.core.member_storage import NO_EXEC_REASON, find_data_size, find_shortage
+from zktui.core.member_storage import NO_EXEC_REASON, find_data_size, find_possible_shortage, find_shortage
 from zktui.core.zookeeper.types import Ensemble, MemberStorage
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
@@ -130,6 +130,8 @@ def _evaluate_dir(inventory: Inventory, pod: Pod, path: str) -> tuple[CheckResul
         return CheckResult.UNKNOWN, inventory.claims.reason
     if claim is None:
         return CheckResult.FAIL, f"PVC {storage.name} does not exist"
+    if get_text(claim, "metadata", "deletionTimestamp"):
+        return CheckResult.FAIL, f"PVC {storage.name} is Terminating; the data is lost when the pod is deleted"
     bound = get_text(claim, "status", "phase") == "Bound"
     return CheckResult.PASS if bound else CheckResult.FAIL, _describe_claim(storage.name, claim)
 
@@ -316,7 +318,7 @@ def _list_pinned_hosts(volume: Document) -> tuple[str, ...]:
 
 
 def _check_disk_space(inventory: Inventory) -> Check:
-    data_bytes = find_data_size(inventory.reports.values())
+    data_bytes = find_data_size(inventory.reports.values(), inventory.storage.values())
 
     def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
@@ -352,6 +354,8 @@ def _evaluate_disks(storage: MemberStorage, data_bytes: int | None) -> tuple[Che
         return CheckResult.FAIL, summary
     if storage.error:
         return CheckResult.UNKNOWN, storage.error
+    if (shortage := find_possible_shortage(storage, data_bytes)) is not None:
+        return CheckResult.WARN, f"{summary}; the next start or election may need up to {format_size(shortage.needed)}"
     return CheckResult.WARN if worst >= WARN_USAGE_PERCENT else CheckResult.PASS, summary
 
 

@@ -171,6 +171,8 @@ def _build_step_headline(run: Run, moves: Sequence[Move]) -> Headline:
         return _build_hold_headline(run, node)
     if run.awaiting_node:
         return _build_waiting_headline(end_sentence(run.awaiting_node))
+    if node.step is NodeStep.DRAINED and node.note:
+        return _build_waiting_headline(end_sentence(run.message))
     moving = [move for move in moves if move.node == node.name and move.status is not MoveStatus.REJOINED]
     if moving and node.step is not NodeStep.UNCORDON:
         return _build_waiting_headline(_describe_move(moving[0]))

@@ -227,9 +227,9 @@ async def test_owner_is_looked_up_through_discovery(server: FakeApiServer, make_
     server.on("GET", "/apis/example.org/v1", respond_with({"resources": resources}))
     server.on("GET", "/apis/example.org/v1/namespaces/zoo/widgets/w", respond_with({"metadata": {"name": "w"}}))
     cluster = make_connection().cluster
-    existing = await cluster.owner_exists("zoo", "Widget", "example.org/v1", "w")
-    missing = await cluster.owner_exists("zoo", "Widget", "example.org/v1", "x")
-    unknown = await cluster.owner_exists("zoo", "Gadget", "example.org/v1", "g")
+    existing = await cluster.object_exists("zoo", "Widget", "example.org/v1", "w")
+    missing = await cluster.object_exists("zoo", "Widget", "example.org/v1", "x")
+    unknown = await cluster.object_exists("zoo", "Gadget", "example.org/v1", "g")
     assert isinstance(existing, Success)
     assert existing.value
     assert isinstance(missing, Success)

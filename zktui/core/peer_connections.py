@@ -1,0 +1,84 @@
+"""Tries, from inside a member's container, the name lookups and the connections that an election needs.
+
+A connection is closed at once and carries no data. One that stayed open would stall the server's listener.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+
+from zktui.core.interfaces import PodExecutor, Rejection, Success, failure_reason
+from zktui.core.kube.objects import PodKey
+from zktui.core.member_storage import NO_EXEC_REASON
+from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus, PeerPath
+
+CONNECT_TIMEOUT = 3
+EXEC_TIMEOUT = CONNECT_TIMEOUT + 3.0
+LOCAL_PROXY_REASON = "a proxy accepts the connections"
+
+# Unlike `nc -z`, bash tells a refusal from a drop. Opening a UDP socket resolves the name, and sends nothing to it.
+_TRY_FUNCTION = (
+    f"""t() {{ e=$(timeout {CONNECT_TIMEOUT} bash -c 'LC_ALL=C; exec 3<>"/dev/$0/$1/$2"' "$2" "$3" "$4" 2>&1); """
+    r"""echo "#$1 $? $e" | tr '\n' ' '; }"""
+)
+_OUTPUT_PATTERN = re.compile(r"#(\d+) (\d+) ([^#]*)")
+_HOST_PATTERN = re.compile(r"[\w.:-]{1,253}", re.ASCII)
+_LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
+_TIMEOUT_EXIT_CODES = (124, 143)
+"""Those of GNU's and of BusyBox's `timeout`."""
+_NOT_FOUND_EXIT_CODE = 127
+
+
+async def try_paths(
+    executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath]
+) -> dict[PeerPath, PathResult]:
+    """Try all paths at the same time with one exec, and those that fail once more. Never raises."""
+    results = {path: PathResult(PathStatus.UNVERIFIED, reason) for path in paths if (reason := _skip_reason(path))}
+    results |= await _try_once(executor, pod, container, [path for path in paths if path not in results])
+    failed = [path for path, result in results.items() if result.status is PathStatus.FAILED]
+    return results | await _try_once(executor, pod, container, failed)
+
+
+def _skip_reason(path: PeerPath) -> str:
+    if path.host in _LOCAL_HOSTS:
+        return LOCAL_PROXY_REASON
+    return "" if _HOST_PATTERN.fullmatch(path.host) else "a server line has an invalid host"
+
+
+async def _try_once(
+    executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath]
+) -> dict[PeerPath, PathResult]:
+    if not paths:
+        return {}
+    calls = (
+        shlex.join(("t", str(n), "udp" if path.kind is PathKind.NAME else "tcp", path.host, str(path.port)))
+        for n, path in enumerate(paths)
+    )
+    script = f"{_TRY_FUNCTION}; {' & '.join(calls)} & wait"
+    reply = await executor.run(pod, container, ("sh", "-c", script), timeout=EXEC_TIMEOUT)
+    if not isinstance(reply, Success):
+        reason = NO_EXEC_REASON if isinstance(reply, Rejection) and reply.is_forbidden else failure_reason(reply)
+        reason = "the container has no sh" if "executable file not found" in reason else reason
+        return dict.fromkeys(paths, PathResult(PathStatus.UNVERIFIED, reason))
+    outputs = {n: (code, error) for n, code, error in _OUTPUT_PATTERN.findall(reply.value.stdout)}
+    return {path: _classify(path.kind, *outputs.get(str(n), ("", ""))) for n, path in enumerate(paths)}
+
+
+def _classify(kind: PathKind, exit_code: str, error: str) -> PathResult:
+    """Interpret one attempt. A follower does not listen on its quorum port, so only a refusal there is its own."""
+    connect_error = match[1].strip().lower() if (match := re.search(r"connect: ([A-Za-z ]+?) +\w+: ", error)) else ""
+    if exit_code == "0":
+        is_proxy = kind is PathKind.QUORUM
+        return PathResult(PathStatus.UNVERIFIED, LOCAL_PROXY_REASON) if is_proxy else PathResult(PathStatus.OPEN)
+    if exit_code in map(str, _TIMEOUT_EXIT_CODES):
+        return PathResult(PathStatus.FAILED, "timed out")
+    if connect_error:
+        is_open = kind is PathKind.NAME or (kind is PathKind.QUORUM and connect_error == "connection refused")
+        return PathResult(PathStatus.OPEN) if is_open else PathResult(PathStatus.FAILED, connect_error)
+    if "Invalid argument" in error:  # bash's error after any failure of getaddrinfo
+        return PathResult(PathStatus.FAILED, "lookup failed")
+    is_missing = exit_code == str(_NOT_FOUND_EXIT_CODE)
+    reason = "the container lacks bash or timeout" if is_missing else "the container's shell cannot open connections"
+    return PathResult(PathStatus.UNVERIFIED, reason)

@@ -1,0 +1,92 @@
+"""The network paths between voters that an election needs, and which of them link two voters."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode, VoterView
+
+
+class PathKind(enum.StrEnum):
+    NAME = "name"
+    """Only the lookup of the host."""
+    ELECTION = "election"
+    QUORUM = "quorum"
+
+
+class Peer(NamedTuple):
+    """One start of a voter's server. What was found for it says nothing about the next."""
+
+    pod: PodKey
+    myid: int
+    restarts: int
+
+    @classmethod
+    def from_member(cls, member: Member) -> Peer:
+        return cls(member.pod.key, member.myid or 0, member.pod.restarts)
+
+
+class PeerPath(NamedTuple):
+    """One attempt of `source` to reach `target`, at an address from the server list of `source`."""
+
+    source: Peer
+    target: Peer
+    kind: PathKind
+    host: str
+    port: int
+
+    @property
+    def is_needed(self) -> bool:
+        """Whether the two voters need it for a link. ZooKeeper keeps only the higher id's election connection."""
+        return self.kind is not PathKind.ELECTION or self.source.myid > self.target.myid
+
+
+class PathStatus(enum.Enum):
+    OPEN = enum.auto()
+    FAILED = enum.auto()
+    UNVERIFIED = enum.auto()
+    """The attempt proves nothing, and the path counts as open."""
+
+
+class PathResult(Struct, frozen=True):
+    status: PathStatus
+    reason: str = ""
+    at: float = 0.0
+    """When the attempt ended, in monotonic seconds."""
+    was_open: bool = False
+    """Whether an earlier attempt succeeded."""
+
+
+PathResults = Mapping[PeerPath, PathResult]
+
+
+def list_up_voters(members: Sequence[Member], config: EnsembleConfig | None) -> list[Member]:
+    serving = (m for m in members if m.role in (ServerMode.LEADER, ServerMode.FOLLOWER) and not m.pod.is_terminating)
+    return [member for member in serving if config is not None and member.myid in config.voter_ids]
+
+
+def iter_paths(voters: Sequence[Member], config: EnsembleConfig) -> Iterator[PeerPath]:
+    """Yield the paths among these voters. The leader's quorum port is left out, because it would log an error."""
+    views = config.voter_views
+    for source in voters:
+        view = VoterView(config.servers) if views is None else views.get(source.pod.uid, VoterView())
+        addresses = {server.myid: server.addresses for server in view.servers if server.myid != source.myid}
+        for target in voters:
+            ends = Peer.from_member(source), Peer.from_member(target)
+            for host, quorum_port, election_port in addresses.get(ends[1].myid, ()):
+                yield PeerPath(*ends, PathKind.NAME, host, election_port)
+                yield PeerPath(*ends, PathKind.ELECTION, host, election_port)
+                if target.role is ServerMode.FOLLOWER:
+                    yield PeerPath(*ends, PathKind.QUORUM, host, quorum_port)
+
+
+def list_failures(paths: Sequence[PeerPath], results: PathResults) -> list[PeerPath]:
+    """Return the failed paths, names first. Of a voter's several addresses, one is enough."""
+    failed = [path for path in paths if path in results and results[path].status is PathStatus.FAILED]
+    passed = {path[:3] for path in paths if path not in failed}
+    return sorted((path for path in failed if path[:3] not in passed), key=lambda p: p.kind is not PathKind.NAME)

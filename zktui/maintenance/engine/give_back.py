@@ -1,0 +1,127 @@
+"""Gives a node back when the run's own cordon keeps an ensemble from recovering.
+
+This is the only uncordon that nobody asked for. It is safe only while nobody can be working on the node.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.peer_paths import list_failures
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.maintenance.engine import lease_renewal
+from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.pause import resume_run
+from zktui.maintenance.gates.workload_check import Cordons, list_held_pods
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.snapshot.cluster_snapshot import Observation, Pods
+from zktui.maintenance.snapshot.paths import list_known_names
+from zktui.maintenance.snapshot.scope import UNSCHEDULED, SnapshotScope
+from zktui.maintenance.state.effects import CordonNode
+from zktui.maintenance.state.node_annotations import build_uncordon_annotations
+from zktui.maintenance.state.run_state import StepContext, find_node
+
+GIVE_BACK_AFTER = 30.0
+"""The seconds for which a reason must last."""
+NAMES_INTERVAL = 10.0
+"""The seconds between lookups of the members' names once other pods were evicted, which may have served DNS."""
+GIVEN_BACK_CODE = "node-given-back"
+
+
+def _is_allowed(ctx: StepContext) -> bool:
+    node = ctx.run.node
+    if node is None or node.step not in (NodeStep.DRAIN, NodeStep.DRAINED) or not node.cordoned_by_us:
+        return False
+    was_ready = node.work is not None or any(step is NodeStep.HOLD for step, _ in node.durations)
+    has_outage = any(pod.outage_accepted and not pod.step.awaits_eviction for pod in node.pods)
+    return not (was_ready or has_outage or node.name == ctx.state.start.continued_node)
+
+
+def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
+    """Add what shows whether an evicted pod is missed. Once the node is to be given back, leave out what is slow."""
+    if ctx.state.drain.give_back_reason:
+        return replace(scope, configs=False, storage_max_age=None)
+    deleted = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
+    if not deleted or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
+        return scope
+    scope = replace(scope, names_since=max(*deleted, ctx.now - NAMES_INTERVAL))
+    if not _is_allowed(ctx) or not _describe_symptom(ctx):
+        return scope
+    claims = scope.checks.claims.union(pod.namespace for pod in _list_replacements(ctx) if pod.spec.claims)
+    checks = replace(scope.checks, pods_on=scope.checks.pods_on | {UNSCHEDULED}, claims=claims)
+    return replace(scope, all_nodes=True, checks=checks)
+
+
+def _list_replacements(ctx: StepContext) -> list[Pod]:
+    pods = ctx.snapshot.pods_by_node.get(UNSCHEDULED, Observation[Pods]()).value or ()
+    return [pod for pod in pods if pod.owner is not None and pod.owner.uid in ctx.state.drain.evicted_owners]
+
+
+def _describe_symptom(ctx: StepContext) -> str:
+    """Return what shows that the members have lost a service of the cluster, or "" if nothing does."""
+    results = ctx.snapshot.paths
+    names = [path for ensemble in ctx.state.ensembles for path in list_known_names(ctx.snapshot, ensemble)]
+    if any(results[path].was_open for path in list_failures(names, results)):
+        return "the members' names no longer resolve"
+    refused = next((pod for pod in ctx.node.pods if pod.cause.startswith("FailedCreate")), None)
+    return f"the API server refuses to create {ctx.name_pod(refused.pod)}" if refused is not None else ""
+
+
+def _missing_pod_reason(ctx: StepContext) -> str:
+    if not (symptom := _describe_symptom(ctx)):
+        return ""
+    held = list_held_pods(ctx.snapshot, _list_replacements(ctx), Cordons(frozenset({ctx.node.name}), is_settled=True))
+    return f"{symptom}, and the evicted pod {held[0].namespace}/{held[0].name} fits on no other node" if held else ""
+
+
+def _lost_quorum_reason(ctx: StepContext) -> str:
+    """Members that only time out may be merely slow, so that is no reason."""
+    for pod in (pod for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE):
+        quorum = ctx.state.observed.quorums.get(pod.ensemble) if pod.ensemble is not None else None
+        if quorum is not None and quorum.health == QuorumHealth.NO_QUORUM and not quorum.late:
+            return f"quorum is lost, and {ctx.name_pod(pod.pod)} fits on no other node"
+    return ""
+
+
+def _find_lasting_reason(ctx: StepContext) -> str:
+    for kind, reason in (("quorum", _lost_quorum_reason(ctx)), ("pod", _missing_pod_reason(ctx))):
+        key = f"{ctx.node.name} needed for {kind}"
+        if not reason:
+            ctx.end_wait(key)
+        elif key not in ctx.state.wait_started:
+            ctx.start_wait(key)
+        elif ctx.get_wait_time(key) >= GIVE_BACK_AFTER:
+            return reason
+    return ""
+
+
+def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
+    """Return True while the current node is being given back. That ends a pause, unless the user asked for it."""
+    if ctx.run.status is RunStatus.PAUSED and ctx.state.pause.cause is None:
+        return False
+    if not ctx.state.drain.give_back_reason:
+        if not _is_allowed(ctx) or not (reason := _find_lasting_reason(ctx)):
+            return False
+        ctx.update_drain(give_back_reason=reason)
+        if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again
+            ctx.enter_node_step(NodeStep.DRAIN)
+        ctx.update_node(health=None)
+    if ctx.run.status is RunStatus.PAUSED:
+        resume_run(ctx, f"Resumed: {ctx.node.name} is needed")
+    name, observed = ctx.node.name, find_node(ctx.snapshot, ctx.node.name)
+    ctx.set_message(f"Giving {name} back: {ctx.state.drain.give_back_reason}")
+    can_send = has_leases and ctx.now >= ctx.state.cordon.retry_at
+    if not ctx.node.cordoned_by_us:
+        finish_give_back(ctx)
+    elif observed is not None and can_send and lease_renewal.announce_intent(ctx, "uncordon", name):
+        change = CordonNode(observed, False, build_uncordon_annotations(observed))
+        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name} to give it back")
+    return True
+
+
+def finish_give_back(ctx: StepContext) -> None:
+    ctx.update_node(cordoned_by_us=False)
+    ctx.update_run(blocked=True)
+    reason = f"Gave {ctx.node.name} back before its maintenance: {ctx.state.drain.give_back_reason}"
+    fail_run(ctx, GIVEN_BACK_CODE, reason)

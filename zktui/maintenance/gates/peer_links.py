@@ -1,0 +1,79 @@
+"""The rule that the voters that stay up can elect a leader over new connections."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.peer_paths import PathKind, PeerPath, list_failures, list_up_voters
+from zktui.core.zookeeper.quorum import resolve_voter_view
+from zktui.core.zookeeper.quorum_verifier import is_quorum
+from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates.quorum_rule import list_remaining_members
+from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.paths import list_paths
+from zktui.util.text import format_count
+
+PEER_CONNECTIONS_CODE = "peer-connections"
+MAX_NAMED_PAIRS = 2
+
+
+def find_link_stop(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, moved: Collection[str] = ()
+) -> Finding | None:
+    """Return the stop if, without this pod, a voter is linked to too few others for a quorum.
+
+    A linked majority is not enough, because one badly linked voter can keep it from electing. Voters that are too few
+    even with all their links are left to the quorum rule. The `moved` pods (UIDs) count as linked to all.
+    """
+    config = snapshot.get_config(ensemble)
+    if config is None:
+        return None
+    staying = list_up_voters(list_remaining_members(snapshot, ensemble, pod), config)
+    judged = {voter.pod.uid for voter in staying}.difference(moved)
+    failures = list_failures(list_paths(snapshot, ensemble), snapshot.paths)
+    broken = [path for path in failures if path.is_needed and {path.source.pod.uid, path.target.pod.uid} <= judged]
+    ids = {voter.myid or 0 for voter in staying}
+    decisive: list[PeerPath] = []
+    for voter in staying if broken else ():
+        view = resolve_voter_view(voter, config)
+        own = [path for path in broken if voter.myid in (path.source.myid, path.target.myid)]
+        unlinked = {end.myid for path in own for end in (path.source, path.target)} - {voter.myid}
+        if is_quorum(view, ids) and not is_quorum(view, ids - unlinked):
+            decisive += own
+    if not decisive:
+        return None
+    outlook = f"{ensemble.namespace}/{ensemble.name} may not form a quorum again without {pod.name}"
+    return _build_finding(FindingLevel.STOP, snapshot, outlook, [path for path in broken if path in decisive])
+
+
+def find_link_warning(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding | None:
+    """Return the warning about any failed path. It stops nothing, because a broken node is a reason to drain it."""
+    failures = list_failures(list_paths(snapshot, ensemble), snapshot.paths)
+    outlook = f"Not all voters of {ensemble.namespace}/{ensemble.name} can reach each other"
+    return _build_finding(FindingLevel.WARN, snapshot, outlook, failures) if failures else None
+
+
+def _build_finding(
+    level: FindingLevel, snapshot: ClusterSnapshot, outlook: str, failures: Sequence[PeerPath]
+) -> Finding:
+    """Name the first failure of each pair of voters, because one cause usually fails several of its paths."""
+    pairs: dict[frozenset[int], PeerPath] = {}
+    for path in failures:
+        pairs.setdefault(frozenset((path.source.myid, path.target.myid)), path)
+    named = [_describe_failure(snapshot, path) for path in pairs.values()][:MAX_NAMED_PAIRS]
+    rest = f" (and {format_count(len(pairs) - len(named), 'more pair')})" if len(pairs) > len(named) else ""
+    remedy = "Check the NetworkPolicies and firewalls between the members"
+    if failures[0].kind is PathKind.NAME:
+        remedy = "Check the members' Services and the cluster's DNS"
+    return Finding(level, f"{outlook}: {'; '.join(named)}{rest}", remedy, PEER_CONNECTIONS_CODE)
+
+
+def _describe_failure(snapshot: ClusterSnapshot, path: PeerPath) -> str:
+    source, reason = path.source.pod, snapshot.paths[path].reason
+    if path.kind is PathKind.NAME:
+        return f"{source.name} cannot resolve {path.host}" + (f" ({reason})" if reason == "timed out" else "")
+    target = path.target.pod
+    name = target.name if target.namespace == source.namespace else f"{target.namespace}/{target.name}"
+    return f"{source.name} cannot connect to {name} on {path.kind} port {path.port} ({reason})"

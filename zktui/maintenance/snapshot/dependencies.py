@@ -1,0 +1,96 @@
+"""Finds out whether the ConfigMaps and Secrets of the members' replacement pods exist. Only metadata is read."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from zktui.core.diagnosis.absences import EVENTS, parse_event_time
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Success
+from zktui.core.kube.objects import Pod
+from zktui.core.kube.required_objects import RequiredObject
+from zktui.core.kube.unstructured import get_text
+from zktui.core.zookeeper.types import Ensemble, parse_ordinal
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key, observe
+
+EVENT_MAX_AGE = 600.0
+"""The seconds for which a FailedMount Event counts. A kubelet repeats one at least every five minutes."""
+
+
+class Restart(enum.Enum):
+    """How a member is restarted, which decides the spec that it starts with."""
+
+    EVICTION = enum.auto()
+    UPDATE = enum.auto()
+    """The pod is recreated from the newest template, whatever the partition is now."""
+    CONTAINER = enum.auto()
+    """The pod stays, and keeps its volumes."""
+
+
+def list_dependencies(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, restart: Restart) -> list[Dependency]:
+    """Return the objects that the member needs to start again."""
+    group, required = ensemble.get_owner_group(pod), pod.spec.required_objects
+    if restart is Restart.CONTAINER:
+        servers = (c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == group.container)
+        required = next((server.required_objects for server in servers), ())
+    elif group.is_statefulset:
+        owner = snapshot.get_statefulset(group).value or group.statefulset
+        if restart is Restart.UPDATE or parse_ordinal(pod.name) >= owner.first_ordinal + owner.partition:
+            required = owner.template.required_objects
+    return [(pod.namespace, required_object) for required_object in required]
+
+
+async def refresh_dependencies(
+    cluster: KubeClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
+) -> dict[Dependency, Observation[bool]]:
+    """Return whether each dependency exists, and read those again whose answer is at least `max_age` seconds old."""
+    needed = {
+        dependency: snapshot.dependencies.get(dependency)
+        for ensemble in ensembles
+        for pod in snapshot.get_member_pods(ensemble)
+        for restart in Restart
+        for dependency in list_dependencies(snapshot, ensemble, pod, restart)
+    }
+    kept = {d: known for d, known in needed.items() if known and (known.denied or clock.now() - known.at < max_age)}
+    return kept | await gather_by_key({d: _read(cluster, *d, known) for d, known in needed.items() if d not in kept})
+
+
+async def _read(
+    cluster: KubeClient, namespace: str, required: RequiredObject, earlier: Observation[bool] | None
+) -> Observation[bool]:
+    """Ask only with permission, because a denied read of a Secret raises alarms. A failure keeps the earlier answer."""
+    if earlier is None or earlier.value is None:
+        resource = f"{required.kind.lower()}s"
+        access = await observe(cluster.check_access("get", resource, namespace, name=required.name), str(required))
+        if not access.value:
+            return Observation(access.at, None, access.reason, denied=access.value is False or access.denied)
+    exists = await observe(cluster.object_exists(namespace, required.kind, "v1", required.name), str(required))
+    return (
+        replace(earlier, at=exists.at) if earlier is not None and exists.value is None and not exists.denied else exists
+    )
+
+
+async def find_failed_mounts(
+    objects: DynamicClient | None, snapshot: ClusterSnapshot, ensemble: Ensemble
+) -> frozenset[Dependency]:
+    """Return the dependencies that could not be read, and that a member's kubelet has recently not found."""
+    unread = [dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None]
+    if objects is None:
+        return frozenset()
+    reads = {namespace: None for namespace, _ in unread}
+    replies = await gather_by_key({n: objects.list(EVENTS, n, fields="reason=FailedMount") for n in reads})
+    uids = {pod.uid for pod in snapshot.get_member_pods(ensemble)}
+    messages = [
+        (namespace, get_text(event, "message"))
+        for namespace, reply in replies.items()
+        for event in (reply.value if isinstance(reply, Success) else ())
+        if get_text(event, "involvedObject", "uid") in uids
+        and snapshot.timestamp - parse_event_time(event) <= EVENT_MAX_AGE
+    ]
+    return frozenset(
+        (namespace, required)
+        for namespace, required in unread
+        if any(n == namespace and f'{required.kind.lower()} "{required.name}" not found' in m for n, m in messages)
+    )

@@ -1,0 +1,74 @@
+"""The warnings about files and probes that do no harm until a member restarts or leaves."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Sequence
+
+from zktui.core.interfaces import PodExecutor, Success
+from zktui.core.kube.objects import Container, Pod
+from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.snapshot.certificates import compute_load_deadline
+from zktui.maintenance.snapshot.keystore import EXEC_TIMEOUT, GREP_ARGUMENTS_SCRIPT
+from zktui.util.text import group_names
+
+JAAS_CODE, LIVENESS_CODE = "jaas-changed", "liveness-counts-followers"
+FOLLOWER_COUNT_PATTERN = "synced_followers|zk_followers|zk_learners"
+MAX_SCRIPTS = 3
+
+_JAAS_PATTERN = r"-Djava\.security\.auth\.login\.config==?(/[^ ]+)"
+
+
+async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod]) -> list[Finding]:
+    """Return the warnings about these running pods. This takes two rounds of commands, and never raises."""
+    servers = [_ServerFiles(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods]
+    newer, counting = await asyncio.gather(
+        asyncio.gather(*(server.find_newer_jaas_file() for server in servers)),
+        asyncio.gather(*(server.has_counting_probe() for server in servers)),
+    )
+    name, findings = f"{ensemble.namespace}/{ensemble.name}", list[Finding]()
+    if changed := {pod.name: path for pod, path in zip(pods, newer, strict=True) if path}:
+        text = (
+            f"{name}: the JAAS file is newer than the running server: {group_names(changed)}. "
+            "A restarted member loads it, and cannot rejoin if the quorum's credentials have changed"
+        )
+        findings.append(Finding(FindingLevel.WARN, text, "Check that the old credentials are still in it", JAAS_CODE))
+    if any(counting):
+        text = f"{name}: the liveness probe counts followers, so the kubelet can kill the leader while one is away"
+        findings.append(Finding(FindingLevel.WARN, text, "Make the probe accept any reply to srvr", LIVENESS_CODE))
+    return findings
+
+
+class _ServerFiles:
+    """Reads one container. Only a path, a time or a matching word leaves it."""
+
+    def __init__(self, executor: PodExecutor | None, pod: Pod, container: str) -> None:
+        self._executor = executor
+        self._pod = pod
+        containers = (*pod.spec.containers, *pod.spec.sidecars)
+        self._spec = next((c for c in containers if c.name == container), Container(container))
+
+    async def find_newer_jaas_file(self) -> str:
+        arguments = await self._run("sh", "-c", GREP_ARGUMENTS_SCRIPT, "zktui", _JAAS_PATTERN)
+        # JAVA_TOOL_OPTIONS sets properties without showing on the command line. The last value wins.
+        words = " ".join((dict(self._spec.env).get("JAVA_TOOL_OPTIONS", ""), arguments)).split()
+        paths = re.findall(_JAAS_PATTERN, " ".join(words))
+        modified = (await self._run("stat", "-L", "-c", "%Y", paths[-1])).strip() if paths else ""
+        loaded_by = compute_load_deadline(self._pod, self._spec)
+        return paths[-1] if modified.isdecimal() and loaded_by is not None and int(modified) > loaded_by else ""
+
+    async def has_counting_probe(self) -> bool:
+        command = " ".join(self._spec.liveness_command)
+        scripts = [word for word in command.split() if re.fullmatch(r"/(?!bin/|dev/)[\w./-]+", word)][:MAX_SCRIPTS]
+        uncommented = f"^[^#]*({FOLLOWER_COUNT_PATTERN})"
+        search = ("sh", "-c", 'grep -a -o -E -e "$1" "$2" | grep -a -o -E -e "$3"', "zktui", uncommented)
+        matches = await asyncio.gather(*(self._run(*search, script, FOLLOWER_COUNT_PATTERN) for script in scripts))
+        return any(matches) or re.search(FOLLOWER_COUNT_PATTERN, command) is not None
+
+    async def _run(self, *command: str) -> str:
+        if self._executor is None:
+            return ""
+        reply = await self._executor.run(self._pod.key, self._spec.name, command, timeout=EXEC_TIMEOUT)
+        return reply.value.stdout if isinstance(reply, Success) else ""
