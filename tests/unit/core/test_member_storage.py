@@ -12,7 +12,7 @@ from zktui.core.discovery.data_volumes import VolumeKind, find_storage
 from zktui.core.exec_batch import BatchingExecutor
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.core.member_storage import find_shortage, read_storage
+from zktui.core.member_storage import find_possible_shortage, find_shortage, read_storage
 from zktui.core.zookeeper.types import DataDirs
 
 MIB = 1 << 20
@@ -117,10 +117,23 @@ async def test_forbidden_exec_is_told_apart(root):
     assert storage.denied and storage.disks == ()
 
 
-@pytest.mark.parametrize(("data_mib", "needed_mib"), [(1, 74), (50, 114), (None, 104)])
+@pytest.mark.parametrize(("data_mib", "needed_mib"), [(1, 74), (50, 114), (None, 74)])
 def test_next_snapshot_is_the_larger_of_the_newest_and_the_tree(data_mib, needed_mib):
     def judge(free_mib):
         return find_shortage(replace(make_storage(free_mib), later_log_bytes=30 * MIB), data_mib and data_mib * MIB)
+
+    assert (judge(needed_mib - 1).needed, judge(needed_mib)) == (needed_mib * MIB, None)
+
+
+def test_tree_does_not_count_against_compressed_snapshots():
+    assert find_shortage(replace(make_storage(74), is_compressed=True), 500 * MIB) is None
+
+
+@pytest.mark.parametrize(("data_mib", "needed_mib"), [(None, 104), (20, 84), (500, 104)])
+def test_later_logs_are_possible_growth_up_to_the_size_of_the_tree(data_mib, needed_mib):
+    def judge(free_mib):
+        storage = replace(make_storage(free_mib), later_log_bytes=30 * MIB)
+        return find_possible_shortage(storage, data_mib and data_mib * MIB)
 
     assert (judge(needed_mib - 1).needed, judge(needed_mib)) == (needed_mib * MIB, None)
 

@@ -54,6 +54,7 @@ def _describe_in_flight(ctx: StepContext) -> str:
 
 
 def _pause(ctx: StepContext) -> None:
+    ctx.update_pause(cause=None)  # A pause that is already in effect becomes the user's, and no longer ends by itself.
     if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing or ctx.run.aborting:
         return
     ctx.record(JournalKind.PAUSE, f"Paused by {ctx.user}")

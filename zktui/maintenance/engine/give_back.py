@@ -29,7 +29,7 @@ NAMES_INTERVAL = 10.0
 GIVEN_BACK_CODE = "node-given-back"
 
 
-def _is_allowed(ctx: StepContext) -> bool:
+def is_allowed(ctx: StepContext) -> bool:
     node = ctx.run.node
     if node is None or node.step not in (NodeStep.DRAIN, NodeStep.DRAINED) or not node.cordoned_by_us:
         return False
@@ -46,7 +46,7 @@ def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
     if not deleted or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
         return scope
     scope = replace(scope, names_since=max(*deleted, ctx.now - NAMES_INTERVAL))
-    if not _is_allowed(ctx) or not _describe_symptom(ctx):
+    if not is_allowed(ctx) or not _describe_symptom(ctx):
         return scope
     claims = scope.checks.claims.union(pod.namespace for pod in _list_replacements(ctx) if pod.spec.claims)
     checks = replace(scope.checks, pods_on=scope.checks.pods_on | {UNSCHEDULED}, claims=claims)
@@ -101,7 +101,7 @@ def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
     if ctx.run.status is RunStatus.PAUSED and ctx.state.pause.cause is None:
         return False
     if not ctx.state.drain.give_back_reason:
-        if not _is_allowed(ctx) or not (reason := _find_lasting_reason(ctx)):
+        if not is_allowed(ctx) or not (reason := _find_lasting_reason(ctx)):
             return False
         ctx.update_drain(give_back_reason=reason)
         if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from zktui.core import command_hints
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
@@ -403,32 +404,37 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
 
     Members that need the uncordon are not awaited.
     """
-    name = ctx.node.name
-    pending = [p for p in ctx.node.pods if p.member and p.step in (PodStep.DELETED, PodStep.SCHEDULED)]
-    if pending:
+    name, options = ctx.node.name, ctx.run.plan.options
+    observed, is_awaited = find_node(ctx.snapshot, name), options.hold != NO_HOLD or options.has_work
+    if is_awaited and observed is not None and observed.uid == ctx.node.uid and not observed.unschedulable:
+        on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else before it was ready for maintenance")
+        return
+    if pending := [p for p in ctx.node.pods if p.member and p.step in (PodStep.DELETED, PodStep.SCHEDULED)]:
         _wait_for_rejoin(ctx, pending)
         return
-    options, reason = ctx.run.plan.options, "" if is_node_gone(ctx) else missing_quorum_reason(ctx, ctx.run.nodes)
-    if not reason:
-        hold.enter_hold(ctx)
-    elif options.hold == NO_HOLD and not options.has_work:  # nobody waits to work on it, and the uncordon may help
-        ctx.enter_node_step(NodeStep.UNCORDON)
-    else:
+    reason = "" if is_node_gone(ctx) else missing_quorum_reason(ctx, ctx.run.nodes)
+    if reason and is_awaited:
         _wait_for_quorum(ctx, reason)
-        return
-    ctx.end_wait(f"{name} quorum")
-    if ctx.run.node is not None and ctx.node.step is NodeStep.HOLD:
-        _step_hold(ctx, has_leases=has_leases)
-    elif ctx.run.node is not None and ctx.node.step is NodeStep.UNCORDON and has_leases:
-        _step_uncordon(ctx)
+    elif reason:  # Nobody waits to work on the node, and its uncordon may restore quorum.
+        ctx.enter_node_step(NodeStep.UNCORDON)
+        advance_node(ctx, has_leases=has_leases)
+    else:
+        hold.enter_hold(ctx)
+        if ctx.run.node is not None and ctx.node.step is NodeStep.HOLD:
+            _step_hold(ctx, has_leases=has_leases)
 
 
 def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
-    key, text = f"{ctx.node.name} quorum", f"{ctx.node.name} is not ready for maintenance: {reason}"
+    """The node's note marks this wait, and the next step clears it."""
+    name = ctx.node.name
+    key, text = f"{name} quorum", f"{name} is not ready for maintenance: {reason}"
+    if node_heartbeat.is_needed_for_quorum(ctx) and not give_back.is_allowed(ctx):
+        uncordon = command_hints.format_kubectl("uncordon", name)
+        text += f". A member waits for this node. If nobody is working on it: {uncordon}"
+    if not ctx.node.note:
+        ctx.start_wait(key)
     ctx.update_node(note=reason)
     ctx.set_message(text)
-    if key not in ctx.state.wait_started:
-        ctx.start_wait(key)
     _fail_at_limit(ctx, key, text)
 
 

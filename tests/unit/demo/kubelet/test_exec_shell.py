@@ -47,7 +47,7 @@ async def test_script_matches_real_programs(container, tmp_path: Path, script: s
 
 
 @pytest.mark.parametrize(
-    "script", ["grep a $(id)", "grep a file > b", "cat a |", "{ id", "id; }", "a & b", "a=$(id", "id)", "{ " * 999]
+    "script", ["grep a $(id)", "grep a file > b", "cat a |", "{ id", "id; }", "& b", "a=$(id", "id)", "{ " * 999]
 )
 def test_unsupported_scripts_are_not_emulated(script: str) -> None:
     with pytest.raises(exec_shell.UnsupportedScriptError):

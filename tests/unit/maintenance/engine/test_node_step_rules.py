@@ -313,7 +313,8 @@ def test_drain(case, expected):
     assert summarize(advance(case)) == expected
 
 
-DRAINED = THREE.own_cordon(NodeStep.DRAINED).add(BARE)
+WITH_QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
+DRAINED = THREE.own_cordon(NodeStep.DRAINED).add(BARE).observed_state(quorums=WITH_QUORUM)
 REJOINING = THREE.at(NodeStep.REJOIN).add(BARE)
 UNKNOWN_SERVER = {"unknown_server": ReplacementTracker("owner")}
 

@@ -149,7 +149,7 @@ async def test_service_takes_dead_node_out_of_service_without_quorum(tmp_path: P
 
 
 @pytest.mark.parametrize("hold_stored", [True, False], ids=["hold stored", "drain stored"])
-async def test_resumed_run_uncordons_held_node_without_quorum(tmp_path: Path, *, hold_stored: bool) -> None:
+async def test_resumed_run_without_quorum_uncordons_only_a_held_node(tmp_path: Path, *, hold_stored: bool) -> None:
     harness, _ = await start_held_run(tmp_path)
     if hold_stored:
         await harness.clock.advance_until(
@@ -161,8 +161,14 @@ async def test_resumed_run_uncordons_held_node_without_quorum(tmp_path: Path, *,
     assert (unfinished[0].nodes[0].step is NodeStep.HOLD) is hold_stored
     engine = await harness.run_until_complete(harness.service.resume(unfinished[0]))
     assert engine.run.status is RunStatus.RUNNING
-    # Each of its first two snapshots waits for the unresponsive member, and then for the configuration.
-    await wait_for_uncordon(harness, timeout=2 * (POLL_TIMEOUT + 5.0) + HOLD_SECONDS + UNCORDON_TIMEOUT)
+    if hold_stored:
+        # Each of its first two snapshots waits for the unresponsive member, and then for the configuration.
+        await wait_for_uncordon(harness, timeout=2 * (POLL_TIMEOUT + 5.0) + HOLD_SECONDS + UNCORDON_TIMEOUT)
+        return
+    # The record does not show whether the node was announced, so it is neither announced now nor given back.
+    await harness.run_until_complete(harness.clock.sleep(120))
+    assert harness.world.nodes["node-2"].unschedulable and engine.run.node.step is NodeStep.DRAINED
+    assert "If nobody is working on it: kubectl" in engine.run.message
 
 
 async def test_node_is_not_uncordoned_after_lease_is_lost(tmp_path: Path) -> None:

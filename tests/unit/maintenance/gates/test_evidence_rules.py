@@ -26,11 +26,12 @@ from tests.unit.maintenance.cases import (
 from zktui.core.kube.objects import Container, OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import DataDirs, ServerMode, Zxid
 from zktui.maintenance.gates import data_loss, foreign_disruptions, rejoin, restart_checks, rollout_in_progress
-from zktui.maintenance.gates.disk_space import check_disk_space
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
+from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.maintenance.state.run_state import StablePeriod
 
 EARLIER = StablePeriod(NOW - 9, NOW - 1, ready=True)
@@ -198,7 +199,7 @@ def test_acknowledged_stop_becomes_a_warning_that_still_needs_its_code(is_acknow
     codes = ("data-loss:default/zk-0", "disk-space") if is_acknowledged else ()
     findings = (
         data_loss.check_data_loss(case.snapshot, case.ensemble, case.pods[0], codes),
-        check_disk_space(case.snapshot, case.ensemble, codes),
+        *restart_checks.check_restart_facts(case.snapshot, case.ensemble, RestartFacts(), (), Restart.EVICTION, codes),
     )
     for finding in findings:
         assert finding.level is (FindingLevel.WARN if is_acknowledged else FindingLevel.STOP)

@@ -94,6 +94,10 @@ class VirtualClock:
             await _wait_until_idle()
             if condition():
                 return
+            for _ in range(MAX_LOOP_ITERATIONS if not self._sleepers else 0):  # several batches of commands in a row
+                await _wait_until_idle()
+            if condition():
+                return
             assert self._sleepers, "deadlock: all tasks are waiting and none is sleeping"
             at, _, future = heapq.heappop(self._sleepers)
             if future.done():

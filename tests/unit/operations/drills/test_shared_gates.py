@@ -129,6 +129,6 @@ async def test_image_volume_seen_in_one_member_stops_the_deletion_of_all(tmp_pat
     claim = {"claim_volumes": (("data", "data-zk"),), "durable_volumes": ("data",), "claims": ("data-zk",)}
     harness.world.pod_spec = replace(harness.world.pod_spec, mounts=(("data", "/var/lib/zookeeper"),), **claim)
     harness.members.storage["zk-1"] = make_storage(900, mount=path, path=path)
-    with pytest.raises(RunStartError, match=r"zk-0, zk-1, zk-2 is not on a PVC .* VOLUME"):
+    with pytest.raises(RunStartError, match=r"zk-0, zk-1, zk-2 would be lost: .* VOLUME"):
         await run_storage_drill(harness)
     assert harness.objects.changes == []

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 
 import pytest
+from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import (
@@ -174,7 +175,20 @@ def test_parse_config_znode() -> None:
     ],
 )
 def test_parse_server_accepts_all_line_formats(line: str, server: Server) -> None:
-    assert parse_server(1, line) == server
+    assert replace(parse_server(1, line), addresses=()) == server
+
+
+@pytest.mark.parametrize(
+    ("line", "addresses"),
+    [
+        ("zk-0:2888:3888:participant;2181", [("zk-0", 2888, 3888)]),
+        ("[fd00::1]:1:2|net2:3:4", [("fd00::1", 1, 2), ("net2", 3, 4)]),
+        ("0.0.0.0:2888:3888", []),
+        ("zk-0:2888", []),
+    ],
+)
+def test_server_has_the_addresses_that_its_peers_can_use(line, addresses):
+    assert list(parse_server(1, line).addresses) == addresses
 
 
 @pytest.mark.parametrize("line", ["", "zk-0", "fd00::1:2888:3888", "zk-0:2888:3888:king", "zk-0:x:y", "a:1:2|b"])
