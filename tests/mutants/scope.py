@@ -9,6 +9,7 @@ SCOPE: dict[str, str] = {
     "core/kube/availability.py": WHOLE_MODULE,
     "core/kube/pdb.py": WHOLE_MODULE,
     "core/zookeeper/data_watermark.py": WHOLE_MODULE,
+    "core/zookeeper/peer_paths.py": WHOLE_MODULE,
     "core/zookeeper/quorum.py": WHOLE_MODULE,
     "core/zookeeper/quorum_verifier.py": WHOLE_MODULE,
     "core/zookeeper/types.py": r"MemberReport\.",
@@ -18,6 +19,7 @@ SCOPE: dict[str, str] = {
     "maintenance/gates/evaluate.py": WHOLE_MODULE,
     "maintenance/gates/foreign_disruptions.py": WHOLE_MODULE,
     "maintenance/gates/no_rollout.py": WHOLE_MODULE,
+    "maintenance/gates/peer_links.py": WHOLE_MODULE,
     "maintenance/gates/quorum_rule.py": WHOLE_MODULE,
     "maintenance/gates/rejoin.py": WHOLE_MODULE,
     "maintenance/gates/remediations.py": WHOLE_MODULE,
@@ -37,6 +39,7 @@ SCOPE: dict[str, str] = {
     "maintenance/engine/evict.py": WHOLE_MODULE,
     "maintenance/engine/exec_steps.py": WHOLE_MODULE,
     "maintenance/engine/finish.py": r"fail_on_timeout$",
+    "maintenance/engine/give_back.py": WHOLE_MODULE,
     "maintenance/engine/hold.py": WHOLE_MODULE,
     "maintenance/engine/node_heartbeat.py": WHOLE_MODULE,
     "maintenance/engine/node_steps.py": WHOLE_MODULE,
@@ -67,7 +70,7 @@ SCOPE: dict[str, str] = {
 """For each file below zktui/, a pattern that matches the start of the qualified names of the functions to mutate."""
 
 DECIDING_DESCRIPTIONS = (
-    *("describe_not_yet_available", "_describe_problems", "describe_holder"),
+    *("describe_not_yet_available", "_describe_missing", "_describe_shortages", "_describe_symptom", "describe_holder"),
     *("describe_active_update", "describe_paused_update", "describe_rollout_holder"),
 )
 """The functions whose names suggest wording, but whose empty result lets a change go ahead."""

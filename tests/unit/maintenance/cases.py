@@ -25,12 +25,14 @@ from zktui.core.kube.objects import (
     PodSpec,
     VolumeClaim,
 )
-from zktui.core.zookeeper.types import DataDirs, Ensemble, ServerMode
+from zktui.core.zookeeper.peer_paths import PathResult, PathStatus
+from zktui.core.zookeeper.types import DataDirs, Ensemble, PeerAddress, ServerMode
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.options import NO_HOLD, Options
 from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state import effects
 from zktui.maintenance.state.run_state import LeaseState, MachineState, StepContext
@@ -51,6 +53,7 @@ FAILED = {"value": None, "reason": "timed out"}
 DENIED = {"value": None, "reason": "forbidden", "denied": True}
 ABSENT = {"value": None, "reason": "not found", "absent": True}
 UNREAD = None
+OPEN_PATH = PathResult(PathStatus.OPEN, at=NOW)
 
 
 def seen(value):
@@ -332,6 +335,18 @@ def with_claim(case, node_affinity=None):
     claims = {"default": seen((VolumeClaim("default", "data", "claim", "Bound", "pv"),))}
     case = with_data_on(case, claims=("data",), claim_volumes=(("data", "data"),), durable_volumes=("data",))
     return case.also_read(claims=claims, volumes=seen((PersistentVolume("pv", "pv", node_affinity),)))
+
+
+def with_paths(case, *failed, status="FAILED", was_open=False):
+    """Return the case with all election paths tried. Each of `failed` is like "2 1 election", by the pods' ordinals."""
+    servers = (replace(s, addresses=s.addresses or (PeerAddress(s.host, 2888, 3888),)) for s in case.config.servers)
+    case = case.change(config=replace(case.config, servers=tuple(servers)))
+    failure = PathResult(PathStatus[status], "timed out", NOW, was_open)
+    paths = {
+        path: failure if f"{path.source.myid - 1} {path.target.myid - 1} {path.kind}" in failed else OPEN_PATH
+        for path in list_paths(case.snapshot, case.ensemble)
+    }
+    return case.also_read(paths=paths)
 
 
 def list_events(ctx):

@@ -243,6 +243,21 @@ PLAN_RULES = (
         "maintenance/engine/test_disk_space.py::test_shortage_after_the_last_open_gate_still_stops_the_eviction",
     ),
     make_rule(
+        "Each voter that stays up must be linked to a quorum by new connections, for the plan and each eviction.",
+        "maintenance/gates/test_restart_checks.py::test_voters_that_stay_must_be_linked_to_a_quorum",
+        "maintenance/engine/test_election_paths.py::test_names_that_an_evicted_pod_served_hold_the_member",
+        "/scenarios/test_restart_facts.py::test_pruned_object_stops_every_restart_until_it_is_restored",
+    ),
+    make_rule(
+        "A missing ConfigMap or Secret of the replacement pod blocks the plan, and each later eviction.",
+        "maintenance/gates/test_restart_checks.py::test_objects_that_the_restarted_member_needs_must_exist",
+        "maintenance/engine/test_election_paths.py::test_secret_is_not_requested_without_permission",
+    ),
+    make_rule(
+        "Data on a Terminating PVC is lost with the pod.",
+        "/scenarios/test_restart_facts.py::test_only_copy_on_a_terminating_pvc_needs_acknowledgment",
+    ),
+    make_rule(
         "An expired quorum certificate blocks the plan.",
         "maintenance/snapshot/test_certificates.py::test_expired_certificate_is_acknowledged_only_by_its_own_code",
     ),
@@ -415,6 +430,11 @@ NODE_RULES = (
         f"{CORDON}::test_external_cordon_is_not_claimed_after_lost_reply",
         f"{STATE_MACHINE}::test_timeout_fails_run_and_reports_cordoned_nodes",
         "/scenarios/test_drain.py::test_hold_leave_keeps_cordon_and_later_runs_respect_it",
+    ),
+    make_rule(
+        "A node is ready only with quorum. Until then, the run gives it back if the ensemble needs it for 30 s.",
+        "maintenance/engine/test_give_back.py::test_node_is_ready_only_with_quorum",
+        "maintenance/engine/test_give_back.py::test_node_is_given_back_only_while_nobody_can_be_working_on_it",
     ),
     make_rule(
         "The run pauses if someone else uncordons its node during the drain.",

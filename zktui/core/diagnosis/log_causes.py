@@ -40,6 +40,9 @@ _CAUSES = {
     r"java\.lang\.OutOfMemoryError": "out of memory (OutOfMemoryError)",
     r"(?P<error>Certificate(?:Expired|NotYetValid)Exception(?:: Not\w+: [\w :+-]{1,40})?)": "{error}",
     r"(?P<error>Received fatal alert: certificate_expired)": "{error}",
+    r"(?P<error>Failed to authenticate using SASL|Authentication failed against server)": (
+        'quorum authentication failed ("{error}"). Check that its JAAS file has the credentials of the running members'
+    ),
 }
 """The messages as ZooKeeper 3.4 to 3.9 log them, including the misspelled one."""
 _CAUSE_PATTERNS = [(re.compile(pattern), template) for pattern, template in _CAUSES.items()]

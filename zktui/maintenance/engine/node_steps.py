@@ -428,7 +428,7 @@ def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
     """The node's note marks this wait, and the next step clears it."""
     name = ctx.node.name
     key, text = f"{name} quorum", f"{name} is not ready for maintenance: {reason}"
-    if node_heartbeat.is_needed_for_quorum(ctx) and not give_back.is_allowed(ctx):
+    if any(pod.step is PodStep.UNSCHEDULABLE for pod in ctx.node.pods) and not give_back.is_allowed(ctx):
         uncordon = command_hints.format_kubectl("uncordon", name)
         text += f". A member waits for this node. If nobody is working on it: {uncordon}"
     if not ctx.node.note:

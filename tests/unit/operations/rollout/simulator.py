@@ -79,6 +79,8 @@ class RolloutSimulator:
     """Callbacks that run on each tick."""
     storage: dict[str, MemberStorage] = field(default_factory=dict)
     """What an inspection finds, by pod name."""
+    missing: set[str] = field(default_factory=set)
+    """The names of the ConfigMaps and Secrets that do not exist."""
     expired: dict[str, int] = field(default_factory=dict)
     """The sessions that each server has expired, by pod UID."""
     lease: Lease | None = None
@@ -174,6 +176,7 @@ class RolloutSimulator:
             min_ready_seconds=self.min_ready_seconds,
             update_strategy=self.strategy,
             partition=self.partition or 0,
+            template=self.spec,
         )
 
     def make_pods(self) -> tuple[Pod, ...]:
@@ -254,6 +257,12 @@ class _FakeKubeClient:
         return Success((), self.sim.time)
 
     list_budgets = list_claims = list_volumes = _list_nothing
+
+    async def check_access(self, *_: str, name: str) -> Reply[bool]:
+        return Success(True, self.sim.time)
+
+    async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
+        return Success(name not in self.sim.missing, self.sim.time)
 
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         return Success(self.sim.make_statefulset(), self.sim.time)

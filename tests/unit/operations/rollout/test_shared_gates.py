@@ -14,6 +14,7 @@ from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
+from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import MemberStorage
@@ -33,6 +34,7 @@ from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, Updat
 from zktui.operations.summary import ObstacleCode
 
 UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
+SCRIPTS = RequiredObject("ConfigMap", "scripts")
 DATA_LOSS_CODE = "data-loss:default/zk-0"
 SPEC_WITHOUT_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), durable_volumes=())
 
@@ -212,10 +214,9 @@ async def test_expired_certificate_needs_its_own_code(monkeypatch: pytest.Monkey
             ),
         )
 
-    monkeypatch.setattr(restart_facts, "check_certificates", report_expiry)
+    monkeypatch.setattr(restart_facts, "check_containers", report_expiry)
     sim = RolloutSimulator()
-    executor: Any = object()
-    service = RolloutService(replace(sim.make_clients(), executor=executor), read_only=False)
+    service = RolloutService(sim.make_clients(), read_only=False)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
     with pytest.raises(UnacknowledgedFindingError, match="expired"):
         await service.execute_update(plan, plan.confirmation, lambda _: None)
@@ -266,11 +267,31 @@ async def test_disk_that_fills_up_holds_the_next_member() -> None:
 
 async def test_disk_space_does_not_stop_an_undo() -> None:
     sim = RolloutSimulator(storage={"zk-0": make_storage(70)})
-    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
-    (warning,) = await review_replacements(sim.make_clients(), snapshot, 0, rollback=True)
+    (warning,) = (await plan_update(sim, UpdateAction.UNDO)).findings
     assert (warning.level, warning.code, warning.needs_acknowledgment) == (FindingLevel.WARN, "disk-space", False)
     result, _ = await run_rollout(sim, rollback=True)
     assert result.status is RolloutStatus.DONE
+
+
+def make_needy_rollout() -> RolloutSimulator:
+    return RolloutSimulator(spec=PodSpec(required_objects=(SCRIPTS,)), missing={SCRIPTS.name})
+
+
+async def test_missing_object_holds_a_restart_but_not_an_undo() -> None:
+    sim = make_needy_rollout()
+    with pytest.raises(UnacknowledgedFindingError, match="ConfigMap scripts does not exist"):
+        await run_restart(sim)
+    assert (await run_rollout(make_needy_rollout()))[0].cause is AbortCause.TIMEOUT
+    assert (await plan_update(sim, UpdateAction.UNDO)).findings == (), "the restored template does not need it"
+    assert (await run_rollout(sim, rollback=True))[0].status is RolloutStatus.DONE
+
+
+@pytest.mark.parametrize(("applied", "codes"), [((), ["missing-dependency"]), ((SCRIPTS,), [])])
+async def test_object_that_comes_with_the_new_template_is_not_missing(applied, codes) -> None:
+    sim, template = make_needy_rollout(), {"spec": {"volumes": [{"configMap": {"name": SCRIPTS.name}}]}}
+    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
+    findings = await review_replacements(sim.make_clients(), snapshot, 0, template=template, applied=applied)
+    assert [finding.code for finding in findings] == codes
 
 
 async def test_missing_exec_permission_is_a_note() -> None:

@@ -9,6 +9,7 @@ import msgspec
 import pytest
 
 from zktui.clients.kube.codec import decode, structs
+from zktui.clients.kube.codec.pod import decode_pod_spec
 from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import AffinityTerm, AttachLimits, HostPort, OwnerReference, Pod, SpreadConstraint, Taint
@@ -371,3 +372,30 @@ def test_volume_topology_claim_ref_and_attach_limits() -> None:
         to_struct({"metadata": {"name": "n"}, "spec": {"drivers": drivers}}, structs.CsiNode)
     )
     assert limits == AttachLimits("n", {"x": 25})
+
+
+def test_pod_requires_the_objects_of_its_mounted_volumes_and_its_environment():
+    volumes = {
+        "a": {"configMap": {"name": "scripts", "items": [{"key": "secret", "path": "name"}]}},
+        "b": {"secret": {"secretName": "tls"}},
+        "c": {"projected": {"sources": [{"secret": {"name": "jaas"}}, {"configMap": {"name": "x", "optional": True}}]}},
+        "kube-api-access-1": {"projected": {"sources": [{"configMap": {"name": "kube-root-ca.crt"}}]}},
+        "unmounted": {"secret": {"secretName": "unused"}},
+    }
+    env = [{"name": "A", "valueFrom": {key: {"name": "env"}}} for key in ("secretKeyRef", "fieldRef")]
+    spec = {
+        "volumes": [{"name": name, **source} for name, source in volumes.items()],
+        "initContainers": [{"envFrom": [{"configMapRef": {"name": "init"}}], "volumeMounts": [{"name": "a"}]}],
+        "containers": [{"env": env, "volumeMounts": [{"name": name} for name in ("b", "c", "kube-api-access-1")]}],
+        "priority": -10,
+        "preemptionPolicy": "Never",
+    }
+    decoded = decode_pod_spec(msgspec.convert(spec, structs.PodSpec))
+    assert list(map(str, decoded.required_objects)) == [
+        *("ConfigMap scripts", "Secret tls", "Secret jaas", "ConfigMap init", "Secret env")
+    ]
+    assert (decoded.containers[0].required_objects, decoded.priority, decoded.can_preempt) == (
+        (("Secret", "env"),),
+        -10,
+        False,
+    )

@@ -5,6 +5,7 @@ The replies are recorded from ZooKeeper 3.4.14, 3.5.10, 3.6.4 and 3.9.4 (three v
 
 from __future__ import annotations
 
+import json
 import queue
 import socket
 import time
@@ -21,6 +22,7 @@ from tests.unit.clients.zookeeper.servers import (
     load_reply,
     make_pod,
 )
+from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import (
     ConfigParseError,
@@ -444,3 +446,13 @@ def test_parse_cons_returns_session_timeouts() -> None:
 def test_parse_dump_counts_ephemerals_per_session() -> None:
     assert parse_dump(DUMP) == {"0x10000a2f4b30000": 2, "0x20000a2f4b30009": 1}
     assert parse_dump("") == {}
+
+
+def test_admin_server_gives_the_size_of_the_tree_and_only_named_addresses():
+    assert adminserver.parse_monitor(b'{"approximate_data_size": 3.0e4}').data_bytes == 30_000
+    view = {
+        str(n): {"server_addresses": [f"{host}:2888"], "election_addresses": [f"{host}:3888"]}
+        for n, host in enumerate(("zk-0.zk-hs", "10.0.0.7", "[fd00::1]"))
+    }
+    config = adminserver.parse_voting_view(json.dumps({"current_config": view}).encode())
+    assert [server.addresses for server in config.servers] == [(("zk-0.zk-hs", 2888, 3888),), (), ()]

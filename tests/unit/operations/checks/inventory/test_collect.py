@@ -18,7 +18,7 @@ from tests.unit.operations.checks.rules.test_fixes import (
 from zktui.core.interfaces import ApiResource, ExecResult, LogBatch, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberReport
 from zktui.operations.checks.inventory import containers
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
 from zktui.operations.checks.inventory.model import Inventory
@@ -46,6 +46,9 @@ class FakeInventoryClients:
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         assert self.inventory.config.value is not None
         return Success(self.inventory.config.value, 0.0)
+
+    async def read_metrics(self, ensemble: Ensemble, pod: Pod) -> MemberDetail:
+        return MemberDetail(data_bytes=7)
 
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod) -> Reply[bool]:
         return Success(True, 0.0)

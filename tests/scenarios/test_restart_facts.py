@@ -1,0 +1,54 @@
+"""An ensemble that looks healthy, but has lost something that a restarted member needs."""
+
+import json
+
+import pytest
+
+from tests.scenarios.cluster import wait_for
+from tests.scenarios.extra_ensembles import EXIT_NO_GO, SHORT_WAIT_FLAGS, deploy_shape, find_pod_node, run_kubectl
+from tests.scenarios.shapes import make_single_server_shape
+from tests.scenarios.test_shared_gates import QUICK_FLAGS, list_uids, make_shape, run_zktui, wait_for_serving
+from tests.scenarios.test_unrecoverable import wait_for_plan
+
+
+@pytest.mark.parametrize(
+    ("deleted", "code"), [("service/zk-hs", "peer-connections"), ("configmap/settings", "missing-dependency")]
+)
+def test_pruned_object_stops_every_restart_until_it_is_restored(empty_cluster, folder, deleted, code):
+    cluster, shape = empty_cluster, make_shape(code)
+    (server,) = shape.objects[-1]["spec"]["template"]["spec"]["containers"]
+    server["envFrom"] = [{"configMapRef": {"name": "settings"}}, {"secretRef": {"name": "absent", "optional": True}}]
+    shape.objects.insert(0, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}})
+    with deploy_shape(cluster, shape, folder) as apply_shape:
+        wait_for_serving(cluster, shape, 3)
+        node, uids = find_pod_node(cluster, shape, "zk-0"), list_uids(cluster, shape)
+        flags = ("--pod-selector", "statefulset.kubernetes.io/pod-name=zk-0")
+        assert code not in json.dumps(wait_for_plan(cluster, shape, node, *flags)["findings"])
+        run_kubectl(cluster, "-n", shape.name, "delete", deleted)
+        wait_for("the stop", lambda: wait_for_plan(cluster, shape, node, *flags)["unacknowledged"] == [code])
+        for command in (
+            ("maintain", node, *flags, "--yes", *SHORT_WAIT_FLAGS),
+            ("rollout", "restart", *QUICK_FLAGS),
+            ("drill", "process", "zk-0", "--yes"),
+        ):
+            result = run_zktui(cluster, shape, *command)
+            assert result.code == EXIT_NO_GO and f"--acknowledge {code}" in result.out + result.err, result
+        assert "✗" in run_zktui(cluster, shape, "check", "maintenance").out
+        assert list_uids(cluster, shape) == uids
+        apply_shape(shape, 3)
+        wait_for("the plan", lambda: wait_for_plan(cluster, shape, node, *flags)["go"])
+
+
+def test_only_copy_on_a_terminating_pvc_needs_acknowledgment(empty_cluster, folder):
+    cluster, shape = empty_cluster, make_single_server_shape(dataLogDir="/data/txn")
+    with deploy_shape(cluster, shape, folder):
+        node, claim = find_pod_node(cluster, shape, "zookeeper-0"), ("-n", shape.name, "pvc/data-zookeeper-0")
+        assert wait_for_plan(cluster, shape, node, "--accept-outage")["go"]
+        # The demo cluster has no controller that protects a PVC in use.
+        run_kubectl(cluster, "patch", *claim, "--type=merge", "-p", '{"metadata": {"finalizers": ["example.com/a"]}}')
+        run_kubectl(cluster, "delete", *claim, "--wait=false")
+        plan = wait_for_plan(cluster, shape, node, "--accept-outage")
+        checked = run_zktui(cluster, shape, "check", "storage")
+        run_kubectl(cluster, "patch", *claim, "--type=merge", "-p", '{"metadata": {"finalizers": null}}')
+        assert plan["unacknowledged"] == ["data-loss:single/zookeeper-0"]
+        assert checked.code != 0 and "is Terminating" in checked.out, checked

@@ -1,0 +1,73 @@
+"""Tests that a run reads the election paths and the members' dependencies again, and no more often than needed."""
+
+from itertools import pairwise
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.engine.test_disk_space import list_evictions, review, wait_for_shortage
+from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
+from tests.unit.maintenance.sim.fakes import make_harness
+from zktui.core.kube.required_objects import RequiredObject
+from zktui.core.zookeeper.peer_paths import PathKind
+from zktui.maintenance.model.run import RunStatus
+
+
+@pytest.fixture
+def harness(tmp_path):
+    harness = make_harness(tmp_path)
+    harness.world.pod_spec = replace(harness.world.pod_spec, required_objects=(RequiredObject("Secret", "jaas"),))
+    return harness
+
+
+@pytest.mark.parametrize("kind", list(PathKind))
+async def test_lost_paths_stop_the_review_until_they_are_acknowledged(harness, kind):
+    harness.world.lose_paths(kind)
+    assert [stop.code for stop in (await review(harness, *ALL_NODES)).stops] == ["peer-connections"]
+    await start_run(harness, ALL_NODES, replace(FAST_OPTIONS, acknowledged=frozenset({"peer-connections"})))
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+async def test_path_that_is_lost_during_the_run_holds_the_next_eviction_and_is_retried_every_30_seconds(harness):
+    harness.cluster.on_evict = lambda pod: harness.world.lose_paths(PathKind.ELECTION) if "zk" in pod.name else None
+    engine = await start_run(harness, ALL_NODES)
+    harness.members.tried.clear()
+    await wait_for_shortage(harness, engine)
+    await harness.run_until_complete(harness.clock.sleep(100))
+    assert len(list_evictions(harness)) == 1
+    harness.cluster.on_evict = lambda _: None
+    harness.world.lost_paths.clear()
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    connections = sorted((path, at) for at, path in harness.members.tried if path.kind is not PathKind.NAME)
+    gaps = [later - earlier for (path, earlier), (other, later) in pairwise(connections) if path == other]
+    assert gaps and min(gaps) >= 30
+
+
+async def test_names_that_an_evicted_pod_served_hold_the_member(harness):
+    harness.cluster.on_evict = lambda _: harness.world.lose_paths(PathKind.NAME)
+    await wait_for_shortage(harness, await start_run(harness, ("node-1",)))
+    assert any(call.startswith("evict") for call in harness.cluster.calls) and list_evictions(harness) == []
+
+
+async def test_object_that_is_deleted_during_the_run_holds_the_next_eviction(harness):
+    harness.cluster.on_evict = lambda pod: harness.cluster.deleted_objects.update(["jaas"] * ("zk" in pod.name))
+    pod = await wait_for_shortage(harness, await start_run(harness, ALL_NODES))
+    assert "Secret jaas does not exist" in pod.note and len(list_evictions(harness)) == 1
+    harness.cluster.on_evict = lambda _: None
+    harness.cluster.deleted_objects.clear()
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+async def test_secret_is_not_requested_without_permission(harness):
+    harness.cluster.denied = frozenset({"get secrets"})
+    harness.cluster.deleted_objects.add("jaas")
+    await start_run(harness, ALL_NODES)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    assert "Secret jaas" not in harness.cluster.reads
+
+
+async def test_size_from_the_admin_server_gives_the_init_limit_warning(harness):
+    harness.members.data_bytes = 10**9
+    assert "init-limit" in {finding.code for finding in (await review(harness, "node-1")).list_findings()}

@@ -1,0 +1,61 @@
+"""Tests that priorities decide where a member fits, and that a pod which would preempt one is reported."""
+
+from msgspec.structs import replace
+
+from tests.tables import for_each
+from tests.unit.maintenance.cases import MEMBER_SPEC, OPTIONS, THREE, TIMESTAMP, bind_to, make_other_pod
+from zktui.core.kube.objects import PodSpec, Taint, Toleration
+from zktui.maintenance.planner.build_plan import build_plan
+
+CASE = THREE.change(nodes=tuple(replace(node, cpu=1000) for node in THREE.nodes)).members(
+    spec=replace(MEMBER_SPEC, cpu=600)
+)
+
+
+def plan_node(case):
+    return build_plan(case.snapshot, ("node-1",), OPTIONS, TIMESTAMP, (case.ensemble,)).nodes[0]
+
+
+def filled(case=CASE, node="node-4", **spec):
+    return case.add(make_other_pod(f"filler-{node}", node=node, spec=PodSpec(**{"cpu": 900, "priority": -10} | spec)))
+
+
+@for_each(
+    {
+        "lower priority": (filled(), ("node-4",)),
+        "equal priority": (filled(priority=0), ()),
+        "the member never preempts": (filled(CASE.members(spec=replace(MEMBER_SPEC, cpu=600, can_preempt=False))), ()),
+        "too little is freed": (filled(cpu=300).add(make_other_pod("a", node="node-4", spec=PodSpec(cpu=500))), ()),
+        "the node is tainted": (filled().node("node-4", taints=(Taint("a", "NoSchedule"),)), ()),
+        "the victim repels it": (filled(cpu=0, anti_affinity=MEMBER_SPEC.anti_affinity), ("node-4",)),
+        "another member does": (filled(filled(priority=0).pod("zk-1", spec=MEMBER_SPEC), "node-2"), ()),
+        "a free node comes first": (filled(CASE.pod("zk-2", node="node-2"), "node-3"), ("node-4",)),
+    }
+)
+def test_member_fits_in_place_of_pods_of_a_lower_priority(case, expected):
+    assert plan_node(case).members[0].placement.nodes == expected
+
+
+def urgent(case, kind="ReplicaSet", **spec):
+    return case.add(make_other_pod("dns-1", kind, spec=PodSpec(**{"cpu": 500, "priority": 9} | spec)))
+
+
+FULL = filled(priority=9)
+
+
+@for_each(
+    {
+        "only members can make room": (urgent(FULL), "one of zk-1 and zk-2"),
+        "only one of them": (urgent(FULL, node_affinity=bind_to("node-1", "node-3")), "zk-2"),
+        "a node has room": (urgent(CASE), None),
+        "another pod can make room": (urgent(filled()), None),
+        "it never preempts": (urgent(FULL, can_preempt=False), None),
+        "equal priority": (urgent(FULL, priority=0), None),
+        "it fits nowhere": (urgent(FULL, cpu=1001), None),
+        "it returns to its node": (urgent(FULL, tolerations=(Toleration(operator="Exists"),)), None),
+        "it is not evicted": (urgent(FULL, "DaemonSet"), None),
+    }
+)
+def test_pod_that_fits_only_in_the_place_of_a_member_is_a_warning(case, expected):
+    texts = [finding.text for finding in plan_node(case).findings if finding.code == "preempts-member"]
+    assert [f"preempting {expected}," in text for text in texts] == [True] * bool(expected)
