@@ -86,7 +86,7 @@ def iter_paths(voters: Sequence[Member], config: EnsembleConfig) -> Iterator[Pee
 
 
 def list_failures(paths: Sequence[PeerPath], results: PathResults) -> list[PeerPath]:
-    """Return the failed paths, names first. Of a voter's several addresses, one is enough."""
+    """Return the failed paths by kind, names first. Of a voter's several addresses, one is enough."""
     failed = [path for path in paths if path in results and results[path].status is PathStatus.FAILED]
     passed = {path[:3] for path in paths if path not in failed}
-    return sorted((path for path in failed if path[:3] not in passed), key=lambda p: p.kind is not PathKind.NAME)
+    return sorted((path for path in failed if path[:3] not in passed), key=lambda p: list(PathKind).index(p.kind))

@@ -121,6 +121,9 @@ def data_loss_reason(
 
 
 def describe_dirs(dirs: Collection[VolatileDir]) -> str:
+    storages = {directory.storage for directory in dirs}
+    if len(dirs) > len(storages) == 1:
+        return f"{' and '.join(d.path or 'dataDir' for d in dirs)} are {storages.pop().describe()}"
     return " and ".join(directory.describe() for directory in dirs)
 
 

@@ -87,7 +87,7 @@ def test_broken_member_may_go_first_but_not_later():
 
 def test_stop_names_the_pair_the_port_and_the_failure():
     (stop,) = review(with_paths(THREE, "2 1 election", "1 2 quorum", "2 0 election"))
-    assert stop.text.endswith("without zk-0: zk-1 cannot connect to zk-2 on quorum port 2888 (timed out)")
+    assert stop.text.endswith("without zk-0: zk-2 cannot connect to zk-1 on election port 3888 (timed out)")
     (warning,) = review(with_paths(FIVE, *(f"0 {n} name" for n in range(1, 5))))
     assert "zk-0 cannot resolve zk-2.zk-hs" in warning.text and warning.text.endswith("(and 2 more pairs)")
     assert "DNS" in warning.remedy and "NetworkPolicies" in stop.remedy

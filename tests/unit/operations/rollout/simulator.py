@@ -176,7 +176,7 @@ class RolloutSimulator:
             min_ready_seconds=self.min_ready_seconds,
             update_strategy=self.strategy,
             partition=self.partition or 0,
-            template=self.spec,
+            template=replace(make_statefulset().template, required_objects=self.spec.required_objects),
         )
 
     def make_pods(self) -> tuple[Pod, ...]:

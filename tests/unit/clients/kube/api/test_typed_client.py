@@ -232,6 +232,8 @@ async def test_owner_is_looked_up_through_discovery(server: FakeApiServer, make_
     unknown = await cluster.object_exists("zoo", "Gadget", "example.org/v1", "g")
     assert isinstance(existing, Success)
     assert existing.value
+    (request,) = server.get_requests("/apis/example.org/v1/namespaces/zoo/widgets/w")
+    assert request.headers["Accept"] == "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
     assert isinstance(missing, Success)
     assert not missing.value
     assert isinstance(unknown, NoResponse)
