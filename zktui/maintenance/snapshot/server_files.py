@@ -14,7 +14,8 @@ from zktui.maintenance.snapshot.certificates import compute_load_deadline
 from zktui.maintenance.snapshot.keystore import EXEC_TIMEOUT, GREP_ARGUMENTS_SCRIPT
 from zktui.util.text import group_names
 
-JAAS_CODE, LIVENESS_CODE = "jaas-changed", "liveness-counts-followers"
+JAAS_CODE = "jaas-changed"
+LIVENESS_CODE = "liveness-counts-followers"
 FOLLOWER_COUNT_PATTERN = "synced_followers|zk_followers|zk_learners"
 MAX_SCRIPTS = 3
 
