@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import atexit
 import importlib
 import os
@@ -17,6 +18,7 @@ def main() -> int:
     code: int | None = None
     try:
         atexit.register(lambda: code is None or _exit_immediately(code))  # registered first, so it runs last
+        sys.unraisablehook = _repeat_interrupt
         gc_tuning.defer_collection()
         # If Ctrl-C interrupts msgspec's own import of datetime, msgspec ignores the error and later segfaults.
         importlib.import_module("datetime")
@@ -29,6 +31,14 @@ def main() -> int:
         sys.stderr.write("zktui: interrupted.\n")
         code = 130
     return code
+
+
+def _repeat_interrupt(unraisable: sys.UnraisableHookArgs) -> None:
+    """Deliver a Ctrl-C again that arrived in a callback whose errors Python drops, as during every import."""
+    if unraisable.exc_type is KeyboardInterrupt:
+        _thread.start_new_thread(_thread.interrupt_main, ())
+    else:
+        sys.__unraisablehook__(unraisable)
 
 
 def _exit_immediately(code: int) -> None:

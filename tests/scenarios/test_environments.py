@@ -196,3 +196,27 @@ def test_tui_exits_when_terminal_closes(
     os.close(terminal)  # SIGHUP goes only to the terminal's own session
     assert wait_for("the process to exit", lambda: process.poll() is not None, DEADLINE)
     assert_no_crash(cluster, CommandResult(0, "", ""))
+
+
+def test_ctrl_c_in_a_callback_of_the_interpreter_is_not_lost() -> None:
+    script = """
+import sys, time, weakref
+from zktui import __main__
+from zktui.cli import main as cli
+
+def interrupt():
+    raise KeyboardInterrupt
+
+def run():
+    target = type("Target", (), {})()
+    reference = weakref.ref(target, lambda _: interrupt())
+    del target
+    for _ in range(1000):
+        time.sleep(0.01)
+    return 0
+
+cli.main = run
+sys.exit(__main__.main())
+"""
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert (result.returncode, result.stderr) == (130, "zktui: interrupted.\n")

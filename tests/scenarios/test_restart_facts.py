@@ -15,7 +15,7 @@ from tests.scenarios.test_unrecoverable import wait_for_plan
     ("deleted", "code"), [("service/zk-hs", "peer-connections"), ("configmap/settings", "missing-dependency")]
 )
 def test_pruned_object_stops_every_restart_until_it_is_restored(empty_cluster, folder, deleted, code):
-    cluster, shape = empty_cluster, make_shape(code)
+    cluster, shape = empty_cluster, make_shape(f"no-{deleted.partition('/')[0]}")
     (server,) = shape.objects[-1]["spec"]["template"]["spec"]["containers"]
     server["envFrom"] = [{"configMapRef": {"name": "settings"}}, {"secretRef": {"name": "absent", "optional": True}}]
     shape.objects.insert(0, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}})

@@ -57,8 +57,8 @@ def list_due(
             return True
         return path.kind is PathKind.NAME and names_since is not None and result.at < names_since
 
-    is_denied = any(result.reason == NO_EXEC_REASON for result in snapshot.paths.values())
-    return [] if is_denied else [path for path in paths if is_due(path, snapshot.paths.get(path))]
+    denied = {path.source.pod.namespace for path, result in snapshot.paths.items() if result.reason == NO_EXEC_REASON}
+    return [p for p in paths if p.source.pod.namespace not in denied and is_due(p, snapshot.paths.get(p))]
 
 
 def list_due_in_scope(

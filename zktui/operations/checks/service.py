@@ -59,7 +59,11 @@ class CheckService:
             await collect_inventory(ensemble, self._clients, writes=writes, on_progress=partial(on_progress, ensemble))
             for ensemble in ensembles
         ]
-        facts = {i.ensemble.key: RestartFacts(i.storage, findings=i.container_findings) for i in inventories if i.pods}
+        facts = {
+            i.ensemble.key: RestartFacts(i.storage, i.paths, findings=i.container_findings)
+            for i in inventories
+            if i.pods
+        }
         if not chapters or Chapter.MAINTENANCE in chapters:
             # This comes last, because its evidence expires and members that are busy with the other queries reply late.
             for n, inventory in enumerate(inventories):

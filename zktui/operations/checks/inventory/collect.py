@@ -121,10 +121,11 @@ async def collect_inventory(
     on_progress("inspecting the containers")
     inspector = ContainerInspector(ensemble, clients.executor, clients.clock)
     confs = {pod.name: word_replies.result()[pod.name, "conf"].value or "" for pod in running}
-    inspections, findings, data_bytes = await asyncio.gather(
+    inspections, findings, data_bytes, paths = await asyncio.gather(
         gather_by_key({p.name: inspector.inspect(p, documents.get(p.name, {}), confs[p.name], hosts) for p in running}),
         check_containers(inspector.reads, clients.logs, ensemble, pods, reports.result(), clients.clock.timestamp()),
         read_data_size(clients.members, ensemble, pods, reports.result()),
+        inspector.try_paths(members, config.value),
     )
     inspections = {
         name: replace(known, storage=known.storage and replace(known.storage, data_bytes=data_bytes))
@@ -148,6 +149,7 @@ async def collect_inventory(
         config=config,
         inspections=inspections,
         container_findings=findings,
+        paths=paths,
         word_replies=word_replies.result(),
         statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Document]()),
         controllers=controllers.result(),

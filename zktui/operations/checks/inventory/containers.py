@@ -1,7 +1,7 @@
 """Inspect a member's container with four execs.
 
 Three follow each other, because each finds the paths for the next: the processes, the configuration, the data. The
-fourth runs what can hang, which is DNS lookups and probes, so that it does not take the other results with it.
+fourth runs what can hang, which is DNS lookups, probes and election paths, so that it takes no other results with it.
 """
 
 from __future__ import annotations
@@ -17,9 +17,11 @@ from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
 from zktui.core.member_storage import read_storage
+from zktui.core.peer_connections import try_paths
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
+from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
-from zktui.core.zookeeper.types import DataDirs, Ensemble
+from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, Member
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE, PRINT_SITE_SCRIPT, to_zoo_cfg
 from zktui.operations.checks.inventory.log_discovery import (
     build_class_path_commands,
@@ -57,6 +59,17 @@ class ContainerInspector:
             self._read(pod, spec, conf), self._run(self._trials, pod, _build_trial_commands(spec, hosts), TRIAL_TIMEOUT)
         )
         return replace(inspection, commands={**inspection.commands, **trials})
+
+    async def try_paths(self, members: Sequence[Member], config: EnsembleConfig | None) -> PathResults:
+        """Try the election paths together with `inspect`. Those without a result are left to an exec of their own."""
+        voters = list_up_voters(members, config)
+        paths = list(iter_paths(voters, config)) if config is not None else []
+        trials = (
+            try_paths(self._trials, pod.key, container, [path for path in paths if path.source.pod == pod.key])
+            for pod, container in ((v.pod, self._ensemble.get_owner_group(v.pod).container) for v in voters)
+        )
+        results = (item for by_path in await asyncio.gather(*trials) for item in by_path.items())
+        return {path: replace(r, at=self._clock.now()) for path, r in results if r.status is not PathStatus.UNVERIFIED}
 
     async def _read(self, pod: Pod, spec: Document, conf: str) -> ContainerInspection:
         group = self._ensemble.get_owner_group(pod)

@@ -10,6 +10,7 @@ from msgspec import Struct
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_text
+from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, MemberStorage
 from zktui.core.zookeeper.write_check import WriteCheckResult
 from zktui.maintenance.model.plan import Finding
@@ -103,6 +104,7 @@ class Inventory(Struct, frozen=True):
     """The container inspections, by pod name."""
     container_findings: tuple[Finding, ...] = ()
     """The findings about certificates, JAAS files and probes."""
+    paths: PathResults = {}
     word_replies: Mapping[tuple[str, str], Lookup[str]] = {}
     """The replies to `conf`, `envi` and `srvr`, by (pod name, four-letter word)."""
     statefulset: Lookup[Document] = Lookup()
