@@ -20,6 +20,10 @@ from tests.scenarios.waits import clear_leftovers
 NODES = ("node-1", "node-2", "node-3", "node-4")
 EXIT_NO_GO = 3
 SHORT_WAIT_FLAGS = ("--dwell", "2s", "--hold", "0s")
+RESTART_FINDINGS = {
+    *("disk-space", "disk-space-low", "peer-connections", "missing-dependency"),
+    *("jaas-changed", "liveness-counts-followers", "storage-unchecked"),
+}
 
 
 def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
@@ -105,6 +109,7 @@ def run_maintenance(
     cluster: ScenarioCluster, shape: Shape, folder: Path, *args: str
 ) -> tuple[CommandResult, QuorumStats]:
     """Run `zktui maintain` with these nodes or options, and return its result and the quorum monitor's statistics."""
+    assert_no_restart_finding(cluster.zktui("-n", shape.name, "maintain", *args, "--plan", "-o", "json"))
     with monitor_ensemble(
         DrainHarness(cluster), folder / "client.log", *build_monitor_args(cluster, shape, folder)
     ) as monitoring:
@@ -112,6 +117,11 @@ def run_maintenance(
     (folder / "maintain.jsonl").write_text(result.out)
     assert monitoring.stats is not None
     return result, monitoring.stats
+
+
+def assert_no_restart_finding(plan: CommandResult) -> None:
+    """Assert that everything a restart needs was checked, and that nothing is missing."""
+    assert not {finding["code"] for finding in plan.json()["findings"]} & RESTART_FINDINGS, plan
 
 
 def list_evicted_pods(result: CommandResult) -> list[str]:

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple
-
-from zktui.core.kube.unstructured import get_bool, get_items, get_mapping, get_string
+from typing import NamedTuple, cast
 
 _KINDS = {
     **dict.fromkeys(("configMap", "configMapRef", "configMapKeyRef"), "ConfigMap"),
@@ -24,12 +22,19 @@ class RequiredObject(NamedTuple):
         return f"{self.kind} {self.name}"
 
 
-def iter_required_objects(document: object) -> Iterator[RequiredObject]:
-    """Yield the objects that any part of a pod's spec refers to, except the optional ones."""
-    for item in get_items(document):
-        yield from iter_required_objects(item)
-    for key, value in get_mapping(document).items():
-        if key not in _KINDS:
-            yield from iter_required_objects(value)
-        elif (name := get_string(value, "name") or get_string(value, "secretName")) and not get_bool(value, "optional"):
-            yield RequiredObject(_KINDS[key], name)
+def iter_required_objects(*documents: object) -> Iterator[RequiredObject]:
+    """Yield the objects that these parts of a pod's spec refer to, except the optional ones.
+
+    This runs for every pod of a cluster, so it avoids the slower accessors of `unstructured`.
+    """
+    for document in documents:
+        if isinstance(document, list):
+            yield from iter_required_objects(*cast("list[object]", document))
+        for key, value in cast("dict[str, object]", document).items() if isinstance(document, dict) else ():
+            if key in _KINDS and isinstance(value, dict):
+                reference = cast("dict[str, object]", value)
+                name = reference.get("name") or reference.get("secretName")
+                if isinstance(name, str) and not reference.get("optional"):
+                    yield RequiredObject(_KINDS[key], name)
+            elif isinstance(value, dict | list):
+                yield from iter_required_objects(cast("object", value))

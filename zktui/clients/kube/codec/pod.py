@@ -7,6 +7,7 @@ container that is waiting or terminated. Unlike in kubectl, a pod that no node c
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import Any
 
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.codec.scalars import parse_int_quantity, parse_millicores
@@ -63,13 +64,13 @@ def _list_required_objects(spec: structs.PodSpec) -> tuple[RequiredObject, ...]:
         for v in spec.volumes or ()
         if v.name in mounted and (v.config_map or v.secret or v.projected)
     ]
-    from_env = (required for container in containers for required in _list_env_objects(container))
-    return tuple(dict.fromkeys((*iter_required_objects(volumes), *from_env)))
+    sources = (source for container in containers for source in _list_env_sources(container))
+    return tuple(dict.fromkeys(iter_required_objects(*volumes, *sources)))
 
 
-def _list_env_objects(item: structs.Container) -> tuple[RequiredObject, ...]:
-    sources = [*(item.env_from or ()), *(e.value_from for e in item.env or () if e.value_from)]
-    return tuple(iter_required_objects(sources)) if sources else ()
+def _list_env_sources(item: structs.Container) -> list[dict[str, Any]]:
+    sources = (e.value_from for e in item.env or () if e.value_from and "fieldRef" not in e.value_from)
+    return [*(item.env_from or ()), *sources]
 
 
 def decode_container(item: structs.Container) -> Container:
@@ -87,7 +88,7 @@ def decode_container(item: structs.Container) -> Container:
             for probe in (item.startup_probe, item.readiness_probe, item.liveness_probe)
         ),
         liveness_command=tuple(liveness.command or ()) if liveness is not None else (),
-        required_objects=_list_env_objects(item),
+        required_objects=tuple(iter_required_objects(*_list_env_sources(item))),
     )
 
 
