@@ -1,12 +1,21 @@
 """An ensemble that looks healthy, but has lost something that a restarted member needs."""
 
 import json
+import re
 
 import pytest
 
 from tests.scenarios.cluster import wait_for
-from tests.scenarios.extra_ensembles import EXIT_NO_GO, SHORT_WAIT_FLAGS, deploy_shape, find_pod_node, run_kubectl
-from tests.scenarios.shapes import make_single_server_shape
+from tests.scenarios.extra_ensembles import (
+    EXIT_NO_GO,
+    NODES,
+    SHORT_WAIT_FLAGS,
+    assert_no_restart_finding,
+    deploy_shape,
+    find_pod_node,
+    run_kubectl,
+)
+from tests.scenarios.shapes import make_quorum_tls_shape, make_single_server_shape
 from tests.scenarios.test_shared_gates import QUICK_FLAGS, list_uids, make_shape, run_zktui, wait_for_serving
 from tests.scenarios.test_unrecoverable import wait_for_plan
 
@@ -52,3 +61,18 @@ def test_only_copy_on_a_terminating_pvc_needs_acknowledgment(empty_cluster, fold
         run_kubectl(cluster, "patch", *claim, "--type=merge", "-p", '{"metadata": {"finalizers": null}}')
         assert plan["unacknowledged"] == ["data-loss:single/zookeeper-0"]
         assert checked.code != 0 and "is Terminating" in checked.out, checked
+
+
+def make_observer_shape():
+    shape = make_shape("observers")
+    annotations = shape.objects[-1]["spec"]["template"]["metadata"]["annotations"]
+    config = re.sub(r"(?m)^server\.3=.*", r"\g<0>:observer", annotations["zktui.demo/zoo.cfg"])
+    annotations["zktui.demo/zoo.cfg"] = config
+    return shape
+
+
+@pytest.mark.parametrize("make", [make_quorum_tls_shape, make_observer_shape])
+def test_healthy_ensemble_has_no_finding(empty_cluster, folder, make):
+    with deploy_shape(empty_cluster, shape := make(), folder):
+        wait_for_plan(empty_cluster, shape, "node-1", "--accept-outage")
+        assert_no_restart_finding(run_zktui(empty_cluster, shape, "maintain", *NODES, "--plan", "-o", "json"))

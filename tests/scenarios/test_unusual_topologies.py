@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 import subprocess
 import sys
@@ -16,7 +17,6 @@ from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import (
     EXIT_NO_GO,
     SHORT_WAIT_FLAGS,
-    assert_no_restart_finding,
     deploy_shape,
     find_pod_node,
     list_evicted_pods,
@@ -138,8 +138,7 @@ def test_ensemble_across_two_namespaces_is_drained_one_member_at_a_time(
             namesakes = [ensemble["members"][0] for ensemble in wait_for_voters(empty_cluster, 5, "-A")]
             assert [(member["pod"], member["node"]) for member in namesakes] == [("zk-0", node)] * 2
             plan = empty_cluster.zktui("-A", "maintain", node, "--plan")
-            assert plan.code == 0, plan
-            assert_no_restart_finding(empty_cluster.zktui("-A", "maintain", node, "--plan", "-o", "json"))
+            assert plan.code == 0 and not re.search("cannot (resolve|connect)|Not checked", plan.out), plan
 
             # With one part selected, the voters of the other still count, and the parts' common name is unambiguous.
             (part,) = empty_cluster.zktui("-A", "--ensemble", "west/zk", "status", "-o", "json").json()["ensembles"]

@@ -36,7 +36,7 @@ def find_link_stop(
     broken = [path for path in failures if path.is_needed and {path.source.pod.uid, path.target.pod.uid} <= judged]
     ids = {voter.myid or 0 for voter in staying}
     decisive: list[PeerPath] = []
-    for voter in staying if broken else ():
+    for voter in staying:
         view = resolve_voter_view(voter, config)
         own = [path for path in broken if voter.myid in (path.source.myid, path.target.myid)]
         unlinked = {end.myid for path in own for end in (path.source, path.target)} - {voter.myid}

@@ -51,6 +51,7 @@ def find_gate(case, *acknowledged):
 @for_each(
     {
         "healthy": (with_paths(THREE), []),
+        "no voter list": (with_paths(THREE, "2 1 election").read("configs", FAILED), []),
         "election port of the lower id": (with_paths(THREE, "2 1 election"), STOP),
         "election port of the higher id": (with_paths(THREE, "1 2 election"), WARN),
         "quorum port": (with_paths(THREE, "1 2 quorum"), STOP),
@@ -88,6 +89,8 @@ def test_broken_member_may_go_first_but_not_later():
 def test_stop_names_the_pair_the_port_and_the_failure():
     (stop,) = review(with_paths(THREE, "2 1 election", "1 2 quorum", "2 0 election"))
     assert stop.text.endswith("without zk-0: zk-2 cannot connect to zk-1 on election port 3888 (timed out)")
+    (weighted,) = review(with_paths(with_weights(FIVE, 1, 5, 1, 1, 1), "3 2 election", "4 1 election"))
+    assert "zk-4" in weighted.text and "zk-3" not in weighted.text
     (warning,) = review(with_paths(FIVE, *(f"0 {n} name" for n in range(1, 5))))
     assert "zk-0 cannot resolve zk-2.zk-hs" in warning.text and warning.text.endswith("(and 2 more pairs)")
     assert "DNS" in warning.remedy and "NetworkPolicies" in stop.remedy
