@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each
+from tests.unit.core.builders import make_storage
 from tests.unit.maintenance.cases import (
     DENIED,
     FAILED,
@@ -144,6 +145,16 @@ IN_TEMPLATE, IN_PODS = THREE.statefulset(template=NEEDY_SPEC), THREE.members(spe
 )
 def test_objects_that_the_restarted_member_needs_must_exist(case, expected):
     assert summarize(review(case[0], restart=case[1])) == expected
+
+
+def test_new_address_does_not_excuse_a_missing_object():
+    assert find_gate(lacking(IN_TEMPLATE).members(created_at=TIMESTAMP)).status is GateStatus.BLOCKED
+
+
+@pytest.mark.parametrize(("free_mib", "expected"), [(73, ["stop disk-space"]), (74, ["warn disk-space-low"]), (75, [])])
+def test_later_logs_only_warn(free_mib, expected):
+    storage = replace(make_storage(free_mib), later_log_bytes=1 << 20)
+    assert summarize(review(THREE, storage={"uid-zk-2": storage})) == expected
 
 
 def test_failed_mount_only_warns():
