@@ -24,7 +24,7 @@ from tests.unit.maintenance.cases import (
 )
 from zktui.core.kube.objects import Container, VolumeClaim
 from zktui.core.kube.required_objects import RequiredObject
-from zktui.core.zookeeper.types import PeerAddress, VoterView
+from zktui.core.zookeeper.types import PeerAddress, ServerMode, VoterView
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.restart_checks import check_restart_facts, find_restart_gate
 from zktui.maintenance.model.plan import GateStatus
@@ -177,3 +177,11 @@ def test_terminating_pvc_is_lost_with_the_pod(replaces_pod, is_lost):
     case = with_claim(ONE).also_read(claims={"default": seen((claim,))})
     reason = data_loss.data_loss_reason(case.snapshot, case.ensemble, case.pods[0], replaces_pod=replaces_pod)
     assert ("/data is on Terminating PVC data" in reason) is is_lost
+
+
+def test_only_the_voters_that_are_up_try_each_other_and_never_the_leaders_quorum_port():
+    case = with_paths(make_case(4, 1)).down("zk-0").terminating("zk-3").report("zk-4", ServerMode.FOLLOWER)
+    paths = list_paths(case.snapshot, case.ensemble)
+    assert [f"{path.source.pod.name} {path.target.pod.name} {path.kind}" for path in paths] == [
+        *("zk-1 zk-2 name", "zk-1 zk-2 election", "zk-1 zk-2 quorum", "zk-2 zk-1 name", "zk-2 zk-1 election")
+    ]
