@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.sim_engine import SimEngine
 
 FaultAction = Callable[["Schedule"], None]
-LOST_PATH_PROBABILITY = 0.1
 UNOFFERED_ACTION = Action(ActionKind.ABORT, "", "nothing that zktui offers")
 AUTOSCALER_TAINT = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
 UNRELATED_TAINT = Taint("example.com/under-repair", "NoSchedule")
@@ -108,7 +107,7 @@ def scale_down(schedule: Schedule) -> None:
 def add_lost_paths(schedule: Schedule) -> None:
     """Make election paths fail in some schedules, for a while or for good. This has its own random numbers."""
     rng = random.Random(f"lost paths {schedule.seed}")
-    if not schedule.randomized or not schedule.faults.events or rng.random() >= LOST_PATH_PROBABILITY:
+    if rng.random() >= schedule.faults.lost_path_rate:
         return
     world, kind = rng.choice(schedule.worlds), rng.choice(list(PathKind))
     names = rng.choice(((), (f"{world.name}-{rng.randrange(world.replicas)}",)))

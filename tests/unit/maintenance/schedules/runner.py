@@ -63,6 +63,8 @@ class FaultProfile:
     """The number of faults that are injected when the run reaches a particular step."""
     rival_rate: float = 0.0
     """The probability that a second engine starts a competing run."""
+    lost_path_rate: float = 0.0
+    """The probability that election paths fail at some time."""
     kinds: tuple[str, ...] = (*FAULT_ACTIONS, *["roll"] * 3, *["override"] * 4)
 
 

@@ -27,7 +27,7 @@ from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_s
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import commands, cordon_ahead, lease_renewal, node_steps, observe, outcome, state_machine
-from zktui.maintenance.gates import evaluate
+from zktui.maintenance.gates import evaluate, restart_checks
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.snapshot import cluster_snapshot
@@ -41,7 +41,7 @@ DIRECTED = "directed"
 MIXES = {
     "calm": FaultProfile(),
     "aimed": FaultProfile(loss_rate=0.02, targeted_events=1),
-    "lossy": FaultProfile(reject_rate=0.15, loss_rate=0.15, slow_rate=0.05, read_error_rate=0.05),
+    "lossy": FaultProfile(reject_rate=0.15, loss_rate=0.15, slow_rate=0.05, read_error_rate=0.05, lost_path_rate=0.2),
     "stormy": FaultProfile(
         reject_rate=0.05,
         loss_rate=0.05,
@@ -50,6 +50,7 @@ MIXES = {
         events=3,
         targeted_events=2,
         rival_rate=0.2,
+        lost_path_rate=0.2,
     ),
     "worst": FaultProfile(
         reject_rate=0.15,
@@ -60,6 +61,7 @@ MIXES = {
         events=6,
         targeted_events=2,
         rival_rate=0.4,
+        lost_path_rate=0.2,
     ),
 }
 NEW_SEED_COUNTS = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10}
@@ -178,6 +180,8 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
     """Return the patches that break each rule, as tuples of module, attribute and replacement."""
     return {
         "quorum": [(evaluate, "evaluate_quorum_gate", _make_open_gate_stub(GateName.QUORUM))],
+        "election paths": [(restart_checks, "find_link_stop", make_stub(None))],
+        "ready without quorum": [(node_steps, "missing_quorum_reason", make_stub(""))],
         "settled": [(evaluate, "evaluate_settled_gate", _make_open_gate_stub(GateName.SETTLED))],
         "no-rollout": [(evaluate, "evaluate_no_rollout_gate", _make_open_gate_stub(GateName.NO_ROLLOUT))],
         "stale evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
@@ -195,6 +199,8 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
 
 DETECTING_SEEDS = {
     "quorum": 27,
+    "election paths": 2,
+    "ready without quorum": 65,
     "settled": 17,
     "no-rollout": 6,
     "stale evidence": 89,
@@ -210,6 +216,8 @@ DETECTING_SEEDS = {
 
 DETECTING_FAULTS = {
     "quorum": FaultProfile(events=6, kinds=("freeze", "freeze-long")),
+    "election paths": FaultProfile(lost_path_rate=1.0),
+    "ready without quorum": FaultProfile(events=6, kinds=("freeze", "freeze-long")),
     "no-rollout": FaultProfile(events=4, kinds=("roll",)),
     "replaced node": FaultProfile(events=3, kinds=("node-replaced",)),
     "cordon owner": FaultProfile(loss_rate=0.5, events=30, kinds=("cordon-other",)),
