@@ -12,6 +12,7 @@ import pytest
 
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CLUSTER_KIND, CommandResult, ScenarioCluster, wait_for
+from tests.scenarios.extra_ensembles import NODES, assert_no_restart_finding
 from tests.scenarios.waits import kubectl, wait_for_healthy
 
 TUTORIAL_MANIFEST = Path(__file__).parents[2] / "manifests" / "tutorial-3.4.yaml"
@@ -213,5 +214,6 @@ def test_deploy_accepts_original_tutorial_manifest(cluster: ScenarioCluster, api
         "process-failure.tree": "warn",
         "process-failure.linger": "warn",
     }
+    assert_no_restart_finding(cluster.zktui("maintain", *NODES, "-n", namespace, "--plan", "-o", "json"))
     pod_metadata = [item["metadata"] for item in api.get(f"/api/v1/namespaces/{namespace}/pods")["items"]]
     assert [m["name"] for m in sorted(pod_metadata, key=lambda m: m["creationTimestamp"])] == ["zk-0", "zk-1", "zk-2"]
