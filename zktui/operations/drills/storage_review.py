@@ -24,14 +24,15 @@ from zktui.maintenance.gates.rollout_in_progress import describe_active_update, 
 from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.dependencies import Restart
+from zktui.maintenance.snapshot.member_queries import has_responded
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, StorageReview
 
-MAX_QUORUM_POLLS, QUORUM_POLL_INTERVAL = 10, 1.0
-"""How often the members are polled while the quorum is unknown, and the seconds between the polls."""
+MAX_POLLS, POLL_INTERVAL = 10, 1.0
+"""How often the members are polled while their state is unknown, and the seconds between the polls."""
 
 
 async def review_storage_drill(
@@ -54,7 +55,7 @@ async def evaluate_storage_drill(
     """Poll the monitor and review the drill. `lease` is the drill's own Lease, once it is acquired."""
     ensemble = monitor.ensemble
     reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    snapshot = await _poll_until_quorum_known(clients, monitor, None if orphan else STORAGE_MAX_AGE)
+    snapshot = await _poll_until_known(clients, monitor, None if orphan else STORAGE_MAX_AGE)
     # A standalone member comes last, so that the drill's znode is written to the ensemble.
     pods = tuple(m.pod for m in sorted(snapshot.list_members(ensemble), key=lambda m: m.report.separate))
     if not isinstance(reply, Success):
@@ -77,15 +78,17 @@ async def evaluate_storage_drill(
     return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings=findings, gates=gates)
 
 
-async def _poll_until_quorum_known(
+async def _poll_until_known(
     clients: DrillClients, monitor: MemberMonitor, storage_max_age: float | None
 ) -> ClusterSnapshot:
-    """Return a snapshot in which the quorum is known, or the last snapshot if it stays unknown."""
+    """Return a snapshot in which the quorum is known and every Ready member has just replied, or else the last one."""
     snapshot = await monitor.poll(storage_max_age=storage_max_age)
-    for _ in range(MAX_QUORUM_POLLS - 1):
-        if snapshot.evaluate_quorum(monitor.ensemble, clients.clock.now()).health is not QuorumHealth.UNKNOWN:
+    for _ in range(MAX_POLLS - 1):
+        now, members = clients.clock.now(), snapshot.list_members(monitor.ensemble)
+        is_late = any(m.pod.ready and not (has_responded(m.report) and m.report.is_fresh(now)) for m in members)
+        if not is_late and snapshot.evaluate_quorum(monitor.ensemble, now).health is not QuorumHealth.UNKNOWN:
             break
-        await clients.clock.sleep(QUORUM_POLL_INTERVAL)
+        await clients.clock.sleep(POLL_INTERVAL)
         snapshot = await monitor.poll(storage_max_age=storage_max_age)
     return snapshot
 

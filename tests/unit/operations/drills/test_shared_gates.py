@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -83,6 +84,34 @@ async def test_storage_drill_is_rejected_during_foreign_disruption(tmp_path: Pat
     harness = DrillHarness(tmp_path)
     harness.world.disruption_targets.add(harness.world.leader)
     with pytest.raises(RunStartError, match="EvictionByEvictionAPI"):
+        await run_storage_drill(harness)
+    assert harness.objects.changes == []
+
+
+def simulate_timeouts(harness: DrillHarness, name: str, count: float) -> None:
+    poll = harness.members.poll
+
+    async def poll_late(ensemble: Ensemble, pod: Pod, *args: Any, **kwargs: Any) -> MemberReport:
+        nonlocal count
+        report = await poll(ensemble, pod, *args, **kwargs)
+        if pod.name != name or count <= 0:
+            return report
+        count -= 1
+        return MemberReport(pod.key, report.at, ServerMode.UNREACHABLE, error="timed out", duration=1.2)
+
+    harness.members.poll = poll_late
+
+
+async def test_late_replies_do_not_refuse_storage_drill(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    simulate_timeouts(harness, harness.follower, 3)
+    assert (await run_storage_drill(harness)).succeeded
+
+
+async def test_member_that_never_replies_refuses_storage_drill(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    simulate_timeouts(harness, harness.follower, math.inf)
+    with pytest.raises(RunStartError, match=harness.follower):
         await run_storage_drill(harness)
     assert harness.objects.changes == []
 
