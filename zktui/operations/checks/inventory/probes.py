@@ -33,7 +33,8 @@ ZooKeeper does not read the newline, so its close resets the connection, and an 
 the reply. On a loaded Kubernetes 1.37, 27 of 400 such queries got no reply, against 0 of 400 without the newline.
 """
 _PORT_TEST_PATTERN = re.compile(r"\bnc\s+(?:-\w+\s+)*-\w*z|/dev/tcp/")
-_ABSOLUTE_PATH_PATTERN = re.compile(r"(?:^|\s)(?P<path>/\S+)")
+_SCRIPT_PATH_PATTERN = re.compile(r"(?:^|[^>\s]\s+)(/(?!bin/|dev/|proc/)\S+)")
+"""Skips what a probe writes to. Reading /proc/1/fd/1 would hang, and take lines out of the container's log."""
 
 
 SERVING_ARGUMENT = "serving"
@@ -82,10 +83,7 @@ def parse_probe(container: Document, probe_field: str, scripts: Mapping[str, str
 def find_script_path(container: Document, probe_field: str) -> str:
     """Return the absolute path of the program that a probe's command runs, or "" if it names none."""
     command = " ".join(get_strings(container, probe_field, "exec", "command"))
-    paths = [
-        m["path"] for m in _ABSOLUTE_PATH_PATTERN.finditer(command) if not m["path"].startswith(("/bin/", "/dev/"))
-    ]
-    return paths[0] if paths else ""
+    return match[1] if (match := _SCRIPT_PATH_PATTERN.search(command.strip())) else ""
 
 
 def accepts_serving_argument(script: str) -> bool:

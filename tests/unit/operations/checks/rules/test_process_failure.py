@@ -136,6 +136,11 @@ def test_find_script_path_finds_probe_script() -> None:
     assert find_script_path({"p": {"tcpSocket": {"port": 1}}}, "p") == ""
 
 
+@pytest.mark.parametrize("output", ["> /tmp/reply", ">> /var/log/probe.log", "| tee /proc/1/fd/1"])
+def test_output_of_a_probe_is_not_read_as_its_script(output: str) -> None:
+    assert find_script_path({"p": make_exec_probe("sh", "-c", f"echo ruok | nc localhost 2181 {output}")}, "p") == ""
+
+
 @pytest.mark.parametrize(
     ("probe", "expected"),
     [
