@@ -63,6 +63,22 @@ def test_only_copy_on_a_terminating_pvc_needs_acknowledgment(empty_cluster, fold
         assert checked.code != 0 and "is Terminating" in checked.out, checked
 
 
+def test_liveness_script_that_counts_followers_only_warns(empty_cluster, folder):
+    cluster, shape = empty_cluster, make_shape("counting")
+    pod = shape.objects[-1]["spec"]["template"]["spec"]
+    (server,) = pod["containers"]
+    server["livenessProbe"] = {"exec": {"command": ["sh", "-c", "/probes/live; exit $?"]}, "initialDelaySeconds": 3600}
+    server["volumeMounts"].append({"name": "probes", "mountPath": "/probes"})
+    pod.setdefault("volumes", []).append({"name": "probes", "configMap": {"name": "probes"}})
+    data = {"live": "echo mntr | nc localhost 2181 | grep zk_synced_followers.2"}
+    shape.objects.insert(0, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "probes"}, "data": data})
+    with deploy_shape(cluster, shape, folder):
+        wait_for_serving(cluster, shape, 3)
+        flags = ("--pod-selector", "statefulset.kubernetes.io/pod-name=zk-0")
+        plan = wait_for_plan(cluster, shape, find_pod_node(cluster, shape, "zk-0"), *flags)
+        assert plan["go"] and "liveness-counts-followers" in json.dumps(plan["findings"])
+
+
 def make_observer_shape():
     shape = make_shape("observers")
     annotations = shape.objects[-1]["spec"]["template"]["metadata"]["annotations"]

@@ -236,11 +236,11 @@ async def _run_readlink(container: RunningContainer, args: list[str]) -> Command
 
 
 async def _run_test(container: RunningContainer, args: list[str]) -> CommandResult:
-    """Emulate `test -d PATH` and `test -w PATH`."""
-    if len(args) != 2 or args[0] not in ("-d", "-w"):
-        return CommandResult(stderr="test: the demo cluster supports only -d PATH and -w PATH\n", exit_code=2)
+    """Emulate `test -d PATH`, `test -f PATH` and `test -w PATH`."""
+    if len(args) != 2 or args[0] not in ("-d", "-f", "-w"):
+        return CommandResult(stderr="test: the demo cluster supports only -d, -f and -w with a path\n", exit_code=2)
     path = container.files.to_host_path(container.spec, args[1])
-    is_true = path.is_dir() if args[0] == "-d" else os.access(path, os.W_OK)
+    is_true = {"-d": path.is_dir(), "-f": path.is_file(), "-w": os.access(path, os.W_OK)}[args[0]]
     return CommandResult(exit_code=0 if is_true else 1)
 
 

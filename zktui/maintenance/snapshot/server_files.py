@@ -20,6 +20,11 @@ FOLLOWER_COUNT_PATTERN = "synced_followers|zk_followers|zk_learners"
 MAX_SCRIPTS = 3
 
 _JAAS_PATTERN = r"-Djava\.security\.auth\.login\.config==?(/[^ ]+)"
+_SEARCH_SCRIPT = (
+    'f=$(command -v "$2" || echo "$2"); test -f "$f" && grep -a -o -E -e "^[^#]*($1)" "$f" | grep -a -o -E -e "$1"'
+)
+"""Prints a pattern's matches outside the comments of a script, which may be on the PATH. A pipe is never opened."""
+_NOT_A_SCRIPT_PATTERN = re.compile(r"[\d-].*|/dev/.*|(.*/)?(sh|bash|env|timeout|exec|echo|printf|nc|grep)")
 
 
 async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod]) -> list[Finding]:
@@ -38,8 +43,19 @@ async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, p
         findings.append(Finding(FindingLevel.WARN, text, "Check that the old credentials are still in it", JAAS_CODE))
     if any(counting):
         text = f"{name}: the liveness probe counts followers, so the kubelet can kill the leader while one is away"
-        findings.append(Finding(FindingLevel.WARN, text, "Make the probe accept any reply to srvr", LIVENESS_CODE))
+        findings.append(Finding(FindingLevel.WARN, text, "Make it accept any reply to ruok or srvr", LIVENESS_CODE))
     return findings
+
+
+def _list_scripts(command: Sequence[str]) -> list[str]:
+    """Return the words that may name a script: the first of each argument, paths, and names that end in .sh.
+
+    A file that the probe writes is left out, because it may hold a reply to `mntr`.
+    """
+    written = re.findall(r">\s*([\w./-]+)", " ".join(command))
+    words = (pair for argument in command for pair in enumerate(re.findall(r"[\w./-]+", argument)))
+    names = dict.fromkeys(word for n, word in words if n == 0 or "/" in word or word.endswith(".sh"))
+    return [name for name in names if name not in written and not _NOT_A_SCRIPT_PATTERN.fullmatch(name)][:MAX_SCRIPTS]
 
 
 class _ServerFiles:
@@ -61,12 +77,10 @@ class _ServerFiles:
         return paths[-1] if modified.isdecimal() and loaded_by is not None and int(modified) > loaded_by else ""
 
     async def has_counting_probe(self) -> bool:
-        command = " ".join(self._spec.liveness_command)
-        scripts = [word for word in command.split() if re.fullmatch(r"/(?!bin/|dev/)[\w./-]+", word)][:MAX_SCRIPTS]
-        uncommented = f"^[^#]*({FOLLOWER_COUNT_PATTERN})"
-        search = ("sh", "-c", 'grep -a -o -E -e "$1" "$2" | grep -a -o -E -e "$3"', "zktui", uncommented)
-        matches = await asyncio.gather(*(self._run(*search, script, FOLLOWER_COUNT_PATTERN) for script in scripts))
-        return any(matches) or re.search(FOLLOWER_COUNT_PATTERN, command) is not None
+        command = self._spec.liveness_command
+        search = ("sh", "-c", _SEARCH_SCRIPT, "zktui", FOLLOWER_COUNT_PATTERN)
+        matches = await asyncio.gather(*(self._run(*search, script) for script in _list_scripts(command)))
+        return any(matches) or re.search(FOLLOWER_COUNT_PATTERN, " ".join(command)) is not None
 
     async def _run(self, *command: str) -> str:
         if self._executor is None:

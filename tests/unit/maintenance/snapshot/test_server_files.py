@@ -47,12 +47,23 @@ async def test_jaas_file_that_is_newer_than_the_server_warns(tmp_path, source, d
         ("echo mntr | nc localhost 2181 | grep zk_synced_followers.2", "", True),
         ("{script} 2181", "test $(mntr zk_followers) -eq 2", True),
         ("{script}", "# zk_synced_followers would be wrong here\necho ruok", False),
+        ("'{script}'; exit $?", "grep zk_learners", True),
+        ("/usr/bin/timeout 5 /usr/bin/env bash ./live.sh", "grep zk_learners", True),
+        ("zk-live 2181", "grep zk_learners", True),
+        ("zk-live 2181", "echo ruok", False),
         ("{script}.missing", "", False),
+        ("echo mntr | nc localhost 2181 > {script} && grep -q zk_version {script}", "zk_synced_followers 2", False),
+        ("echo ruok | nc localhost 2181 | tee ./pipe", "", False),
         ("echo mntr | nc localhost 2181 | grep -E 'leader|follower'", "", False),
     ],
 )
-async def test_liveness_probe_that_counts_followers_warns(tmp_path, command, script, warns):
+async def test_liveness_probe_that_counts_followers_warns(tmp_path, monkeypatch, command, script, warns):
     (tmp_path / "live.sh").write_text(script)
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/zk-live").write_text(script)
+    (tmp_path / "bin/zk-live").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=os.pathsep)
+    os.mkfifo(tmp_path / "pipe")
     findings = await check(tmp_path, liveness_command=("sh", "-c", command.format(script=tmp_path / "live.sh")))
     assert [finding.code for finding in findings] == ["liveness-counts-followers"] * warns
 
