@@ -8,7 +8,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.logs.filter import LogFilter, is_poll
+from zktui.logs.filter import LogFilter, PollTraceFinder, is_poll
 from zktui.logs.parser import EventGrouper, all_start_events
 from zktui.util.indexed_queue import SortedIntQueue, make_uint32_queue
 
@@ -33,6 +33,7 @@ class LogBuffer:
         self._head_offsets = make_uint32_queue()
         """For each buffered line, its distance from the first line of its event."""
         self._grouper = EventGrouper()
+        self._poll_traces = PollTraceFinder()
         self._scanned_from = 0
 
     def __len__(self) -> int:
@@ -85,6 +86,7 @@ class LogBuffer:
         self._polls.clear()
         self._head_offsets.clear()
         self._grouper.clear()
+        self._poll_traces = PollTraceFinder()
         self.set_filter(self.filter)
 
     # -- appending lines
@@ -116,7 +118,7 @@ class LogBuffer:
 
     def _group_lines(self, lines: Sequence[LogLine], number: int) -> tuple[list[int], list[int]]:
         """Return each line's distance from the start of its event, and the numbers of the lines that log a poll."""
-        head_offsets, polls = [0] * len(lines), set[int]()
+        head_offsets, polls = [0] * len(lines), {number + index for index in self._poll_traces.find(lines)}
         numbers: Iterable[int] = range(number, number + len(lines))
         if all_start_events(lines):  # only each pod's last line affects later grouping
             polls.update(compress(numbers, map(is_poll, map(attrgetter("text"), lines))))
@@ -166,11 +168,12 @@ class LogBuffer:
             if offset or number in heads:
                 events.setdefault(number - offset, []).append(line)
         passes = {head: self.filter(event) for head, event in events.items()}
-        matches_line = self.filter.matches_line
+        matches_line, polls = self.filter.matches_line, self._polls
+        hidden = set(() if self.filter.show_polls else polls.slice(polls.bisect(start), polls.bisect(stop)))
         return [
             number
             for (number, line), offset in zip(lines, head_offsets, strict=True)
-            if (passes[number - offset] if offset or number in heads else matches_line(line))
+            if number not in hidden and (passes[number - offset] if offset or number in heads else matches_line(line))
         ]
 
     # -- changing the filter

@@ -22,10 +22,12 @@ _NO_SESSION_TEXT = "(no session established for client)"
 _NO_DATA_TEXT = "Unable to read additional data from client, "
 """With session 0x0, this marks a connection that sent nothing: a port probe, or an unused connection."""
 _ZERO_SESSION_PATTERN = re.compile(r", session = 0x0\b")
+_CHALLENGE_TEXT, _EOF_TEXT = "Exception reading or writing challenge", "java.io.EOFException"
+"""Together, these mark a connection to the election port that sent nothing, like those of `core.peer_connections`."""
 
 
 def is_poll(text: str) -> bool:
-    """Return whether a line only logs a four-letter word or one of zktui's own sessions.
+    """Return whether a line only logs a four-letter word, an empty connection or one of zktui's own sessions.
 
     Readiness probes and monitors, including zktui, cause such lines every second (NettyServerCnxn and NIOServerCnxn,
     "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 also logs the opening and closing of each query's
@@ -37,7 +39,39 @@ def is_poll(text: str) -> bool:
         return True
     if _NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text, text.index(_NO_DATA_TEXT)):
         return True
-    return mentions_own_session(text)
+    return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or mentions_own_session(text)
+
+
+class PollTraceFinder:
+    """Finds the warnings about an empty election connection that have a stack trace, which `is_poll` cannot judge.
+
+    Only the second line tells them from real failures. A warning stays visible if that line is in a later batch.
+    """
+
+    def __init__(self) -> None:
+        self._in_trace: set[str] = set()
+        """The UIDs of the pods whose latest line belongs to such a trace."""
+
+    def find(self, lines: Sequence[LogLine]) -> set[int]:
+        """Return the indexes of their lines in the next batch."""
+        found, heads = set[int](), dict[str, int]()
+        if not self._in_trace and not [line for line in lines if _CHALLENGE_TEXT in line.text]:
+            return found
+        for index, line in enumerate(lines):
+            if (head := heads.pop(line.uid, None)) is not None and line.text.startswith(_EOF_TEXT):
+                found |= {head, index}
+                self._in_trace.add(line.uid)
+            elif line.uid in self._in_trace and line.text.startswith("\tat "):
+                found.add(index)
+            else:
+                self._in_trace.discard(line.uid)
+                if _CHALLENGE_TEXT in line.text:
+                    heads[line.uid] = index
+        return found
+
+    def drop(self, lines: Sequence[LogLine]) -> Sequence[LogLine]:
+        found = self.find(lines)
+        return [line for index, line in enumerate(lines) if index not in found] if found else lines
 
 
 class LogFilter(Struct, frozen=True):
@@ -117,6 +151,7 @@ class StreamFilter:
         self._after = 0
         """The number of context lines that remain to be emitted after the last match."""
         self._grouper = EventGrouper()
+        self._poll_traces = PollTraceFinder()
         self._number = 0
         self._events: dict[str, list[_Entry]] = {}
         """The open event of each pod that has not matched so far, by pod UID."""
@@ -127,6 +162,7 @@ class StreamFilter:
     def feed(self, lines: Sequence[LogLine]) -> list[LogLine | None]:
         """Return the lines to emit, which may include earlier ones. None marks a gap of omitted lines."""
         log_filter = self._filter
+        lines = lines if log_filter.show_polls else self._poll_traces.drop(lines)
         if not log_filter.is_restrictive:
             return [line for line in lines if log_filter.show_polls or line.marker or not is_poll(line.text)]
         if not (log_filter.query or log_filter.level):

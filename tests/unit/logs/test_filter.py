@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from tests.unit.logs.test_buffer import TRACE, make_event, make_line
+from tests.unit.logs.test_buffer import TRACE, apply_filter, get_texts, make_event, make_line
 from zktui.core.log_buffer import LogLine
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter
@@ -32,6 +32,34 @@ def test_poll_lines_are_not_used_as_context() -> None:
     lines = [*make_event("before"), *poll, *make_event("match"), *poll, *make_event("after")]
     output = extract_messages(StreamFilter(LogFilter(SearchQuery("match")), 1).feed(lines))
     assert output == ["before", "match", "after"]
+
+
+CHALLENGE = "Exception reading or writing challenge"
+FRAMES = (
+    "\tat java.io.DataInputStream.readFully(DataInputStream.java:203)",
+    "\tat java.lang.Thread.run(Thread.java:840)",
+)
+
+
+@pytest.mark.parametrize("level", [LogLevel.NONE, LogLevel.WARN])
+@pytest.mark.parametrize("split", range(4, 10))
+def test_only_an_empty_election_connection_is_hidden_with_its_stack_trace(level: LogLevel, split: int) -> None:
+    empty = make_event(CHALLENGE, "WARN ", "java.io.EOFException: null", *FRAMES)
+    failure = make_event(CHALLENGE, "WARN ", "java.net.SocketTimeoutException: Read timed out", *FRAMES, pod="zk-1")
+    crash = make_line('Exception in thread "main" java.lang.OutOfMemoryError')
+    on_3_4 = make_event(f"{CHALLENGE}: java.io.EOFException", "WARN ", pod="zk-2")
+    lines = [*(line for pair in zip(empty, failure, strict=True) for line in pair), crash, *on_3_4]
+    stream_filter, buffer = StreamFilter(LogFilter(level=level)), LogBuffer(100)
+    buffer.set_filter(LogFilter(level=level))
+    output = [line for batch in (lines[:split], lines[split:]) for line in stream_filter.feed(batch)]
+    buffer.extend(lines[:split])
+    buffer.extend(lines[split:])
+    expected = [line.text for line in (*failure, crash)]
+    assert ([line.text for line in output], get_texts(buffer)) == (expected, expected)
+    apply_filter(buffer, LogFilter(level=level), step=3)
+    assert get_texts(buffer) == expected
+    apply_filter(buffer, LogFilter(level=level, show_polls=True))
+    assert len(buffer) == len(StreamFilter(buffer.filter).feed(lines)) == len(lines)
 
 
 def test_match_inside_stack_trace_yields_whole_event() -> None:

@@ -18,7 +18,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.logs.filter import LogFilter, StreamFilter, is_poll
+from zktui.logs.filter import LogFilter, PollTraceFinder, StreamFilter, is_poll
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import to_step_marker
 from zktui.logs.parser import LogLevel
@@ -123,7 +123,8 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
 
 async def _take_tail(batches: AsyncIterator[list[LogLine]], tail: int) -> AsyncIterator[list[LogLine]]:
     """Yield the last `tail` lines of each member in merged order, leaving out health-check lines."""
-    lines = [line async for batch in batches for line in batch if line.marker or not is_poll(line.text)]
+    drop_traces = PollTraceFinder().drop
+    lines = [line async for batch in batches for line in drop_traces(batch) if line.marker or not is_poll(line.text)]
     remaining = dict[str, int]()
     selected: list[LogLine] = []
     for line in reversed(lines):
