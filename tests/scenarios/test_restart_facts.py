@@ -79,6 +79,22 @@ def test_liveness_script_that_counts_followers_only_warns(empty_cluster, folder)
         assert plan["go"] and "liveness-counts-followers" in json.dumps(plan["findings"])
 
 
+def test_only_a_review_tries_the_paths_and_its_warnings_are_hidden(empty_cluster, folder):
+    cluster, shape = empty_cluster, make_shape("quiet")
+
+    def count_warnings(*flags):
+        return run_zktui(cluster, shape, "logs", *flags).out.count("Exception reading or writing challenge")
+
+    with deploy_shape(cluster, shape, folder):
+        wait_for_serving(cluster, shape, 3)
+        before = count_warnings("--health-checks")
+        run_zktui(cluster, shape, "check", "storage")
+        assert count_warnings("--health-checks") == before
+        run_zktui(cluster, shape, "check", "maintenance")
+        wait_for("the servers' warnings", lambda: count_warnings("--health-checks") >= before + 6)
+        assert count_warnings() < before + 6  # One that is split between two reads stays visible.
+
+
 def make_observer_shape():
     shape = make_shape("observers")
     annotations = shape.objects[-1]["spec"]["template"]["metadata"]["annotations"]

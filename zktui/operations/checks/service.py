@@ -55,16 +55,15 @@ class CheckService:
         self, ensembles: Sequence[Ensemble], chapters: Collection[Chapter], on_progress: ProgressCallback
     ) -> list[CheckReport]:
         writes = Chapter.SANITY in chapters and not self._read_only
-        inventories = [
-            await collect_inventory(ensemble, self._clients, writes=writes, on_progress=partial(on_progress, ensemble))
-            for ensemble in ensembles
-        ]
+        reviews = not chapters or Chapter.MAINTENANCE in chapters
+        collect = partial(collect_inventory, clients=self._clients, writes=writes, tries_paths=reviews)
+        inventories = [await collect(ensemble, on_progress=partial(on_progress, ensemble)) for ensemble in ensembles]
         facts = {
             i.ensemble.key: RestartFacts(i.storage, i.paths, findings=i.container_findings)
             for i in inventories
             if i.pods
         }
-        if not chapters or Chapter.MAINTENANCE in chapters:
+        if reviews:
             # This comes last, because its evidence expires and members that are busy with the other queries reply late.
             for n, inventory in enumerate(inventories):
                 on_progress(inventory.ensemble, "reviewing a maintenance")

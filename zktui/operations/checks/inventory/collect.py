@@ -90,11 +90,13 @@ async def collect_inventory(
     clients: InventoryClients,
     *,
     writes: bool = False,
+    tries_paths: bool = False,
     on_progress: Callable[[str], None] = lambda _: None,
 ) -> Inventory:
     """Collect the inventory of an ensemble. Never raises, and takes as long as the slowest container.
 
-    With `writes`, the write check also runs, after everything else has been read. `on_progress` gets each step.
+    With `writes`, the write check also runs, after everything else has been read. `tries_paths` adds the election
+    paths, which leave warnings in the servers' logs. `on_progress` gets each step.
     """
     on_progress("querying the cluster and the members")
     pod_lookup = await _read_pods(ensemble, clients.cluster)
@@ -125,7 +127,7 @@ async def collect_inventory(
         gather_by_key({p.name: inspector.inspect(p, documents.get(p.name, {}), confs[p.name], hosts) for p in running}),
         check_containers(inspector.reads, clients.logs, ensemble, pods, reports.result(), clients.clock.timestamp()),
         read_data_size(clients.members, ensemble, pods, reports.result()),
-        inspector.try_paths(members, config.value),
+        inspector.try_paths(members if tries_paths else (), config.value),
     )
     inspections = {
         name: replace(known, storage=known.storage and replace(known.storage, data_bytes=data_bytes))
