@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from msgspec.structs import replace
+
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_caught_up
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, ServerMode
@@ -28,8 +30,10 @@ def track_members(
     for ensemble in ensembles:
         leader = snapshot.find_leader(ensemble)
         for member in snapshot.list_members(ensemble):
-            uid = member.pod.uid
-            period = _update_period(member, leader, previous.get(uid), now, synced=uid in snapshot.synced)
+            uid, period = member.pod.uid, previous.get(member.pod.uid)
+            for report in (reports[uid] for reports in snapshot.interim_reports if uid in reports):
+                period = _update_period(replace(member, report=report), None, period, report.at, synced=False)
+            period = _update_period(member, leader, period, now, synced=uid in snapshot.synced)
             if period is not None:
                 tracked[uid] = period
     return tracked

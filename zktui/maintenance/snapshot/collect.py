@@ -32,6 +32,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import (
 from zktui.maintenance.snapshot.dependencies import refresh_dependencies
 from zktui.maintenance.snapshot.member_queries import (
     has_responded,
+    keep_polling,
     poll_member,
     poll_members,
     read_config,
@@ -83,10 +84,15 @@ async def read_snapshot(
     due = {e.key: list_due_in_scope(scope, snapshot, e, clock.now()) for e in scope.ensembles}
     if not any(due.values()):
         return snapshot
-    paths = dict(snapshot.paths)
-    for results in await asyncio.gather(*(try_paths(members, clock, snapshot, e, due[e.key]) for e in scope.ensembles)):
-        paths |= results
-    return replace(facts, paths=paths).add_to(await _read_responsive(cluster, members, clock, scope, snapshot))
+    paths, polls = dict(snapshot.paths), [snapshot.reports]
+    async with asyncio.TaskGroup() as group:
+        polling = group.create_task(keep_polling(members, clock, scope, snapshot, polls.append))
+        trials = (try_paths(members, clock, snapshot, e, due[e.key]) for e in scope.ensembles)
+        for results in await asyncio.gather(*trials):
+            paths |= results
+        polling.cancel()
+    latest = await _read_responsive(cluster, members, clock, scope, snapshot)
+    return replace(facts, paths=paths).add_to(replace(latest, interim_reports=tuple(polls)))
 
 
 async def _read_responsive(

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 
-from zktui.core.interfaces import MemberClient, Success
+from zktui.core.interfaces import Clock, MemberClient, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import (
     DataDirs,
@@ -27,6 +27,7 @@ TERMINATING_TIMEOUT = 0.5
 NOT_READY_TIMEOUT = 1.5
 """The seconds to wait for a member that is not Ready, including fallbacks. After that it counts as not serving."""
 SYNC_TIMEOUT = 1.5
+INTERIM_POLL_INTERVAL = 2.0
 
 
 def has_responded(report: MemberReport) -> bool:
@@ -64,6 +65,19 @@ async def poll_members(
         polls.update({uid: start(uid) for uid in running if uid not in polls})
         reports.update(await gather_by_key(polls))
     return reports
+
+
+async def keep_polling(
+    members: MemberClient,
+    clock: Clock,
+    scope: SnapshotScope,
+    snapshot: ClusterSnapshot,
+    on_reports: Callable[[Reports], None],
+) -> None:
+    """Poll the members until canceled, so that a slow exec leaves no gap in their stabilization periods."""
+    while True:
+        await clock.sleep(INTERIM_POLL_INTERVAL)
+        on_reports(await poll_members(members, SnapshotScope(scope.ensembles), snapshot, {}, {}))
 
 
 async def _poll_listed(

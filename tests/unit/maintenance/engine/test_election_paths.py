@@ -1,6 +1,6 @@
 """Tests that a run reads the election paths and the members' dependencies again, and no more often than needed."""
 
-from itertools import pairwise
+from itertools import combinations, pairwise
 
 import pytest
 from msgspec.structs import replace
@@ -12,7 +12,7 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathKind
-from zktui.maintenance.model.run import RunStatus
+from zktui.maintenance.model.run import JournalKind, RunStatus
 
 
 @pytest.fixture
@@ -43,6 +43,16 @@ async def test_path_that_is_lost_during_the_run_holds_the_next_eviction_and_is_r
     connections = sorted((path, at) for at, path in harness.members.tried if path.kind is not PathKind.NAME)
     gaps = [later - earlier for (path, earlier), (other, later) in pairwise(connections) if path == other]
     assert gaps and min(gaps) >= 30
+
+
+async def test_path_that_times_out_does_not_restart_the_stabilization_period(harness):
+    upward = combinations(("zk-0", "zk-1", "zk-2"), 2)  # An election does not need these paths, so they only warn.
+    harness.world.lost_paths |= {(*pair, PathKind.ELECTION): 0.0 for pair in upward}
+    engine = await start_run(harness, ALL_NODES, replace(FAST_OPTIONS, dwell=15.0))
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    steps = [e for e in engine.journal.events if e.kind in (JournalKind.REJOINED, JournalKind.EVICT) and "zk" in e.pod]
+    waits = [after.timestamp - step.timestamp for step, after in pairwise(steps) if step.kind == JournalKind.REJOINED]
+    assert len(waits) == 2 and max(waits) < 15
 
 
 async def test_names_that_an_evicted_pod_served_hold_the_member(harness):

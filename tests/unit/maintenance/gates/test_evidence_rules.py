@@ -37,6 +37,11 @@ from zktui.maintenance.state.run_state import StablePeriod
 EARLIER = StablePeriod(NOW - 9, NOW - 1, ready=True)
 TIMED_OUT = THREE.report("zk-0", ServerMode.UNREACHABLE, duration=POLL_TIMEOUT)
 BEHIND = THREE.report("zk-0", zxid=Zxid(0x100000001))
+SEEN_8_SECONDS_AGO = replace(EARLIER, last_seen=NOW - 8)
+
+
+def with_interim_poll(age, mode=ServerMode.FOLLOWER):
+    return THREE.also_read(interim_reports=(THREE.report("zk-0", mode, at=NOW - age).snapshot.reports,))
 
 
 @for_each(
@@ -49,6 +54,9 @@ BEHIND = THREE.report("zk-0", zxid=Zxid(0x100000001))
         "stale reply": ((THREE.report("zk-0", at=NOW - 3).also_read(synced={"uid-zk-0"}), None), None),
         "continues": ((BEHIND, replace(EARLIER, last_seen=NOW - 5)), 9),
         "gap between replies": ((THREE, replace(EARLIER, last_seen=NOW - 5.1)), 0),
+        "an interim reply bridges a gap": ((with_interim_poll(4), SEEN_8_SECONDS_AGO), 9),
+        "an interim reply comes too late": ((with_interim_poll(2), SEEN_8_SECONDS_AGO), 0),
+        "an interim reply shows it down": ((with_interim_poll(0.5, ServerMode.LOOKING), EARLIER), 0),
         "not yet Ready": ((THREE.pod("zk-0", ready=False), replace(EARLIER, ready=False)), 9),
         "no longer Ready": ((THREE.pod("zk-0", ready=False), EARLIER), 0),
         "terminating": ((THREE.terminating("zk-0"), EARLIER), None),
