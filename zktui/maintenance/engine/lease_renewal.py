@@ -174,7 +174,12 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         renewed_at=ctx.timestamp,
     )
     takeover_version = state.leases.takeover_versions.get(namespace) if namespace not in state.leases.acquired else None
-    if takeover_version is not None and (current is None or current.resource_version != takeover_version):
+    is_dead = current is not None and current.holder != "" and current.holder == state.leases.dead_holder
+    if (
+        takeover_version is not None
+        and (current is None or current.resource_version != takeover_version)
+        and not is_dead
+    ):
         if current is not None:
             _on_lease_lost(ctx, current)
         else:

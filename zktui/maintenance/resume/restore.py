@@ -53,6 +53,7 @@ class ResumeInput(Struct, frozen=True):
     eviction_status: Callable[[str], EvictionStatus] = lambda _: EvictionStatus.UNKNOWN
     """Looks up a pod UID in the run's local journal. Without that journal, every status is UNKNOWN."""
     takeover_versions: Mapping[str, str] = {}
+    dead_holder: str = ""
     expected_records: Mapping[str, str] = {}
     message: str = ""
     """The first message of the new journal, which states where the run is resumed from."""
@@ -96,7 +97,11 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         inputs.ensembles,
         inputs.holder,
         start=StartState(record.started, record.part + 1, message, inputs.abandoning, continued),
-        leases=LeaseState(takeover_versions=inputs.takeover_versions, expected_records=inputs.expected_records),
+        leases=LeaseState(
+            takeover_versions=inputs.takeover_versions,
+            dead_holder=inputs.dead_holder,
+            expected_records=inputs.expected_records,
+        ),
         cordon=CordonState(
             unconfirmed=frozenset(unconfirmed),
             ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),

@@ -203,6 +203,7 @@ class RunLoader:
             eviction_status=partial(get_eviction_status, run.events) if run.events else inputs.eviction_status,
             past_evictions=collect_evictions(run.events),
             takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
+            dead_holder=run.lease.holder if run.process_dead else "",
             expected_records=run.lease_records,
             same_clock=bool(run.events),
             events=run.events,

@@ -177,6 +177,8 @@ class LeaseState(Struct, frozen=True):
     """The resourceVersion of another holder's Lease and the time since which it has been unchanged."""
     takeover_versions: Mapping[str, str] = {}
     """The resourceVersion at which a Lease may be taken over because its holder is considered dead."""
+    dead_holder: str = ""
+    """The holder whose process is known to have exited. Its last write may still arrive, and changes the version."""
     expected_records: Mapping[str, str] = {}
     """The record that the Lease held when the resume was prepared. Another one means another run."""
     release_checks: int = 0

@@ -95,6 +95,18 @@ def observe(step, case):
         "own unfinished run": (with_record(FREE, RUN_ID), "wait update default"),
         "takeover": (TAKEN.lease_state(takeover_versions={"default": "7"}), "wait update default"),
         "of a Lease renewed since": (TAKEN.lease_state(takeover_versions={"default": "6"}), "wait fail lease-lost"),
+        "takeover after the late write of a dead holder": (
+            TAKEN.lease_state(takeover_versions={"default": "6"}, dead_holder="bob"),
+            "wait update default",
+        ),
+        "no takeover from whoever replaced a dead holder": (
+            TAKEN.lease_state(takeover_versions={"default": "6"}, dead_holder="carol"),
+            "wait fail lease-lost",
+        ),
+        "no takeover of a Lease that was released since": (
+            FREE.lease_state(takeover_versions={"default": "6"}),
+            "wait fail lease-lost",
+        ),
         "of a deleted Lease": (MISSING.lease_state(takeover_versions={"default": "7"}), "wait fail lease-lost"),
         "only the first time": (
             FORGOTTEN.lease_is(holder="").lease_state(takeover_versions={"default": "6"}),

@@ -166,6 +166,17 @@ async def test_run_killed_on_this_machine_is_free_immediately(tmp_path: Path) ->
     assert first.name in read_journal(second)[0].text and "ann@laptop/1" in read_journal(second)[0].text
 
 
+async def test_late_lease_write_of_killed_process_does_not_stop_the_resume(tmp_path: Path) -> None:
+    harness = make_resume_harness(tmp_path)
+    await start_and_kill_run(harness)
+    service = make_service(harness, tmp_path)
+    await harness.run_until_complete(service.resume(await get_unfinished_run(harness, service)))
+    lease = harness.world.leases[NAMESPACE]
+    assert lease.holder.startswith("ann@laptop/1")
+    harness.world.put_lease(lease, create=False)
+    await assert_run_completes(harness, service)
+
+
 async def test_remote_takeover_needs_lease_expiry_and_confirmation(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     engine = await start_and_kill_run(harness)
