@@ -142,7 +142,7 @@ def test_ensemble_across_two_namespaces_is_drained_one_member_at_a_time(
 
             # With one part selected, the voters of the other still count, and the parts' common name is unambiguous.
             (part,) = empty_cluster.zktui("-A", "--ensemble", "west/zk", "status", "-o", "json").json()["ensembles"]
-            assert (part["namespace"], part["quorum"]["serving"]) == ("west", 5)
+            assert (part["namespace"], part["quorum"]["serving"]) == ("west", 5), part
             east_nodes = {find_pod_node(empty_cluster, east, f"zk-{n}") for n in range(3)}
             east_only = min(east_nodes - {member["node"] for member in part["members"]})
             for selection in ("east/zk", "zk"):
