@@ -32,6 +32,8 @@ SCOPE: dict[str, str] = {
     "operations/drills/model.py": r"\w+\.can_start$",
     # The node checks
     "maintenance/engine/check_waits.py": WHOLE_MODULE,
+    "maintenance/gates/agent_check.py": WHOLE_MODULE,
+    "maintenance/gates/capacity_check.py": WHOLE_MODULE,
     "maintenance/gates/node_checks.py": WHOLE_MODULE,
     "maintenance/gates/workload_check.py": WHOLE_MODULE,
     # The eviction, command and uncordon steps

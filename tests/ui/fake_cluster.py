@@ -17,6 +17,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    PodSpec,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -115,6 +116,9 @@ class FakeCluster:
 
     async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
         return self._succeed(ReplicaCounts(1, 1, 1))
+
+    async def get_daemonset_template(self, namespace: str, name: str) -> Reply[PodSpec]:
+        return self._succeed(PodSpec())
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return self._succeed(tuple(self._world.store.get_view().claims.values()))

@@ -17,6 +17,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    PodSpec,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -90,6 +91,7 @@ class KubeClient(Protocol):
         """Read an apps/v1 object of the kind ReplicaSet or StatefulSet."""
         ...
 
+    async def get_daemonset_template(self, namespace: str, name: str) -> Reply[PodSpec]: ...
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]: ...
     async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]: ...
     async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:

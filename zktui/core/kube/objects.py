@@ -186,6 +186,15 @@ class PodSpec(Struct, frozen=True):
         return any(toleration.tolerates(taint) for toleration in self.tolerations)
 
 
+class ContainerExit(Struct, frozen=True):
+    """The previous run of a container (lastState). Its times are on the node's clock, or 0 if unreported."""
+
+    container: str
+    code: int
+    started_at: float = 0.0
+    finished_at: float = 0.0
+
+
 class Pod(Struct, frozen=True):
     namespace: str
     name: str
@@ -200,7 +209,8 @@ class Pod(Struct, frozen=True):
     containers_ready: int = 0
     restarts: int = 0
     start_times: tuple[tuple[str, float], ...] = ()
-    """The name and the start time of each running container."""
+    """The name and the start time of each running container, including sidecars."""
+    exits: tuple[ContainerExit, ...] = ()
     container_id: str = ""
     """The containerID of the first container, which changes whenever that container starts."""
     created_at: float | None = None
@@ -220,6 +230,8 @@ class Pod(Struct, frozen=True):
     override: Override = NO_OVERRIDE
     nominated_node: str = ""
     """The node on which the scheduler is preempting other pods for this one."""
+    hostname: str = ""
+    """The spec.hostname, which replaces the pod's name as the host name of its containers."""
 
     @property
     def is_unschedulable(self) -> bool:

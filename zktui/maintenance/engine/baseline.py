@@ -1,16 +1,21 @@
-"""Records what the node checks compare with: each node's baseline, and the nodes that the run has deleted."""
+"""Records what the node checks compare with: each node's baseline, its agents' uptime, and the deleted nodes."""
 
 from __future__ import annotations
 
+import math
+
 from msgspec.structs import replace
 
+from zktui.core.kube.objects import Node
+from zktui.maintenance.gates import agent_check
+from zktui.maintenance.gates.capacity_check import find_pool
 from zktui.maintenance.gates.foreign_disruptions import AUTOSCALER_TAINTS
-from zktui.maintenance.gates.node_checks import find_pool, follow_container, list_bad_conditions, list_ready_agents
+from zktui.maintenance.gates.node_checks import is_up
 from zktui.maintenance.gates.workload_check import list_workloads
 from zktui.maintenance.model.node_checks import Baseline, Census, PoolRecord
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import NodeStep
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 
 _DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
@@ -25,14 +30,46 @@ def record_baseline(ctx: StepContext) -> None:
     baseline = node.baseline
     is_intact = node.step.is_untouched and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods)
     if baseline is None or (is_intact and node.health is None):
-        agents = list_ready_agents(observed, pods) if NodeCheck.AGENTS in checks else ()
-        baseline = Baseline(agents, list_bad_conditions(observed), pool=find_pool(observed))
+        baseline = _record_node(ctx, observed, pods)
     leaving = {pod.pod.uid for pod in node.pods if not pod.member and pod.step.awaits_eviction}
     known = {workload.key for workload in baseline.workloads}
     needs_owners = NodeCheck.AGENTS in checks or NodeCheck.WORKLOADS in checks
     added = (w for w in list_workloads(p for p in pods if needs_owners and p.uid in leaving) if w.key not in known)
     workloads = sorted((*baseline.workloads, *added), key=lambda workload: workload.key)
     ctx.update_node(baseline=replace(baseline, workloads=tuple(workloads)))
+
+
+def _record_node(ctx: StepContext, node: Node, pods: Pods) -> Baseline:
+    checks, timestamp = ctx.run.plan.options.node_checks, ctx.snapshot.timestamp
+    baseline = Baseline(conditions=agent_check.list_bad_conditions(node), pool=find_pool(node))
+    if NodeCheck.CAPACITY in checks:
+        baseline = replace(baseline, taints=frozenset(taint.key for taint in node.taints))
+    if NodeCheck.AGENTS not in checks:
+        return baseline
+    # An agent that the maintenance leaves running has nothing to prove.
+    healthy = (pod for pod in pods if agent_check.identify_agent(pod) and agent_check.is_healthy(pod, timestamp))
+    ctx.update_observed(
+        ready_periods={p.uid: agent_check.extend_ready_period(None, node, p, -math.inf) for p in healthy}
+    )
+    agents = agent_check.list_healthy_agents(node, pods, timestamp)
+    broken = agent_check.list_other_daemonsets(pods, agents) if NodeCheck.CAPACITY in checks else None
+    return replace(baseline, agents=agents, broken=broken)
+
+
+def track_ready_periods(ctx: StepContext) -> None:
+    """Follow the agents in every step, so that the time of the other waits counts."""
+    scope, periods = ctx.state.scope, dict(ctx.state.observed.ready_periods)
+    if scope is None or all(node.baseline is None for node in ctx.run.nodes):
+        ctx.update_observed(ready_periods={})
+        return
+    for name in (*scope.nodes, *scope.checks.pods_on):
+        node, read = ctx.snapshot.find_any_node(name).value, ctx.snapshot.pods_by_node.get(name)
+        for pod in (read.value or ()) if read is not None else ():
+            if not is_up(pod):
+                periods.pop(pod.uid, None)
+            elif node is not None and agent_check.identify_agent(pod) is not None:
+                periods[pod.uid] = agent_check.extend_ready_period(periods.get(pod.uid), node, pod, ctx.now)
+    ctx.update_observed(ready_periods=periods)
 
 
 def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
@@ -63,7 +100,7 @@ def _count_deletion(ctx: StepContext, baseline: Baseline) -> None:
     pools, pool = ctx.state.observed.pools, baseline.pool
     if pools is not None and pool is not None:
         if not baseline.is_autoscaled and not ctx.node.step.is_untouched:
-            ctx.update_observed(pools=replace(pools, deleted={**pools.deleted, pool: pools.deleted.get(pool, 0) + 1}))
+            ctx.update_observed(pools=pools.add_deleted(pool, baseline.taints))
         ctx.update_node(baseline=replace(baseline, pool=None))
 
 
@@ -77,4 +114,4 @@ def _follow_containers(baseline: Baseline, name: str, boot_id: str, previous: Cl
     if previous is None or node is None or node.info.boot_id != boot_id:
         return baseline
     pods = previous.pods_by_node[name].value or ()
-    return replace(baseline, agents=tuple(follow_container(agent, boot_id, pods) for agent in baseline.agents))
+    return replace(baseline, agents=tuple(agent_check.follow_container(a, boot_id, pods) for a in baseline.agents))

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from functools import partial
+from typing import assert_never
+
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine.finish import fail_run
-from zktui.maintenance.gates import node_checks, workload_check
+from zktui.maintenance.gates import agent_check, capacity_check, node_checks, workload_check
 from zktui.maintenance.gates.workload_check import Cordons
-from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckStatus, CheckWait, Workload
-from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, CheckStatus, CheckWait, Workload
+from zktui.maintenance.model.options import CheckPhase, NodeCheck
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
@@ -26,8 +30,41 @@ _FINAL_STATUSES = (CheckStatus.OVERRIDDEN, CheckStatus.GAVE_UP)
 def _applies(ctx: StepContext, node: NodeRun, check: NodeCheck) -> bool:
     options, result = ctx.run.plan.options, node.get_check(check)
     # A resume with --hold 0 does not undo the hold that the node has had.
-    is_owed = check is NodeCheck.AGENTS and node.baseline is not None and check not in options.no_wait_for
-    return (check in options.node_checks or is_owed) and (result is None or result.status not in _FINAL_STATUSES)
+    is_owed = check.spec.phase is CheckPhase.BEFORE_UNCORDON and node.baseline and check not in options.no_wait_for
+    return (check in options.node_checks or bool(is_owed)) and (result is None or result.status not in _FINAL_STATUSES)
+
+
+def _list_due(ctx: StepContext, node: NodeRun, *phases: CheckPhase) -> list[NodeCheck]:
+    """Return the node's checks of these phases, without those that have nothing to check."""
+    observed = find_node(ctx.snapshot, node.name)
+    is_moot = {
+        NodeCheck.CONTROL_PLANE: observed is None or not node_checks.is_control_plane(observed),
+        NodeCheck.CAPACITY: ctx.state.observed.pools is None,
+    }
+    checks = (check for phase in phases for check in NodeCheck if check.spec.phase is phase)
+    return [check for check in checks if _applies(ctx, node, check) and not is_moot.get(check)]
+
+
+def _evaluate(ctx: StepContext, node: NodeRun, check: NodeCheck) -> CheckResult | None:
+    """Return the check's result, or None if the snapshot's scope lacks what it needs."""
+    baseline = node.baseline or Baseline(is_missing=True)
+    match check:
+        case NodeCheck.CONTROL_PLANE:
+            return node_checks.check_control_plane(ctx.snapshot, node.name)
+        case NodeCheck.VOLUMES:
+            return _check_volumes(ctx, node.name)
+        case NodeCheck.AGENTS:
+            return _check_agents(ctx, node.name, baseline)
+        case NodeCheck.CAPACITY:
+            return _check_capacity(ctx, baseline)
+        case NodeCheck.WORKLOADS:
+            return workload_check.check_workloads(ctx.snapshot, baseline, _get_cordons(ctx, node.name))
+        case _:
+            assert_never(check)
+
+
+def _wait_for_phases(ctx: StepContext, node: NodeRun, *phases: CheckPhase) -> bool:
+    return any(_wait(ctx, node.name, _evaluate(ctx, node, check)) for check in _list_due(ctx, node, *phases))
 
 
 def _get_wait_key(name: str, check: NodeCheck) -> str:
@@ -62,11 +99,12 @@ def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
 
 
 def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
-    moment = f"on {name}" if result.check in (NodeCheck.VOLUMES, NodeCheck.AGENTS) else f"before {ctx.node.name}"
-    since = ctx.state.wait_started.get(_get_wait_key(name, result.check), ctx.now)
-    return CheckWait(
-        result.check, name, f"{result.check} {moment}", result.detail, since, ctx.now - since >= ROUTINE_WAIT
-    )
+    check, phase = result.check, result.check.spec.phase
+    is_on_node = phase in (CheckPhase.BEFORE_COMMAND, CheckPhase.BEFORE_UNCORDON)
+    moment = f"on {name}" if is_on_node else f"before {ctx.node.name}"
+    since = ctx.state.wait_started.get(_get_wait_key(name, check), ctx.now)
+    routine = ROUTINE_WAIT + (agent_check.STABLE_SECONDS if phase is CheckPhase.BEFORE_UNCORDON else 0.0)
+    return CheckWait(check, name, f"{check} {moment}", result.detail, since, ctx.now - since >= routine)
 
 
 def _wait(ctx: StepContext, name: str, result: CheckResult | None) -> bool:
@@ -108,21 +146,14 @@ def override_check(ctx: StepContext, name: str, check: NodeCheck) -> None:
     state = f", although {last.detail}" if last is not None and last.status is CheckStatus.UNMET else ""
     _set_result(ctx, name, CheckResult(check, CheckStatus.OVERRIDDEN, f"{ctx.user} chose to continue{state}"))
     if check is NodeCheck.CAPACITY and pools is not None:  # the same missing nodes must not hold up the next node too
-        ctx.update_observed(pools=replace(pools, deleted=node_checks.count_replacements(ctx.snapshot, pools)))
+        ctx.update_observed(pools=capacity_check.accept_replacements(ctx.snapshot, pools, lambda _: ""))
 
 
 # --- on the current node ----------------------------------------------------------------------------------------------
 
 
-def _is_on_control_plane(ctx: StepContext) -> bool:
-    observed = find_node(ctx.snapshot, ctx.node.name)
-    is_member = observed is not None and node_checks.is_control_plane(observed)
-    return is_member and _applies(ctx, ctx.node, NodeCheck.CONTROL_PLANE)
-
-
-def wait_for_control_plane(ctx: StepContext) -> bool:
-    name = ctx.node.name
-    return _is_on_control_plane(ctx) and _wait(ctx, name, node_checks.check_control_plane(ctx.snapshot, name))
+def wait_before_cordon(ctx: StepContext) -> bool:
+    return _wait_for_phases(ctx, ctx.node, CheckPhase.BEFORE_CORDON)
 
 
 def _list_uncounted(ctx: StepContext) -> list[Workload]:
@@ -149,18 +180,19 @@ def wait_for_ready_counts(ctx: StepContext) -> bool:
 
 def wait_before_command(ctx: StepContext) -> bool:
     name = ctx.node.name
-    observed, pods = find_node(ctx.snapshot, name), ctx.snapshot.pods_by_node[name].value
-    if observed is None or pods is None:
+    if find_node(ctx.snapshot, name) is None or ctx.snapshot.pods_by_node[name].value is None:
         return ctx.run.check_wait is not None and _keep_waiting(ctx, ctx.run.check_wait)
-    if _applies(ctx, ctx.node, NodeCheck.VOLUMES):
-        result = node_checks.check_volumes(ctx.snapshot, observed, pods)
-        is_late = ctx.get_wait_time(_get_wait_key(name, NodeCheck.VOLUMES)) >= VOLUMES_TIMEOUT
-        if result is not None and result.status is CheckStatus.UNMET and is_late:
-            detail = f"after {format_age(VOLUMES_TIMEOUT)}, {result.detail}. Its detach may take six minutes"
-            result = CheckResult(NodeCheck.VOLUMES, CheckStatus.GAVE_UP, detail)
-        if _wait(ctx, name, result):
-            return True
-    return wait_for_control_plane(ctx)
+    return _wait_for_phases(ctx, ctx.node, CheckPhase.BEFORE_COMMAND, CheckPhase.BEFORE_CORDON)
+
+
+def _check_volumes(ctx: StepContext, name: str) -> CheckResult | None:
+    observed, pods = find_node(ctx.snapshot, name), ctx.snapshot.pods_by_node[name].value or ()
+    result = observed and node_checks.check_volumes(ctx.snapshot, observed, pods)
+    is_late = ctx.get_wait_time(_get_wait_key(name, NodeCheck.VOLUMES)) >= VOLUMES_TIMEOUT
+    if result is None or result.status is not CheckStatus.UNMET or not is_late:
+        return result
+    detail = f"after {format_age(VOLUMES_TIMEOUT)}, {result.detail}. Its detach may take six minutes"
+    return CheckResult(NodeCheck.VOLUMES, CheckStatus.GAVE_UP, detail)
 
 
 def _keep_waiting(ctx: StepContext, wait: CheckWait) -> bool:
@@ -168,19 +200,23 @@ def _keep_waiting(ctx: StepContext, wait: CheckWait) -> bool:
     return _wait(ctx, wait.node, _get_node(ctx, wait.node).get_check(wait.check))
 
 
-def wait_for_agents(ctx: StepContext, observed: Node, *, restores_quorum: bool) -> bool:
-    """Wait before the uncordon, unless something that the agents may depend on is itself waiting for the uncordon."""
-    name, baseline = observed.name, ctx.node.baseline
-    if baseline is None or baseline.agents_deferred or not _applies(ctx, ctx.node, NodeCheck.AGENTS):
+def wait_before_uncordon(ctx: StepContext, *, restores_quorum: bool) -> bool:
+    """Wait, unless something that the node's agents may depend on is itself waiting for the uncordon."""
+    node, baseline = ctx.node, ctx.node.baseline
+    if baseline is None or baseline.agents_deferred:
         return False
-    result = node_checks.check_agents(ctx.snapshot, observed, baseline)
     pending = workload_check.list_unscheduled(ctx.snapshot, baseline.workloads)
-    held = workload_check.list_held_pods(ctx.snapshot, pending, Cordons(frozenset({name}), is_settled=True))
-    if result.status is CheckStatus.UNMET and (restores_quorum or held):
-        cause = "restores quorum" if restores_quorum else f"lets pod {held[0].namespace}/{held[0].name} be scheduled"
-        defer_agents(ctx)
-        result = CheckResult(NodeCheck.AGENTS, CheckStatus.DEFERRED, f"the uncordon comes first, because it {cause}")
-    return _wait(ctx, name, result)
+    held = workload_check.list_held_pods(ctx.snapshot, pending, Cordons(frozenset({node.name}), is_settled=True))
+    for check in _list_due(ctx, node, CheckPhase.BEFORE_UNCORDON):
+        result = _evaluate(ctx, node, check)
+        if (result is None or result.status is CheckStatus.UNMET) and (restores_quorum or held):
+            pod = "" if restores_quorum else f"{held[0].namespace}/{held[0].name}"
+            cause = f"lets pod {pod} be scheduled" if pod else "restores quorum"
+            defer_agents(ctx)
+            result = CheckResult(check, CheckStatus.DEFERRED, f"the uncordon comes first, because it {cause}")
+        if _wait(ctx, node.name, result):
+            return True
+    return False
 
 
 def defer_agents(ctx: StepContext) -> None:
@@ -188,16 +224,26 @@ def defer_agents(ctx: StepContext) -> None:
         ctx.update_node(baseline=replace(baseline, agents_deferred=True))
 
 
-def wait_for_deferred_agents(ctx: StepContext) -> bool:
-    name, baseline = ctx.node.name, ctx.node.baseline
-    if baseline is None or not baseline.agents_deferred or not _applies(ctx, ctx.node, NodeCheck.AGENTS):
-        return False
+def wait_for_deferred_checks(ctx: StepContext) -> bool:
+    is_deferred = ctx.node.baseline is not None and ctx.node.baseline.agents_deferred
+    return is_deferred and _wait_for_phases(ctx, ctx.node, CheckPhase.BEFORE_UNCORDON)
+
+
+def _check_agents(ctx: StepContext, name: str, baseline: Baseline) -> CheckResult | None:
     read = ctx.snapshot.target_nodes[name]
     if is_node_gone(ctx):
-        return _wait(ctx, name, CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists"))
+        return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists")
     if read.value is None:
-        return _wait(ctx, name, node_checks.build_result(NodeCheck.AGENTS, [read.reason], ""))
-    return _wait(ctx, name, node_checks.check_agents(ctx.snapshot, read.value, baseline))
+        return node_checks.build_result(NodeCheck.AGENTS, [read.reason], "")
+    if not _build_daemonset_scope(ctx, name, baseline.agents).daemonsets <= ctx.snapshot.daemonsets.keys():
+        return None
+    return agent_check.check_agents(ctx.snapshot, read.value, baseline, _measure_ready_times(ctx))
+
+
+def _measure_ready_times(ctx: StepContext) -> dict[str, float]:
+    """After the last node nothing is awaited, and an agent that has just started is no finding."""
+    least = agent_check.STABLE_SECONDS if ctx.run.node is None else 0.0
+    return {uid: max(least, ctx.snapshot.at - period.since) for uid, period in ctx.state.observed.ready_periods.items()}
 
 
 # --- after a node -----------------------------------------------------------------------------------------------------
@@ -215,15 +261,33 @@ def _get_cordons(ctx: StepContext, name: str) -> Cordons:
     return Cordons(frozenset(ctx.run.cordoned), is_settled)
 
 
+def _check_capacity(ctx: StepContext, baseline: Baseline) -> CheckResult | None:
+    pools, needed = ctx.state.observed.pools, _build_replacement_scope(ctx, baseline)
+    is_read = needed.pods_on <= ctx.snapshot.pods_by_node.keys() and needed.daemonsets <= ctx.snapshot.daemonsets.keys()
+    if pools is None or not is_read:
+        return None
+    check_agents = partial(_check_replacement, ctx, baseline)
+    result = capacity_check.check_capacity(ctx.snapshot, pools, check_agents)
+    if result.status is CheckStatus.PASSED:
+        ctx.update_observed(pools=capacity_check.accept_replacements(ctx.snapshot, pools, check_agents))
+    return result
+
+
+def _check_replacement(ctx: StepContext, deleted: Baseline, node: Node) -> str:
+    if NodeCheck.AGENTS not in ctx.run.plan.options.node_checks:
+        return ""
+    if (pods := ctx.snapshot.pods_by_node.get(node.name)) is None or pods.value is None:
+        return pods.reason if pods is not None else "its pods were not read"
+    agents = capacity_check.list_expected_agents(deleted, pods.value)
+    return next(iter(agent_check.list_agent_problems(ctx.snapshot, node, agents, _measure_ready_times(ctx))), "")
+
+
 def wait_for_recovery(ctx: StepContext) -> bool:
     """Wait until the cluster has recovered from the previous node. After the last node, only record whether it has."""
     if (previous := _find_previous(ctx)) is None:
         return False
-    (node, baseline), results = previous, list[CheckResult | None]()
-    if _applies(ctx, node, NodeCheck.CAPACITY) and ctx.state.observed.pools is not None:
-        results.append(node_checks.check_capacity(ctx.snapshot, ctx.state.observed.pools))
-    if _applies(ctx, node, NodeCheck.WORKLOADS):
-        results.append(workload_check.check_workloads(ctx.snapshot, baseline, _get_cordons(ctx, node.name)))
+    node = previous[0]
+    results = [_evaluate(ctx, node, check) for check in _list_due(ctx, node, CheckPhase.BEFORE_NEXT_NODE)]
     if ctx.run.node is not None and any(_wait(ctx, node.name, result) for result in results):
         return True
     if None in results:
@@ -243,25 +307,44 @@ def build_check_scope(ctx: StepContext) -> CheckScope:
     if ctx.state.snapshot is None:
         return CheckScope()
     if (previous := _find_previous(ctx)) is not None:
-        return _build_recovery_scope(ctx, *previous)
+        return _build_recovery_scope(ctx, *previous) | _build_replacement_scope(ctx, previous[1])
     if node is None or node.name not in ctx.snapshot.target_nodes:
         return CheckScope()
     if node.step is NodeStep.DRAIN:
         return CheckScope(workloads=frozenset(_list_uncounted(ctx)))
-    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node[node.name].value or ()
+    if node.baseline is not None and is_node_gone(ctx):  # so that the time until the next node counts for the agents
+        return CheckScope(_build_replacement_scope(ctx, node.baseline).pods_on)
     if node.step.is_releasing:
-        result = node.get_check(NodeCheck.AGENTS)
-        if node.baseline is None or result is None or result.status is not CheckStatus.UNMET:
+        if node.baseline is None or not _applies(ctx, node, NodeCheck.AGENTS):
             return CheckScope()
-        absent = node_checks.list_absent_daemonsets(node.baseline, pods)
-        scope = _build_pending_scope(ctx, node.baseline.workloads)
-        return replace(scope, daemonsets=frozenset((agent.namespace, agent.name) for agent in absent))
+        result = node.get_check(NodeCheck.AGENTS)
+        workloads = node.baseline.workloads if result is not None and result.status is CheckStatus.UNMET else ()
+        return _build_pending_scope(ctx, workloads) | _build_daemonset_scope(ctx, node.name, node.baseline.agents)
+    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node[node.name].value or ()
     is_starting = node.active_work is not None and node.active_work.is_start_due
     checks_volumes = is_starting and _applies(ctx, node, NodeCheck.VOLUMES)
     users = node_checks.list_volume_users(observed, pods) if observed is not None and checks_volumes else ()
-    is_needed = (is_starting or node.step.is_untouched) and _is_on_control_plane(ctx)
-    control_plane = node_checks.list_control_plane(ctx.snapshot) if is_needed else ()
+    due = _list_due(ctx, node, CheckPhase.BEFORE_CORDON) if is_starting or node.step.is_untouched else ()
+    control_plane = node_checks.list_control_plane(ctx.snapshot) if NodeCheck.CONTROL_PLANE in due else ()
     return CheckScope(frozenset(n.name for n in control_plane), claims=frozenset(pod.namespace for pod in users))
+
+
+def _build_daemonset_scope(ctx: StepContext, name: str, agents: Iterable[Agent]) -> CheckScope:
+    """Return what shows whether the DaemonSets that have no pod on the node still want one there."""
+    read = ctx.snapshot.pods_by_node.get(name)
+    absent = agent_check.list_absent_daemonsets(agents, read.value) if read and read.value is not None else ()
+    return CheckScope(daemonsets=frozenset((agent.namespace, agent.name) for agent in absent))
+
+
+def _build_replacement_scope(ctx: StepContext, deleted: Baseline) -> CheckScope:
+    pools, checks, scope = ctx.state.observed.pools, ctx.run.plan.options.node_checks, CheckScope()
+    if pools is None or NodeCheck.AGENTS not in checks or NodeCheck.CAPACITY not in checks:
+        return scope
+    for node in capacity_check.list_candidates(ctx.snapshot, pools):
+        read = ctx.snapshot.pods_by_node.get(node.name)
+        agents = capacity_check.list_expected_agents(deleted, (read and read.value) or ())
+        scope |= CheckScope(frozenset({node.name})) | _build_daemonset_scope(ctx, node.name, agents)
+    return scope
 
 
 def _build_recovery_scope(ctx: StepContext, node: NodeRun, baseline: Baseline) -> CheckScope:

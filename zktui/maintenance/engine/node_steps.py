@@ -91,7 +91,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.update_cordon(attempts=0, retry_at=ctx.now)
         ctx.enter_node_step(NodeStep.ACQUIRE)
         ctx.record(JournalKind.ACQUIRE, f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
-    if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx) or check_waits.wait_for_control_plane(ctx):
+    if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx) or check_waits.wait_before_cordon(ctx):
         return
     node = ctx.node
     if not evict.can_start_drain(ctx):
@@ -480,7 +480,7 @@ def _wait_until_back(ctx: StepContext, observed: Node) -> bool:
         return True
     restores_quorum = node_heartbeat.is_needed_for_quorum(ctx)
     was_held = node_heartbeat.was_held(ctx.node)
-    return was_held and check_waits.wait_for_agents(ctx, observed, restores_quorum=restores_quorum)
+    return was_held and check_waits.wait_before_uncordon(ctx, restores_quorum=restores_quorum)
 
 
 def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
@@ -530,7 +530,7 @@ def _step_rejoin(ctx: StepContext) -> None:
     if pending := _list_awaited_pods(ctx):
         _wait_for_rejoin(ctx, pending)
         return
-    if check_waits.wait_for_deferred_agents(ctx):
+    if check_waits.wait_for_deferred_checks(ctx):
         return
     if ctx.state.requests.skipping == ctx.node.name:
         ctx.note("node-skipped", f"{ctx.node.name} skipped{_describe_rejoined(ctx)}")

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from zktui.maintenance.engine.protection import is_temporary
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
-from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.model.options import CheckPhase
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, EnsembleCondition, RunOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.state.run_state import MachineState
@@ -64,7 +64,7 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
 
 
 def _list_not_back(run: Run) -> tuple[str, ...]:
-    results = (r for node in run.nodes for r in node.checks if r.check in (NodeCheck.CAPACITY, NodeCheck.WORKLOADS))
+    results = (r for node in run.nodes for r in node.checks if r.check.spec.phase is CheckPhase.BEFORE_NEXT_NODE)
     return tuple(f"Not back yet: {result.detail}." for result in results if result.status is CheckStatus.UNMET)
 
 

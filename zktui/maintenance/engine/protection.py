@@ -44,12 +44,9 @@ def _iter_changes(ctx: StepContext) -> Iterator[tuple[AnnotateNode, PauseReason]
     listed = {node.name: node for node in ctx.snapshot.nodes.value or ()}
     for node in (node for node in run.nodes if node.cordoned_by_us):
         observed, is_needed = find_node(ctx.snapshot, node.name) or listed.get(node.name), _is_needed(ctx, node)
-        is_waiting = run.check_wait is not None or bool(run.awaiting_node) or ctx.state.closing is not None
-        if (
-            observed is None
-            or get_cordon_run_id(observed) != run.id
-            or (node.step is NodeStep.UNCORDON and not is_waiting)
-        ):
+        is_overdue = run.check_wait is not None and run.check_wait.is_overdue
+        is_waiting = is_overdue or bool(run.awaiting_node) or ctx.state.closing is not None
+        if observed is None or not ctx.has_own_cordon(observed) or (node.step is NodeStep.UNCORDON and not is_waiting):
             continue
         if is_needed != (SAVED_AUTOSCALER_ANNOTATION in observed.annotations):
             patch = build_protection(observed) if is_needed else build_protection_removal(observed)

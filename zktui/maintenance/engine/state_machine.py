@@ -29,7 +29,7 @@ from zktui.maintenance.engine import (
     unknown_servers,
     until,
 )
-from zktui.maintenance.engine.baseline import track_baseline
+from zktui.maintenance.engine.baseline import track_baseline, track_ready_periods
 from zktui.maintenance.engine.commands import advance_skip, apply_command
 from zktui.maintenance.engine.data_check import check_data
 from zktui.maintenance.engine.diagnosis import report_causes
@@ -110,6 +110,7 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
                 ctx.update(start=replace(ctx.state.start, timestamp=ctx.state.to_timestamp(ctx.run.started_at)))
             check_data(ctx)
             track_baseline(ctx, previous)
+            track_ready_periods(ctx)
             track_health(ctx)
             track_heartbeat(ctx)
             observe(ctx)

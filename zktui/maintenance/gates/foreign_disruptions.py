@@ -21,6 +21,16 @@ DISRUPTION_TAINTS = AUTOSCALER_TAINTS | {
     "aws-node-termination-handler/scheduled-maintenance",
 }
 """The taint keys with which other programs announce that they are removing a node."""
+_CONDITION_TAINTS = frozenset(
+    f"node.kubernetes.io/{name}" for name in ("not-ready", "unreachable", "unschedulable", "network-unavailable")
+)
+
+
+def is_lifecycle_taint(key: str) -> bool:
+    """Return whether the taint reports a passing state of the node, instead of reserving it for certain pods."""
+    is_pressure = key.startswith("node.kubernetes.io/") and key.endswith("-pressure")
+    is_from_cloud = key.startswith("node.cloudprovider.kubernetes.io/")
+    return is_pressure or is_from_cloud or key in _CONDITION_TAINTS or key in DISRUPTION_TAINTS
 
 
 def _describe_notice(taint: Taint) -> str:

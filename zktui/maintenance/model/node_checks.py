@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import enum
 import zlib
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.model.options import NodeCheck
@@ -102,6 +103,22 @@ class Agent(Struct, frozen=True, omit_defaults=True, rename="camel"):
     container_id: str = ""
     boot_id: str = ""
     """The boot in which the container was seen running."""
+    started_at: float = 0.0
+    """The latest start of one of its containers that was seen in that boot, on the node's clock."""
+    exits_after: float = 0.0
+    """An exited container that started after this time ran in that boot, and had not exited before the drain."""
+
+    @property
+    def identity(self) -> Agent:
+        return Agent(self.namespace, self.name, self.is_static)
+
+
+class ReadyPeriod(Struct, frozen=True):
+    """The time for which an agent's pod has been observed Ready with the same containers."""
+
+    containers: tuple[object, ...]
+    """Changes whenever the node boots, a container starts, or the pod has been unready."""
+    since: float
 
 
 class Workload(Struct, frozen=True, omit_defaults=True, rename="camel"):
@@ -145,6 +162,10 @@ class Baseline(Struct, frozen=True, omit_defaults=True, rename="camel"):
     agents_deferred: bool = False
     is_missing: bool = False
     """Whether the drain was made by a process that recorded nothing."""
+    broken: tuple[Agent, ...] | None = None
+    """The DaemonSets whose pod was not Ready, or was crash-looping. None if that was not recorded."""
+    taints: frozenset[str] | None = None
+    """The keys of the node's taints. None if they were not recorded."""
 
 
 class PoolRecord(Struct, frozen=True, omit_defaults=True):
@@ -152,3 +173,19 @@ class PoolRecord(Struct, frozen=True, omit_defaults=True):
 
     nodes: Census
     deleted: dict[str, int] = {}
+    taints: dict[str, frozenset[str]] = {}
+    """The keys of the taints of each pool's deleted nodes. A pool is missing if those of one node are unknown."""
+    accepted: frozenset[int] = frozenset()
+    """The checksums of the UIDs of the replacements whose agents need no further check."""
+
+    def has_accepted(self, node: Node) -> bool:
+        return _checksum(node) in self.accepted
+
+    def accept(self, nodes: Iterable[Node]) -> PoolRecord:
+        return replace(self, accepted=self.accepted.union(map(_checksum, nodes)))
+
+    def add_deleted(self, pool: str, taints: frozenset[str] | None) -> PoolRecord:
+        by_pool = {name: keys for name, keys in self.taints.items() if name != pool}
+        if taints is not None and (pool in self.taints or not self.deleted.get(pool)):
+            by_pool[pool] = taints | self.taints.get(pool, taints)
+        return replace(self, deleted={**self.deleted, pool: self.deleted.get(pool, 0) + 1}, taints=by_pool)

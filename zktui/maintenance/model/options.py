@@ -8,6 +8,8 @@ from __future__ import annotations
 import enum
 import re
 import shlex
+from collections.abc import Callable
+from typing import Self
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -42,14 +44,68 @@ class Until(enum.StrEnum):
     """The node's UID is gone, and every displaced member serves on a Ready node."""
 
 
-class NodeCheck(enum.StrEnum):
-    """A check that the rest of the cluster is ready for a node's next step. The values appear in flags and JSON."""
+class CheckPhase(enum.Enum):
+    """The step that a node check holds up."""
 
-    CONTROL_PLANE = "control-plane"
-    VOLUMES = "volumes"
-    AGENTS = "agents"
-    CAPACITY = "capacity"
-    WORKLOADS = "workloads"
+    BEFORE_CORDON = enum.auto()
+    """Such a check is repeated before the command."""
+    BEFORE_COMMAND = enum.auto()
+    BEFORE_UNCORDON = enum.auto()
+    BEFORE_NEXT_NODE = enum.auto()
+    """After the last node, such a check is only reported."""
+
+
+class CheckSpec(Struct, frozen=True):
+    """The description of one node check, from which the engine, the review and the wizard take its place."""
+
+    name: str
+    """Appears in flags and JSON."""
+    applies: Callable[[Options], bool]
+    phase: CheckPhase
+    risk: str
+    """A sentence on what can happen if the run goes on although the check is not met."""
+
+
+class NodeCheck(enum.StrEnum):
+    """A check that the rest of the cluster is ready for a node's next step, in the order in which a node meets them."""
+
+    spec: CheckSpec
+
+    def __new__(cls, spec: CheckSpec) -> Self:
+        check = str.__new__(cls, spec.name)
+        check._value_, check.spec = spec.name, spec
+        return check
+
+    CONTROL_PLANE = CheckSpec(
+        "control-plane",
+        lambda options: options.has_work,
+        CheckPhase.BEFORE_CORDON,
+        "etcd may lose its quorum, and the Kubernetes API with it.",
+    )
+    VOLUMES = CheckSpec(
+        "volumes",
+        lambda options: options.exec is not None,
+        CheckPhase.BEFORE_COMMAND,
+        "A pod that needs the volume may wait six minutes for it on its next node.",
+    )
+    AGENTS = CheckSpec(
+        "agents",
+        lambda options: options.has_work or options.hold != NO_HOLD,
+        CheckPhase.BEFORE_UNCORDON,
+        "Pods may be scheduled on a broken node, and the next node may break in the same way.",
+    )
+    CAPACITY = CheckSpec(
+        "capacity",
+        lambda options: options.until is Until.REPLACED,
+        CheckPhase.BEFORE_NEXT_NODE,
+        "The next node is deleted although the cluster is already smaller, or its new nodes are broken.",
+    )
+    WORKLOADS = CheckSpec(
+        "workloads",
+        lambda options: options.has_work,
+        CheckPhase.BEFORE_NEXT_NODE,
+        "The next drain may take down that workload's remaining pods.",
+    )
 
 
 class ExecCommand(Struct, frozen=True):
@@ -122,14 +178,7 @@ class Options(Struct, frozen=True):
     @property
     def node_checks(self) -> tuple[NodeCheck, ...]:
         """The node checks that apply and are not turned off, in the order in which a node meets them."""
-        applies = {
-            NodeCheck.CONTROL_PLANE: self.has_work,
-            NodeCheck.VOLUMES: self.exec is not None,
-            NodeCheck.AGENTS: self.has_work or self.hold != NO_HOLD,
-            NodeCheck.CAPACITY: self.until is Until.REPLACED,
-            NodeCheck.WORKLOADS: self.has_work,
-        }
-        return tuple(check for check in NodeCheck if applies[check] and check not in self.no_wait_for)
+        return tuple(check for check in NodeCheck if check.spec.applies(self) and check not in self.no_wait_for)
 
     @property
     def protects_nodes(self) -> bool:

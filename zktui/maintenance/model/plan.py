@@ -12,7 +12,7 @@ from msgspec import Struct
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.maintenance.model.client_impact import ClientImpact
-from zktui.maintenance.model.options import HoldKind, NodeCheck, Options
+from zktui.maintenance.model.options import CheckPhase, HoldKind, NodeCheck, Options
 from zktui.util.text import format_count
 
 GATE_CLOSED_CODE = "gate-closed"
@@ -267,8 +267,8 @@ class Plan(Struct, frozen=True):
     def node_checks(self) -> tuple[NodeCheck, ...]:
         """The node checks that apply to any of these nodes."""
         has_uncordon = self.options.hold.kind is not HoldKind.LEAVE or len(self.nodes) > 1
-        applies = {NodeCheck.CONTROL_PLANE: self.has_control_plane, NodeCheck.AGENTS: has_uncordon}
-        return tuple(check for check in self.options.node_checks if applies.get(check, True))
+        checks = (c for c in self.options.node_checks if has_uncordon or c.spec.phase is not CheckPhase.BEFORE_UNCORDON)
+        return tuple(check for check in checks if self.has_control_plane or check is not NodeCheck.CONTROL_PLANE)
 
     @property
     def expected_gap(self) -> float:

@@ -9,7 +9,12 @@ from msgspec.structs import replace
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.node_checks import check_control_plane, is_control_plane, list_control_plane
+from zktui.maintenance.gates.node_checks import (
+    check_control_plane,
+    is_control_plane,
+    is_needed_for_api,
+    list_control_plane,
+)
 from zktui.maintenance.gates.workload_check import list_workloads
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.options import NodeCheck, Options, Until
@@ -77,19 +82,23 @@ def _check_control_plane(snapshot: ClusterSnapshot, names: Sequence[str], option
     is_only = len(list_control_plane(snapshot)) == 1
     role = "are control-plane nodes" if names[1:] else f"is {'the only' if is_only else 'a'} control-plane node"
     text = f"{summarize_names(names)} {role}"
+    waits = NodeCheck.CONTROL_PLANE in options.node_checks
+    needed = [name for name in names if is_needed_for_api(snapshot, name, assume_ready=waits)]
     if options.until is Until.REPLACED:
-        effect = "Deleting it can destroy the cluster" if is_only else "A deleted machine stays an etcd voter"
+        subject = "it" if not names[1:] else "any of them" if len(needed) == len(names) else summarize_names(needed)
+        effect = f"Deleting {subject} can destroy the cluster" if needed else "A deleted machine stays an etcd voter"
         remedy = f"remove each old member from etcd before the next node; or --acknowledge {CONTROL_PLANE_CODE}"
-        remedy = remedy if not is_only else f"--acknowledge {CONTROL_PLANE_CODE}"
+        remedy = remedy if not needed else f"--acknowledge {CONTROL_PLANE_CODE}"
         yield Finding(
             FindingLevel.WARN, f"{text}. {effect}", remedy, CONTROL_PLANE_CODE, True, remedy_kind=RemedyKind.OPTION
         )
     else:
-        effect = "The Kubernetes API is unavailable" if is_only else "The control plane has one node less"
-        yield Finding(FindingLevel.WARN, f"{text}. {effect} during the maintenance", code=CONTROL_PLANE_CODE)
+        effect = "The Kubernetes API is unavailable" if needed else "The control plane has one node less"
+        some = f" of {summarize_names(needed)}" if 0 < len(needed) < len(names) else ""
+        yield Finding(FindingLevel.WARN, f"{text}. {effect} during the maintenance{some}", code=CONTROL_PLANE_CODE)
     results = ((name, check_control_plane(snapshot, name)) for name in names)
     unmet = ((name, result) for name, result in results if result is not None and result.status is CheckStatus.UNMET)
-    if NodeCheck.CONTROL_PLANE in options.node_checks and (first := next(unmet, None)) is not None:
+    if waits and (first := next(unmet, None)) is not None:
         text = f"The run would wait before {first[0]}: {first[1].detail}"
         yield Finding(FindingLevel.WARN, text, "repair the control plane first", CONTROL_PLANE_WAIT_CODE)
 

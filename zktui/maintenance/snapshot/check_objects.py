@@ -9,14 +9,7 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import KubeClient
 from zktui.maintenance.model.node_checks import Workload
-from zktui.maintenance.snapshot.cluster_snapshot import (
-    ClusterSnapshot,
-    Observation,
-    OwnerKey,
-    Pods,
-    gather_by_key,
-    observe,
-)
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods, gather_by_key, observe
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
 MAX_LISTED_REPLICAS = 500
@@ -34,15 +27,13 @@ async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
         for name in wanted.pods_on - snapshot.pods_by_node.keys()
     }
     daemonsets = {
-        OwnerKey(namespace, "DaemonSet", name): observe(
-            cluster.object_exists(namespace, "DaemonSet", "apps/v1", name), f"DaemonSet {namespace}/{name}"
-        )
+        (namespace, name): observe(cluster.get_daemonset_template(namespace, name), f"DaemonSet {namespace}/{name}")
         for namespace, name in wanted.daemonsets
     }
     claims = {n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in wanted.claims - snapshot.claims.keys()}
     async with asyncio.TaskGroup() as group:
         pods_task = group.create_task(gather_by_key(node_pods))
-        owners_task = group.create_task(gather_by_key(daemonsets))
+        daemonsets_task = group.create_task(gather_by_key(daemonsets))
         claims_task = group.create_task(gather_by_key(claims))
         workloads_task = group.create_task(_read_workloads(cluster, wanted.workloads, snapshot))
         lacks_volumes = wanted.claims and not scope.for_gates
@@ -50,7 +41,7 @@ async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
     return replace(
         workloads_task.result(),
         pods_by_node={**snapshot.pods_by_node, **pods_task.result()},
-        owners={**snapshot.owners, **owners_task.result()},
+        daemonsets=daemonsets_task.result(),
         claims={**snapshot.claims, **claims_task.result()},
         volumes=volumes,
     )

@@ -17,6 +17,7 @@ from zktui.core.kube.objects import (
     Node,
     PersistentVolume,
     Pod,
+    PodSpec,
     ReplicaCounts,
     StatefulSet,
     VolumeClaim,
@@ -149,6 +150,8 @@ class ClusterSnapshot(Struct, frozen=True):
     leases: Mapping[str, Observation[Lease]] = {}
     """The `zktui-maintenance` Lease, by namespace."""
     owners: Mapping[OwnerKey, Observation[bool]] = {}
+    daemonsets: Mapping[tuple[str, str], Observation[PodSpec]] = {}
+    """The pod templates of the DaemonSets that lack a pod, by namespace and name."""
     replica_counts: Mapping[tuple[str, str, str], Observation[ReplicaCounts]] = {}
     """By `Workload.key`."""
     workload_pods: Mapping[tuple[str, str, str], Observation[Pods]] = {}

@@ -18,9 +18,12 @@ class CheckScope(Struct, frozen=True):
     """Further nodes whose pods are read, and possibly `UNSCHEDULED`."""
     workloads: frozenset[Workload] = frozenset()
     daemonsets: frozenset[tuple[str, str]] = frozenset()
-    """The namespace and name of each DaemonSet whose existence is checked."""
+    """The namespace and name of each DaemonSet whose template is read."""
     claims: frozenset[str] = frozenset()
     """The namespaces whose PVCs are read. With any, the PersistentVolumes are read too."""
+
+    def __or__(self, other: CheckScope) -> CheckScope:
+        return CheckScope(*(getattr(self, name) | getattr(other, name) for name in self.__struct_fields__))
 
     def covers(self, other: CheckScope) -> bool:
         return all(getattr(other, name) <= getattr(self, name) for name in self.__struct_fields__)

@@ -272,7 +272,7 @@ def _build_largest_baseline(others: Sequence[PodDrainVerdict]) -> Baseline:
     """Return a baseline in which each pod that stays is an agent, and each evicted one has an owner of its own."""
     staying, evicted = ([o.pod for o in others if (o.action is DrainAction.SKIP) == stays] for stays in (True, False))
     return Baseline(
-        tuple(Agent(pod.namespace, pod.name, True, PLACEHOLDER_UID * 2, PLACEHOLDER_UID) for pod in staying),
+        tuple(Agent(*pod[:2], True, PLACEHOLDER_UID * 2, PLACEHOLDER_UID, 2e9, 2e9) for pod in staying),
         workloads=tuple(Workload(pod.namespace, "StatefulSet", pod.name, True, 100) for pod in evicted),
     )
 

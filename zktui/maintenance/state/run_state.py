@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
-from zktui.maintenance.model.node_checks import PoolRecord
+from zktui.maintenance.model.node_checks import PoolRecord, ReadyPeriod
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.plan import Action, Finding, GateName, PlannedMember
@@ -284,6 +284,8 @@ class ObservedState(Struct, frozen=True):
     surroundings: Surroundings = Surroundings()
     pools: PoolRecord | None = None
     """Set from the first list of nodes, if the `capacity` check applies."""
+    ready_periods: Mapping[str, ReadyPeriod] = {}
+    """Those of the agents on the current node and on its replacements, by pod UID."""
 
 
 class MachineState(Struct, frozen=True):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, NodeWork, WorkChoice
-from zktui.maintenance.model.options import ExecCommand, NodeCheck, Options
+from zktui.maintenance.model.options import ExecCommand, Options
 from zktui.maintenance.model.run import NodeRun, Run
 from zktui.tui.maintenance.dialogs import build_line, build_warning, describe_next_node
 from zktui.tui.maintenance.panels.wording import describe_wait
@@ -17,13 +17,6 @@ from zktui.util.redact import redact_command
 
 COMMAND_EXAMPLE = "ssh {node} sudo reboot"
 UNVERIFIED_WARNING = "The maintenance is not verified. The node may still go down after it is uncordoned."
-_CHECK_RISKS = {
-    NodeCheck.CONTROL_PLANE: "etcd may lose its quorum, and the Kubernetes API with it.",
-    NodeCheck.VOLUMES: "A pod that needs the volume may wait six minutes for it on its next node.",
-    NodeCheck.AGENTS: "Pods may be scheduled on a broken node, and the next node may break in the same way.",
-    NodeCheck.CAPACITY: "The next node is deleted although the cluster is already smaller.",
-    NodeCheck.WORKLOADS: "The next drain may take down that workload's remaining pods.",
-}
 
 
 def build_choice_dialog(choice: WorkChoice, run: Run, node: NodeRun, work: NodeWork) -> ConfirmScreen:
@@ -84,7 +77,7 @@ def build_check_dialog(wait: CheckWait) -> ConfirmScreen:
     lines = [
         build_line(f"Stop waiting for {wait.subject}.", Tone.STRONG),
         build_line(f"{wait.detail}."),
-        build_warning(_CHECK_RISKS[wait.check]),
+        build_warning(wait.check.spec.risk),
     ]
     return ConfirmScreen("Continue anyway?", lines, "continue", "cancel", confirmation=wait.node, danger=True)
 

@@ -28,6 +28,7 @@ from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Taint
 from zktui.maintenance.engine.check_waits import VOLUMES_TIMEOUT
+from zktui.maintenance.gates.agent_check import STABLE_SECONDS, STABLE_SECONDS_AFTER_EXIT
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck
@@ -102,7 +103,9 @@ async def test_healthy_reboot_passes_every_check_and_waits_for_one_heartbeat(tmp
     assert (run.status, run.outcome.not_back) == (RunStatus.DONE, ())
     passed = dict.fromkeys((NodeCheck.VOLUMES, NodeCheck.AGENTS, NodeCheck.WORKLOADS), CheckStatus.PASSED)
     assert [get_statuses(engine, node) for node in SPARES] == [passed, passed]
-    assert all(dict(node.durations)[NodeStep.UNCORDON] < 1 for node in run.nodes)
+    # The wait for the heartbeat counts toward the agents' 10 s.
+    booted = get_agent(harness, SPARES[-1]).restart_times[-1]
+    assert STABLE_SECONDS <= run.nodes[-1].since - booted < STABLE_SECONDS + 2
     assert harness.cluster.reads.count("ReplicaSet broker") == 1 + 2 * len(SPARES)  # and once for the review
     assert not [call for call in harness.cluster.calls if call.startswith("annotate")]
 
@@ -180,7 +183,59 @@ async def test_status_from_before_the_reboot_does_not_count(tmp_path, restarts_b
     on_command(harness, lambda _: setattr(agent, "restart_times", (harness.world.now,) * restarts_before))
     await start_run(harness, ("node-4",), REBOOT)
     await harness.clock.advance_until(lambda: harness.launcher.processes and not is_cordoned(harness, "node-4"))
-    assert 0 <= harness.world.now - agent.restart_times[-1] < 3
+    assert STABLE_SECONDS <= harness.world.now - agent.restart_times[-1] < STABLE_SECONDS + 3
+
+
+def crash_every(agent, seconds, start):
+    """The pod stays Ready, as it is whenever a container without a readiness probe runs."""
+    agent.restart_times += tuple(start + seconds * count for count in range(1, 900 // seconds))
+
+
+@pytest.mark.parametrize("seconds", [3, 9])
+async def test_agent_that_crashes_after_the_reboot_stops_the_run_although_it_is_ready(tmp_path, seconds):
+    harness = make(tmp_path)
+    on_command(harness, lambda name: crash_every(get_agent(harness, name), seconds, harness.world.now + 25))
+    engine = await start_run(harness, SPARES, replace(REBOOT, **SHORT))
+    run = await wait_for_run_end(harness)
+    assert_timed_out(run, "agents")
+    assert ("default/daemon-4" in run.reason, run.cordoned) == (True, ("node-4",))
+    assert len(find_events(engine.journal.events, "check")) <= 4  # the crashes are not journaled one by one
+    await resume_by_id(harness, run.id)
+    assert_timed_out(await wait_for_run_end(harness), "agents")
+
+
+async def test_agent_that_crashed_once_must_stay_ready_for_a_minute(tmp_path):
+    harness = make(tmp_path)
+    agent = get_agent(harness, "node-4")
+    on_command(harness, lambda _: setattr(agent, "restart_times", (harness.world.now + 28,)))
+    await start_run(harness, ("node-4",), REBOOT)
+    await harness.clock.advance_until(lambda: harness.launcher.processes and not is_cordoned(harness, "node-4"))
+    assert 0 <= harness.world.now - max(agent.restart_times) - STABLE_SECONDS_AFTER_EXIT < 4
+
+
+@pytest.mark.parametrize("seconds", [3, 50])
+async def test_agent_that_was_crash_looping_before_the_drain_does_not_block(tmp_path, seconds):
+    harness = make(tmp_path)
+    crash_every(get_agent(harness, "node-4"), seconds, -99)
+    await start_run(harness, ("node-4",), replace(REBOOT, **SHORT))
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+async def test_agent_that_a_short_hold_leaves_running_is_not_awaited(tmp_path):
+    harness = make(tmp_path)
+    harness.world.heartbeat_interval = 0.5
+    get_agent(harness, "node-4").restart_times = (-80,)
+    await start_run(harness, ("node-4",), replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 1)))
+    assert dict((await wait_for_run_end(harness)).nodes[0].durations)[NodeStep.UNCORDON] < 2
+
+
+async def test_agent_is_not_awaited_on_a_node_that_its_daemonset_no_longer_wants(tmp_path):
+    harness = make(tmp_path)
+    harness.world.nodes["node-4"].taints = (Taint("dedicated", "NoSchedule"),)
+    on_command(harness, lambda name: harness.world.remove_pod(get_agent(harness, name)))
+    engine = await start_run(harness, ("node-4",), replace(REBOOT, **SHORT))
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    assert all(event.data["status"] == "passed" for event in find_events(engine.journal.events, "check"))
 
 
 async def test_agent_is_identified_by_its_daemonset_or_static_name(tmp_path):
@@ -431,6 +486,7 @@ async def test_next_node_is_deleted_only_after_a_usable_replacement_of_the_same_
     harness = make(tmp_path, spare_nodes=3)
     for node in harness.world.nodes.values():
         node.labels[POOL] = "a"
+    harness.world.nodes["node-4"].taints = (Taint("dedicated", "NoSchedule"),)
     delete_on_command(harness)
     add_workload(harness.world, "node-4")
     engine = await start_run(harness, SPARES, REPLACE)
@@ -458,6 +514,59 @@ async def test_next_node_is_deleted_only_after_a_usable_replacement_of_the_same_
     assert len(run.outcome.not_back) == 1
 
 
+def make_replacing(tmp_path, **agent):
+    """Return a harness in which each deleted node is replaced at once by one with a `cni` pod."""
+    harness = make(tmp_path, spare_nodes=3)
+    for name in SPARES:
+        harness.world.add_agent(name, "cni", running_at=-99)
+
+    def add_replacement(name):
+        add_node(harness, f"new-{name}")
+        harness.world.add_agent(f"new-{name}", "cni", **agent)
+
+    delete_on_command(harness)
+    on_command(harness, add_replacement)
+    return harness
+
+
+@pytest.mark.parametrize("agent", [{"unready_until": math.inf}, {"restart_times": tuple(range(3, 900, 3))}])
+async def test_bad_node_image_stops_the_run_at_the_first_replacement(tmp_path, agent):
+    harness = make_replacing(tmp_path, **agent)
+    await start_run(harness, SPARES, replace(REPLACE, **SHORT))
+    run = await wait_for_run_end(harness)
+    assert_timed_out(run, "capacity")
+    assert ("default/cni" in run.reason, list_started(harness)) == (True, ["node-4"])
+    await resume_by_id(harness, run.id)
+    assert_timed_out(await wait_for_run_end(harness), "capacity")
+    await resume_by_id(harness, run.id, no_wait_for=frozenset({NodeCheck.AGENTS}))
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+async def test_daemonset_that_was_broken_on_the_deleted_node_may_be_so_on_its_replacement(tmp_path):
+    harness = make_replacing(tmp_path, unready_until=math.inf)
+    for pod in harness.world.pods.values():
+        pod.unready_until = math.inf if pod.name.startswith("cni") else pod.unready_until
+    await start_run(harness, SPARES, replace(REPLACE, **SHORT))
+    run = await wait_for_run_end(harness)
+    assert (run.status, run.outcome.not_back) == (RunStatus.DONE, ())
+
+
+async def test_agents_that_have_just_started_on_the_last_replacement_are_no_finding(tmp_path):
+    harness = make_replacing(tmp_path)
+    await start_run(harness, SPARES, replace(REPLACE, **SHORT))
+    run = await wait_for_run_end(harness)
+    assert (run.status, run.outcome.not_back) == (RunStatus.DONE, ())
+
+
+async def test_continuing_accepts_a_replacement_with_a_broken_agent(tmp_path):
+    harness = make_replacing(tmp_path, unready_until=math.inf)
+    engine = await start_run(harness, SPARES, REPLACE)
+    await wait_for_check(harness, engine, NodeCheck.CAPACITY)
+    engine.send_command(find_prompt(engine.run).answers["continue"])
+    (not_back,) = (await wait_for_run_end(harness)).outcome.not_back
+    assert ("new-node-4" in not_back, "new-node-5" in not_back) == (False, True)
+
+
 async def test_missing_replacement_is_remembered_by_a_resume(tmp_path):
     harness = make(tmp_path, spare_nodes=3)
     delete_on_command(harness)
@@ -468,6 +577,7 @@ async def test_missing_replacement_is_remembered_by_a_resume(tmp_path):
     assert_timed_out(await wait_for_run_end(harness), "capacity")
     assert list_started(harness) == ["node-4"]
     add_node(harness, "node-4")
+    harness.world.add_agent("node-4")
     await resume_by_id(harness, run.id)
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
@@ -519,17 +629,23 @@ async def test_autoscalers_taint_on_the_drained_node_is_no_disruption(tmp_path, 
 # --- control-plane
 
 
-def make_control_plane(harness, role="control-plane"):
+def make_control_plane(harness, label="node-role.kubernetes.io/control-plane"):
     for number, name in enumerate(SPARES):
-        harness.world.nodes[name].labels[f"node-role.kubernetes.io/{role}"] = ""
+        harness.world.nodes[name].labels[label] = ""
         harness.world.add_pod(SimPod(f"etcd-{name}", f"pod-90{number}", name, False, True, True, running_at=-99))
 
 
-@pytest.mark.parametrize("role", ["control-plane", "master", "etcd"])
+@pytest.mark.parametrize(
+    "label",
+    [
+        *(f"node-role.kubernetes.io/{role}" for role in ("control-plane", "master", "etcd", "controlplane")),
+        "node.kubernetes.io/microk8s-controlplane",
+    ],
+)
 @pytest.mark.parametrize("fault", ["node", "static pod"])
-async def test_control_plane_node_is_not_started_while_another_is_broken(tmp_path, role, fault):
+async def test_control_plane_node_is_not_started_while_another_is_broken(tmp_path, label, fault):
     harness = make(tmp_path)
-    make_control_plane(harness, role)
+    make_control_plane(harness, label)
     if fault == "node":
         harness.world.nodes["node-5"].ready = False
     else:

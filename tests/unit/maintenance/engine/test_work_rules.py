@@ -29,6 +29,7 @@ from zktui.maintenance.model.node_checks import (
     CheckStatus,
     CheckWait,
     PoolRecord,
+    ReadyPeriod,
     Workload,
 )
 from zktui.maintenance.model.node_work import (
@@ -365,7 +366,12 @@ def test_only_a_running_command_is_followed_and_stopped_once(case, expected):
 WEB = Workload("default", "ReplicaSet", "web", True, ready=3)
 UNCOUNTED = replace(WEB, ready=None)
 NO_AGENT = Baseline((Agent("default", "cni"),), workloads=(WEB,))
-RETURNED = SUCCEEDED.at(NodeStep.UNCORDON, baseline=NO_AGENT)
+CNI = make_other_pod("cni-1", "DaemonSet")
+RETURNED = (
+    SUCCEEDED.at(NodeStep.UNCORDON, baseline=NO_AGENT)
+    .also_read(daemonsets={("default", "cni"): seen(PodSpec())})
+    .observed_state(ready_periods={CNI.uid: ReadyPeriod((), NOW - 10)})
+)
 PENDING_WEB = make_other_pod(
     "web-9", node="", ready=False, reason="Unschedulable", spec=PodSpec(node_affinity=bind_to("node-1", "node-3"))
 )
@@ -401,6 +407,7 @@ def observe_wait(wait, case):
         "without one": (RETURNED.given(hold_timeout=0).waited("node-1 agents", 1800), "wait unmet"),
         "back": (waiting_for(RETURNED, NodeCheck.AGENTS).add(make_other_pod("cni-1", "DaemonSet")), "go passed"),
         "turned off": (RETURNED.given(no_wait_for={NodeCheck.AGENTS}), "go"),
+        "a DaemonSet without a pod is read before it is reported": (RETURNED.also_read(daemonsets={}), "wait"),
         "owed after a resume with --hold 0": (RETURNED.given(exec=None), "wait unmet"),
         "overridden": (with_result(RETURNED, NodeCheck.AGENTS, CheckStatus.OVERRIDDEN), "go overridden"),
         "already deferred": (RETURNED.at(baseline=replace(NO_AGENT, agents_deferred=True)), "go"),
@@ -416,8 +423,7 @@ def observe_wait(wait, case):
     }
 )
 def test_wait_for_agents(case, expected):
-    node = case.nodes[0]
-    assert observe_wait(lambda ctx: check_waits.wait_for_agents(ctx, node, restores_quorum=False), case) == expected
+    assert observe_wait(lambda ctx: check_waits.wait_before_uncordon(ctx, restores_quorum=False), case) == expected
 
 
 DEFERRED = RETURNED.at(baseline=replace(NO_AGENT, agents_deferred=True))
@@ -436,12 +442,12 @@ DEFERRED = RETURNED.at(baseline=replace(NO_AGENT, agents_deferred=True))
     }
 )
 def test_wait_for_deferred_agents(case, expected):
-    assert observe_wait(check_waits.wait_for_deferred_agents, case) == expected
+    assert observe_wait(check_waits.wait_for_deferred_checks, case) == expected
 
 
 def test_deferred_agents_are_awaited_after_the_uncordon():
-    ctx = RETURNED.apply(check_waits.wait_for_agents, THREE.nodes[0], restores_quorum=True)
-    assert check_waits.wait_for_deferred_agents(ctx)
+    ctx = RETURNED.apply(check_waits.wait_before_uncordon, restores_quorum=True)
+    assert check_waits.wait_for_deferred_checks(ctx)
 
 
 COUNTING = DUE.at(NodeStep.DRAIN, baseline=Baseline(workloads=(UNCOUNTED,)))
@@ -525,13 +531,13 @@ def test_wait_for_recovery(case, expected):
     assert observe_wait(check_waits.wait_for_recovery, case) == expected
 
 
-def test_check_is_journaled_when_its_result_changes_and_overdue_after_15_seconds():
+def test_check_is_journaled_when_its_result_changes_and_overdue_after_25_seconds():
     ctx, overdue = RETURNED.context, []
-    for ctx.now in (NOW, NOW + 14, NOW + 15):
-        check_waits.wait_for_agents(ctx, THREE.nodes[0], restores_quorum=False)
+    for ctx.now in (NOW, NOW + 24, NOW + 25):
+        check_waits.wait_before_uncordon(ctx, restores_quorum=False)
         overdue.append(ctx.run.check_wait.is_overdue)
     assert (overdue, list_events(ctx)) == ([False, False, True], ["check"])
-    check_waits.wait_for_agents(ctx, THREE.nodes[0], restores_quorum=True)
+    check_waits.wait_before_uncordon(ctx, restores_quorum=True)
     assert list_events(ctx) == ["check", "check"]
 
 
@@ -591,8 +597,13 @@ def scope(*, pods_on=(), workloads=(), daemonsets=(), claims=()):
         "control plane before the command": (CONTROL_PLANE, scope(pods_on=["node-1", "node-2"])),
         "before the cordon": (CONTROL_PLANE.at(NodeStep.ACQUIRE), scope(pods_on=["node-1", "node-2"])),
         "worker": (DUE.node("node-2", labels=ROLE), scope()),
-        "agents not yet checked": (RETURNED, scope()),
-        "agents passed": (with_result(RETURNED, NodeCheck.AGENTS, CheckStatus.PASSED), scope()),
+        "agents not yet checked": (RETURNED.add(CNI), scope()),
+        "agents passed": (with_result(RETURNED.add(CNI), NodeCheck.AGENTS, CheckStatus.PASSED), scope()),
+        "agents turned off": (RETURNED.given(no_wait_for={NodeCheck.AGENTS}), scope()),
+        "a replacement's pods": (
+            RECOVERING.observed_state(pools=POOLS).change(nodes=(*THREE.nodes, make_node("new"))),
+            scope(pods_on=["new"], workloads=[WEB]),
+        ),
         "agent missing": (AWAITED.add(PENDING_WEB), scope(pods_on=[UNSCHEDULED], daemonsets=[("default", "cni")])),
         "no workloads": (AWAITED.at(baseline=Baseline()), scope()),
         "all workloads": (counts(BOTH, 3), scope(workloads=[WEB, OTHER])),

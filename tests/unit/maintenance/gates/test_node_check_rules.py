@@ -15,7 +15,6 @@ from tests.unit.maintenance.cases import (
     TIMESTAMP,
     UNREAD,
     bind_to,
-    make_node,
     make_other_pod,
     seen,
     with_second_statefulset,
@@ -27,7 +26,6 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     PodSpec,
     ReplicaCounts,
-    Taint,
     Toleration,
     VolumeClaim,
 )
@@ -35,7 +33,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.gates import node_checks, workload_check
 from zktui.maintenance.gates.exec_checks import check_exec, list_landed_pods
 from zktui.maintenance.gates.workload_check import Cordons
-from zktui.maintenance.model.node_checks import Agent, Baseline, Census, CheckResult, CheckStatus, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import Baseline, Census, CheckResult, CheckStatus, Workload
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Until
 from zktui.maintenance.model.run import NodeStep, PodStep
@@ -112,133 +110,12 @@ def test_volumes(case, expected):
     assert (result and result.status) == expected
 
 
-CNI = make_other_pod("cni-1", "DaemonSet", container_id="old")
-PROXY = make_other_pod("proxy-1", "Node", mirror=True, container_id="old")
-AGENTS = (Agent("default", "cni", False, "old", "a"), Agent("default", "proxy-1", True, "old", "a"))
-WITH_AGENTS = THREE.add(CNI, PROXY)
-REBOOTED = WITH_AGENTS.node(info=NodeInfo("b")).pod("proxy-1", container_id="new")
+CNI = make_other_pod("cni-1", "DaemonSet")
+PROXY = make_other_pod("proxy-1", "Node", mirror=True)
 
 
 def with_daemonset(case, name, **read):
     return case.also_read(owners={OwnerKey("default", "DaemonSet", name): Observation(NOW, **read)})
-
-
-def test_only_ready_daemonset_and_static_pods_are_agents():
-    others = (
-        make_other_pod("web-1"),
-        make_other_pod("bare", owner=None),
-        make_other_pod("a-1", "DaemonSet", ready=False),
-    )
-    assert node_checks.list_ready_agents(THREE.nodes[0], (PROXY, CNI, *others)) == AGENTS
-
-
-@for_each(
-    {
-        "unchanged": (WITH_AGENTS, PASSED),
-        "unready": (WITH_AGENTS.pod("cni-1", ready=False), UNMET),
-        "recreated": (WITH_AGENTS.terminating("cni-1").add(make_other_pod("cni-2", "DaemonSet")), PASSED),
-        "status from before the reboot": (REBOOTED, UNMET),
-        "restarted after the reboot": (REBOOTED.pod("cni-1", container_id="new"), PASSED),
-        "DaemonSet has no pod": (WITH_AGENTS.remove("cni-1"), UNMET),
-        "but exists": (with_daemonset(WITH_AGENTS.remove("cni-1"), "cni", value=True), UNMET),
-        "or may exist": (with_daemonset(WITH_AGENTS.remove("cni-1"), "cni"), UNMET),
-        "and was deleted": (with_daemonset(WITH_AGENTS.remove("cni-1"), "cni", value=False), PASSED),
-        "static pod missing": (with_daemonset(WITH_AGENTS.remove("proxy-1"), "proxy-1", value=False), UNMET),
-        "pods unreadable": (WITH_AGENTS.read("pods_by_node", FAILED), UNMET),
-        "new pressure": (WITH_AGENTS.node(pressures=("MemoryPressure",)), UNMET),
-        "no network": (WITH_AGENTS.node(pressures=("NetworkUnavailable",)), UNMET),
-        "old pressure": (WITH_AGENTS.node(pressures=("DiskPressure",)), PASSED),
-        "healthy condition": (WITH_AGENTS.node(pressures=("EtcdIsVoter",)), PASSED),
-    }
-)
-def test_agents(case, expected):
-    assert (
-        node_checks.check_agents(case.snapshot, case.nodes[0], Baseline(AGENTS, ("DiskPressure",))).status is expected
-    )
-
-
-@for_each({"none recorded": (Baseline(), PASSED), "nothing recorded": (Baseline(is_missing=True), NOT_CHECKED)})
-def test_pods_are_not_needed_without_agents(case, expected):
-    snapshot = THREE.read("pods_by_node", FAILED).snapshot
-    assert node_checks.check_agents(snapshot, THREE.nodes[0], case).status is expected
-
-
-def test_agent_without_a_container_id_is_only_required_to_be_ready():
-    case = WITH_AGENTS.pod("cni-1", container_id="")
-    assert node_checks.check_agents(case.snapshot, case.nodes[0], Baseline(AGENTS)).status is PASSED
-
-
-def test_newest_live_pod_of_an_agent_is_named():
-    pods = (
-        make_other_pod("cni-2", "DaemonSet", ready=False, created_at=2.0),
-        make_other_pod("cni-3", "DaemonSet", ready=False, created_at=3.0),
-        make_other_pod("cni-4", "DaemonSet", deleting_since=5.0, created_at=4.0),
-    )
-    case = WITH_AGENTS.pod("cni-1", ready=False).add(*pods)
-    assert "default/cni-3" in node_checks.check_agents(case.snapshot, case.nodes[0], Baseline(AGENTS)).detail
-
-
-@for_each(
-    {
-        "same": ([CNI], "old"),
-        "restarted": ([replace(CNI, container_id="new")], "new"),
-        "not yet up": ([replace(CNI, container_id="new", ready=False)], "old"),
-        "both are up": ([replace(CNI, container_id="new"), CNI], "old"),
-    }
-)
-def test_agent_follows_its_container(case, expected):
-    agent = node_checks.follow_container(AGENTS[0], "b", case)
-    assert (agent.container_id, agent.boot_id) == (expected, "b" if expected == "new" else "a")
-
-
-@for_each({"none": ((), [AGENTS[0]]), "present": ((CNI,), [])})
-def test_absent_daemonsets(case, expected):
-    assert node_checks.list_absent_daemonsets(Baseline(AGENTS), case) == expected
-
-
-POOL = "agentpool=a"
-
-
-def joined(*nodes):
-    return THREE.change(nodes=(*THREE.nodes, *nodes))
-
-
-def new_node(name="new", pool="a", **fields):
-    return make_node(name, labels={"agentpool": pool}, **fields)
-
-
-def with_taint(key, effect="NoSchedule"):
-    return joined(new_node(taints=(Taint(key, effect),)))
-
-
-@for_each(
-    {
-        "replaced": ((joined(new_node()), {POOL: 1}), PASSED),
-        "no new node": ((THREE, {"": 1}), UNMET),
-        "other pool": ((joined(new_node(pool="b")), {POOL: 1}), UNMET),
-        "any pool": ((joined(new_node(pool="b")), {"": 1}), PASSED),
-        "one for two": ((joined(new_node()), {POOL: 1, "": 1}), UNMET),
-        "each to its own": ((joined(new_node(), new_node("other", "b")), {"": 1, POOL: 1}), PASSED),
-        "NotReady": ((joined(new_node(ready=None)), {POOL: 1}), UNMET),
-        "cordoned": ((joined(new_node(unschedulable=True)), {POOL: 1}), UNMET),
-        "uninitialized": ((with_taint("node.cloudprovider.kubernetes.io/uninitialized"), {POOL: 1}), UNMET),
-        "no network agent": ((with_taint("node.cilium.io/agent-not-ready"), {POOL: 1}), UNMET),
-        "being removed": ((with_taint("ToBeDeletedByClusterAutoscaler"), {POOL: 1}), UNMET),
-        "only avoided": ((with_taint("node.kubernetes.io/x", "PreferNoSchedule"), {POOL: 1}), PASSED),
-        "reserved": ((with_taint("dedicated"), {POOL: 1}), PASSED),
-        "nodes unreadable": ((THREE.read("nodes", FAILED), {POOL: 1, "": 0}), UNMET),
-        "none deleted": ((THREE.read("nodes", FAILED), {POOL: 0}), PASSED),
-    }
-)
-def test_capacity(case, expected):
-    assert (
-        node_checks.check_capacity(case[0].snapshot, PoolRecord(Census.take(THREE.nodes), case[1])).status is expected
-    )
-
-
-@for_each({"pool": ({"agentpool": "a"}, POOL), "none": ({}, ""), "Karpenter": ({"karpenter.sh/nodepool": "a"}, None)})
-def test_pool_of_a_node(case, expected):
-    assert node_checks.find_pool(make_node("n", labels=case)) == expected
 
 
 WEB = Workload("default", "ReplicaSet", "web", True, ready=3)
@@ -503,15 +380,3 @@ def test_newest_pod_that_the_cordon_does_not_explain_is_named():
 def test_workload_that_could_not_be_counted_is_named_with_the_cause():
     baseline = Baseline(workloads=(replace(WEB, ready=None, error="forbidden"),))
     assert workload_check.check_workloads(THREE.snapshot, baseline, NO_CORDONS).detail == f"{WEB.label}: forbidden"
-
-
-@for_each({"old status": (REBOOTED, False), "unready": (WITH_AGENTS.pod("cni-1", ready=False), True)})
-def test_agent_is_called_unready_only_if_it_is(case, expected):
-    detail = node_checks.check_agents(case.snapshot, case.nodes[0], Baseline(AGENTS)).detail
-    assert (detail == node_checks.describe_unready(case.get_pod("cni-1"))) is expected
-
-
-def test_capacity_names_only_the_new_nodes_that_cannot_take_pods():
-    case = joined(new_node("usable"), new_node("starting", ready=False))
-    detail = node_checks.check_capacity(case.snapshot, PoolRecord(Census.take(THREE.nodes), {POOL: 2})).detail
-    assert "starting" in detail and "usable" not in detail

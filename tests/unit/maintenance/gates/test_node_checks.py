@@ -10,7 +10,7 @@ from tests.unit.maintenance.engine.helpers import start_run
 from tests.unit.maintenance.engine.work_helpers import REPLACE, make_work_harness
 from zktui.core.kube.objects import Node, OwnerReference, PersistentVolume, Pod, PodSpec, ReplicaCounts, VolumeClaim
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.gates.node_checks import check_capacity, check_volumes
+from zktui.maintenance.gates.node_checks import check_volumes
 from zktui.maintenance.gates.workload_check import Cordons, check_workloads
 from zktui.maintenance.model.node_checks import Agent, Baseline, Census, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.run import NodeRun, NodeStep
@@ -69,22 +69,6 @@ def test_census_tells_exactly_the_later_objects(seed):
 
 
 @pytest.mark.parametrize(
-    ("deleted", "new_pools", "status"),
-    [
-        ({"agentpool=a": 1, "": 1}, ["a"], UNMET),
-        ({"agentpool=a": 1, "": 1}, ["a", "b"], PASSED),
-        ({"agentpool=a": 1, "": 1}, ["a", "a"], PASSED),
-        ({"agentpool=a": 2}, ["a", "b"], UNMET),
-    ],
-)
-def test_one_new_node_replaces_one_deleted_node(deleted, new_pools, status):
-    old = Node("old", "old", ready=True, labels={"agentpool": "a"})
-    new = [Node(f"n{i}", f"n{i}", ready=True, labels={"agentpool": pool}) for i, pool in enumerate(new_pools)]
-    snapshot = replace(EMPTY, nodes=read((old, *new)))
-    assert check_capacity(snapshot, PoolRecord(Census.take([old]), deleted)).status is status
-
-
-@pytest.mark.parametrize(
     ("counts", "cpu", "other_node", "is_settled", "status"),
     [
         (ReplicaCounts(3, 3, 2), 100, False, False, PASSED),
@@ -117,7 +101,9 @@ async def test_record_of_500_nodes_fits_in_the_lease_and_reads_back(tmp_path):
     rng = random.Random(1)
     uids = [str(uuid.UUID(int=rng.getrandbits(128))) for _ in range(5000)]
     baseline = Baseline(
-        tuple(Agent("kube-system", f"agent-{i}", False, f"containerd://{'f' * 64}", uids[0]) for i in range(20)),
+        tuple(
+            Agent("kube-system", f"agent-{i}", False, f"containerd://{'f' * 64}", uids[0], 2e9, 2e9) for i in range(20)
+        ),
         workloads=tuple(Workload("a-teams-namespace", "ReplicaSet", f"{'w' * 40}-{i}", True, 3) for i in range(250)),
         pool="eks.amazonaws.com/nodegroup=general",
     )
@@ -127,7 +113,9 @@ async def test_record_of_500_nodes_fits_in_the_lease_and_reads_back(tmp_path):
     # Of 5,000 nodes, the 500 replacements of an earlier run are minutes old.
     census = Census.take([Node("n", uid, created_at=86400.0 * (index < 500)) for index, uid in enumerate(uids)])
     state = create_state("run", plan, [harness.world.get_ensemble()], "ann").with_nodes(tuple(nodes))
-    state = replace(state, observed=replace(state.observed, pools=PoolRecord(census, {baseline.pool: 499})))
+    state = replace(
+        state, observed=replace(state.observed, pools=PoolRecord(census, {baseline.pool: 499}, accepted=census.recent))
+    )
     text = encode_record(state)
     assert len(text) < MAX_RECORD_BYTES * 0.6
     record = decode_record(text)

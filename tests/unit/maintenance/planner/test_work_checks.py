@@ -88,6 +88,36 @@ async def test_control_plane_node_gets_a_warning(tmp_path, others, options, need
     assert NodeCheck.CONTROL_PLANE in plan.node_checks
 
 
+@pytest.mark.parametrize(
+    ("api_servers", "etcd", "is_down"),
+    [
+        pytest.param("23", "", True, id="one of two stacked nodes"),
+        pytest.param("123", "", False, id="one of three stacked nodes"),
+        pytest.param("134", "2", True, id="the only etcd node"),
+        pytest.param("1", "234", False, id="one of three etcd nodes"),
+        pytest.param("2", "134", True, id="the only API server"),
+        pytest.param("23", "1", False, id="one of two API servers without etcd"),
+    ],
+)
+async def test_review_says_whether_the_api_survives_the_node(tmp_path, api_servers, etcd, is_down):
+    harness = make_work_harness(tmp_path)
+    label_control_plane(harness, *(f"node-{number}" for number in api_servers))
+    for number in etcd:
+        harness.world.nodes[f"node-{number}"].labels["node-role.kubernetes.io/etcd"] = "true"
+    (finding,) = (finding for finding in (await review(harness, REBOOT)).findings if finding.code == "control-plane")
+    assert ("API is unavailable" in finding.text) is is_down
+
+
+@pytest.mark.parametrize("waits", [True, False])
+async def test_node_that_is_down_counts_against_etcd_only_if_the_run_would_not_wait_for_it(tmp_path, waits):
+    harness = make_work_harness(tmp_path)
+    label_control_plane(harness, "node-2", "node-3", "node-4")
+    harness.world.nodes["node-4"].ready = False
+    options = replace(REBOOT, no_wait_for=frozenset(() if waits else {NodeCheck.CONTROL_PLANE}))
+    (finding,) = (finding for finding in (await review(harness, options)).findings if finding.code == "control-plane")
+    assert ("API is unavailable" in finding.text) is not waits
+
+
 async def test_plain_drain_of_a_control_plane_node_gets_no_warning(tmp_path):
     harness = make_work_harness(tmp_path)
     label_control_plane(harness, "node-2")

@@ -23,6 +23,7 @@ from zktui.core.kube.objects import (
     HOSTNAME_TOPOLOGY,
     AffinityTerm,
     Container,
+    ContainerExit,
     DisruptionBudget,
     Lease,
     Node,
@@ -219,7 +220,7 @@ class SimWorld(SimControllers):
         if sim_node.uid != node.uid or str(sim_node.version) != node.resource_version:
             return Rejection(409, "Conflict", "the object has been modified", self.now)
         sim_node.unschedulable = unschedulable
-        sim_node.cordoned_by_engine = unschedulable
+        sim_node.cordoned_by_engine, sim_node.has_merged_managers = unschedulable, False
         return self.annotate(node, annotations or {})
 
     def annotate(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
@@ -282,6 +283,7 @@ class SimWorld(SimControllers):
         node = self.nodes[name]
         if node.unschedulable != unschedulable:
             node.unschedulable, node.cordoned_by_engine, node.version = unschedulable, False, node.version + 1
+            node.has_merged_managers = False
 
     def kubectl_uncordon(self, name: str) -> None:
         self.kubectl_cordon(name, unschedulable=False)
@@ -312,6 +314,15 @@ class SimWorld(SimControllers):
             pod.deletion_timestamp, pod.deleting_at, pod.deleted_at = self.timestamp, self.now, self.now + 0.5
         if replaced:
             self.nodes[name] = SimNode(name, f"{old.uid}-again", version=99)
+            self.add_agent(name)
+
+    def add_agent(self, node: str, daemonset: str = "", **fields) -> SimPod:
+        """Start a DaemonSet's pod. By default, each node has a DaemonSet of its own, which selects only that node."""
+        uid = self.new_uid("pod")
+        name = f"{daemonset or node.replace('node', 'daemon')}.{uid}"
+        pod = SimPod(name, uid, node, is_member=False, is_daemon=True, **{"running_at": self.now, **fields})
+        self.add_pod(pod)
+        return pod
 
     # -- conversion to API objects --
 
@@ -329,7 +340,7 @@ class SimWorld(SimControllers):
             taints=node.taints,
             pod_limit=110,
             info=node.info,
-            cordon_managers=("zktui" if node.cordoned_by_engine else "kubectl",) if node.unschedulable else (),
+            cordon_managers=(node.cordon_manager,) if node.unschedulable else (),
         )
 
     def get_statefulset(self) -> StatefulSet:
@@ -396,6 +407,7 @@ class SimWorld(SimControllers):
     def _build_other_pod(self, pod: SimPod) -> Pod:
         kind = "Node" if pod.is_static else "DaemonSet" if pod.is_daemon else self.web_owner_kind
         workload = pod.name.split(".")[0]
+        starts = sorted(EPOCH + at for at in (pod.running_at, *pod.restart_times) if at <= self.now)
         return Pod(
             NAMESPACE,
             pod.name,
@@ -405,6 +417,8 @@ class SimWorld(SimControllers):
             ready=self.now >= pod.unready_until,
             mirror=pod.is_static,
             container_id=f"{pod.uid}/{sum(at <= self.now for at in pod.restart_times)}",
+            start_times=tuple(("main", at) for at in starts[-1:]),
+            exits=(ContainerExit("main", 1, *starts[-2:]),) if starts[1:] else (),
             ready_since=EPOCH + pod.running_at if pod.running_at > 0 else EPOCH - 999,
             created_at=pod.created_at,
             deleting_since=pod.deletion_timestamp,

@@ -39,11 +39,17 @@ class SimNode:
     """When the node was powered off. Its kubelet stops renewing its Lease at once, while `ready` lags behind."""
     info: NodeInfo = FIRST_BOOT
     cordoned_by_engine: bool = False
+    has_merged_managers: bool = False
+    """Whether the API server has merged the managedFields entry of the cordon into `ancient-changes`."""
     taints: tuple[Taint, ...] = ()
     annotations: dict[str, str] = field(default_factory=dict[str, str])
     labels: dict[str, str] = field(default_factory=dict[str, str])
     conditions: tuple[str, ...] = ()
     volumes_in_use: tuple[str, ...] = ()
+
+    @property
+    def cordon_manager(self) -> str:
+        return "ancient-changes" if self.has_merged_managers else "zktui" if self.cordoned_by_engine else "kubectl"
 
     @property
     def is_schedulable(self) -> bool:

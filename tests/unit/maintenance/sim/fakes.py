@@ -20,6 +20,7 @@ from tests.unit.maintenance.sim.workloads import WORKLOAD_NAMESPACE
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import (
+    HOSTNAME_TOPOLOGY,
     AttachLimits,
     DisruptionBudget,
     Lease,
@@ -27,6 +28,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    PodSpec,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -191,6 +193,12 @@ class FakeKubeClient:
             return Rejection(404, "NotFound", "not found", self.clock.now())
         return Success(self.world.workloads[name].get_counts(), self.clock.now())
 
+    async def get_daemonset_template(self, namespace: str, name: str) -> Reply[PodSpec]:
+        if name in self.deleted_objects:
+            return Rejection(404, "NotFound", "not found", self.clock.now())
+        selector = {HOSTNAME_TOPOLOGY: name.replace("daemon", "node")} if name.startswith("daemon-") else {}
+        return await self._reply(lambda: PodSpec(node_selector=selector))
+
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._reply(self.world.list_claims)
 
@@ -348,7 +356,7 @@ class Harness:
         self.launcher = FakeLauncher(self.clock)
         self.service = self.create_service(self.state_dir, self.launcher)
 
-    def create_service(self, state_dir: Path, launcher: FakeLauncher | None, holder: str = "ann@laptop"):
+    def create_service(self, state_dir: Path, launcher: FakeLauncher | None, holder: str = "ann@laptop", **options):
         return MaintenanceService(
             self.cluster,
             self.members,
@@ -358,6 +366,7 @@ class Harness:
             holder=holder,
             read_only=self.read_only,
             launcher=launcher,
+            **options,
         )
 
     def build_view(self) -> ClusterView:

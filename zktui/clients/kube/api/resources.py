@@ -64,6 +64,9 @@ REPLICA_COUNTS: dict[str, Resource[structs.Replicated, objects.ReplicaCounts]] =
     kind: Resource(APPS_API, plural, structs.Replicated, decode.decode_replica_counts)
     for kind, plural in (("ReplicaSet", "replicasets"), ("StatefulSet", "statefulsets"))
 }
+DAEMONSET_TEMPLATES: Resource[structs.DaemonSet, objects.PodSpec] = Resource(
+    APPS_API, "daemonsets", structs.DaemonSet, decode.decode_daemonset_template
+)
 BUDGETS: Resource[structs.PodDisruptionBudget, objects.DisruptionBudget] = Resource(
     POLICY_API, "poddisruptionbudgets", structs.PodDisruptionBudget, decode.decode_budget
 )

@@ -17,6 +17,7 @@ from zktui.clients.kube.api.resources import (
     BUDGETS,
     CLAIMS,
     CSI_NODES,
+    DAEMONSET_TEMPLATES,
     LEASES,
     NODES,
     PODS,
@@ -43,6 +44,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodKey,
+    PodSpec,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -216,6 +218,9 @@ class HttpKubeClient:
 
     async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
         return await self._get(REPLICA_COUNTS[kind], namespace, name)
+
+    async def get_daemonset_template(self, namespace: str, name: str) -> Reply[PodSpec]:
+        return await self._get(DAEMONSET_TEMPLATES, namespace, name)
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._list_cached(SourceKind.CLAIMS, CLAIMS, namespace)

@@ -19,6 +19,7 @@ from zktui.core.kube.labels import NO_LABELS, Labels, Requirement
 from zktui.core.kube.objects import (
     MIRROR_ANNOTATION,
     AttachLimits,
+    ContainerExit,
     DisruptionBudget,
     Lease,
     Node,
@@ -26,6 +27,7 @@ from zktui.core.kube.objects import (
     OwnerReference,
     PersistentVolume,
     Pod,
+    PodSpec,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -60,6 +62,9 @@ def decode_pod(item: structs.Pod) -> Pod:
     is_ready = ready is not None and ready.status == "True"
     reason, message = summarize_status(item)
     statuses = status.container_statuses or ()
+    spec = decode_pod_spec(item.spec, labels, meta.name)
+    sidecars = (s for s in status.init_container_statuses or () if any(c.name == s.name for c in spec.sidecars))
+    long_running = (*statuses, *sidecars)
     grace = meta.deletion_grace_period_seconds or 0
     deletion_time = parse_timestamp(meta.deletion_timestamp)
     return Pod(
@@ -73,7 +78,8 @@ def decode_pod(item: structs.Pod) -> Pod:
         ready_since=parse_timestamp(ready.last_transition_time) if ready is not None and is_ready else None,
         containers_ready=sum(s.ready for s in statuses),
         restarts=sum(s.restart_count for s in statuses),
-        start_times=_decode_start_times(statuses),
+        start_times=_decode_start_times(long_running),
+        exits=_decode_exits(long_running),
         container_id=statuses[0].container_id if statuses else "",
         created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the end of the grace period.
@@ -86,9 +92,10 @@ def decode_pod(item: structs.Pod) -> Pod:
         reason=reason,
         message=message,
         disruption_target=(target.reason or "DisruptionTarget") if target and target.status == "True" else "",
-        spec=decode_pod_spec(item.spec, labels, meta.name),
+        spec=spec,
         override=parse_override_annotations(meta.annotations),
         nominated_node=status.nominated_node_name,
+        hostname=item.spec.hostname,
     )
 
 
@@ -108,6 +115,15 @@ def _decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tu
         (name, started_at)
         for name, state in running
         if state is not None and (started_at := parse_timestamp(state.started_at)) is not None
+    )
+
+
+def _decode_exits(statuses: Iterable[structs.ContainerStatus]) -> tuple[ContainerExit, ...]:
+    ended = ((s.name, s.last_state.terminated) for s in statuses if s.last_state is not None)
+    return tuple(
+        ContainerExit(name, s.exit_code, parse_timestamp(s.started_at) or 0.0, parse_timestamp(s.finished_at) or 0.0)
+        for name, s in ended
+        if s is not None
     )
 
 
@@ -185,6 +201,10 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         created_at=parse_timestamp(meta.creation_timestamp),
         override=parse_override_annotations(spec.template.metadata.annotations),
     )
+
+
+def decode_daemonset_template(item: structs.DaemonSet) -> PodSpec:
+    return decode_pod_spec(item.spec.template.spec)
 
 
 def decode_replica_counts(item: structs.Replicated) -> ReplicaCounts:

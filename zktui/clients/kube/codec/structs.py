@@ -211,6 +211,7 @@ class Toleration(WireStruct):
 
 class PodSpec(WireStruct):
     node_name: str = ""
+    hostname: str = ""
     containers: list[Container] | None = None
     init_containers: list[Container] | None = None
     tolerations: list[Toleration] | None = None
@@ -332,6 +333,14 @@ class Node(KubeObject):
 class PodTemplateSpec(WireStruct):
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: PodSpec = msgspec.field(default_factory=PodSpec)
+
+
+class DaemonSetSpec(WireStruct):
+    template: PodTemplateSpec = msgspec.field(default_factory=PodTemplateSpec)
+
+
+class DaemonSet(KubeObject):
+    spec: DaemonSetSpec = msgspec.field(default_factory=DaemonSetSpec)
 
 
 class RollingUpdate(WireStruct):

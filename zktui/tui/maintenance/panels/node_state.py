@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from zktui.maintenance.model.node_checks import CheckStatus
+from zktui.maintenance.model.node_checks import CheckStatus, CheckWait
 from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
-from zktui.maintenance.model.options import HoldKind, NodeCheck, Options, Until
+from zktui.maintenance.model.options import CheckPhase, HoldKind, NodeCheck, Options, Until
 from zktui.maintenance.model.plan import DrainAction, NodePlan
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
@@ -135,17 +135,7 @@ def _add_node_checks(steps: list[Step], run: Run, node: NodeRun) -> tuple[Step, 
     wait, positions = run.check_wait, {step.kind: index for index, step in enumerate(steps)}
     is_waiting = wait is not None and node is run.node
     uncordon, end = positions.get(StepKind.UNCORDON), len(steps)
-    work = positions.get(StepKind.WORK, 0)
-    is_deferred = uncordon is None or (node.baseline is not None and node.baseline.agents_deferred)
-    is_before_command = is_waiting and node.step is NodeStep.HOLD
-    is_counting = is_waiting and node.step is NodeStep.DRAIN  # the workloads' Ready pods are counted before the drain
-    places = {
-        NodeCheck.CONTROL_PLANE: work if is_before_command else 0,
-        NodeCheck.VOLUMES: work,
-        NodeCheck.AGENTS: end if is_deferred or uncordon is None else uncordon,
-        NodeCheck.CAPACITY: end,
-        NodeCheck.WORKLOADS: positions.get(StepKind.DRAIN, 0) if is_counting else end,
-    }
+    places = {check: _place_check(check, node, positions, wait if is_waiting else None) for check in NodeCheck}
     returns_to_service = uncordon is not None and run.plan.options.until is not Until.REPLACED
     merged: list[Step] = []
     if is_waiting and wait is not None and wait.node != node.name:  # the previous node's check holds this one up
@@ -154,7 +144,8 @@ def _add_node_checks(steps: list[Step], run: Run, node: NodeRun) -> tuple[Step, 
         for check in (check for check, place in places.items() if place == index):
             is_ahead = all(step.status is not Status.DONE for step in steps[index:])
             # A plan does not say which nodes belong to the control plane, or will still have agents.
-            may_skip = check is NodeCheck.CONTROL_PLANE or (check is NodeCheck.AGENTS and not returns_to_service)
+            is_moot = check.spec.phase is CheckPhase.BEFORE_UNCORDON and not returns_to_service
+            may_skip = check is NodeCheck.CONTROL_PLANE or is_moot
             if (status := _get_check_status(check, run, node, is_expected=is_ahead and not may_skip)) is not None:
                 merged.append(_build_check_step(check, status))
         merged += [
@@ -162,6 +153,24 @@ def _add_node_checks(steps: list[Step], run: Run, node: NodeRun) -> tuple[Step, 
             for step in steps[index : index + 1]
         ]
     return tuple(merged)
+
+
+def _place_check(
+    check: NodeCheck, node: NodeRun, positions: Mapping[StepKind | NodeCheck, int], wait: CheckWait | None
+) -> int:
+    """Return the position of the step that the check comes before. `wait` is set while it holds up this node."""
+    work, end = positions.get(StepKind.WORK, 0), len(positions)
+    match check.spec.phase:
+        case CheckPhase.BEFORE_CORDON:
+            return work if wait is not None and node.step is NodeStep.HOLD else 0
+        case CheckPhase.BEFORE_COMMAND:
+            return work
+        case CheckPhase.BEFORE_UNCORDON:
+            is_deferred = node.baseline is not None and node.baseline.agents_deferred
+            return end if is_deferred else positions.get(StepKind.UNCORDON, end)
+        case CheckPhase.BEFORE_NEXT_NODE:  # what it compares with is read before the drain
+            is_counting = wait is not None and wait.check is check and node.step is NodeStep.DRAIN
+            return positions.get(StepKind.DRAIN, 0) if is_counting else end
 
 
 def _build_check_step(check: NodeCheck, status: Status) -> Step:

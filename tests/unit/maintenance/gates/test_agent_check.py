@@ -1,0 +1,191 @@
+"""The rules of the `agents` check, as tables."""
+
+from msgspec.structs import replace
+
+from tests.tables import for_each
+from tests.unit.maintenance.cases import ABSENT, FAILED, NOW, THREE, bind_to, make_other_pod, seen
+from zktui.core.kube.objects import ContainerExit, NodeInfo, PodSpec, Taint, Toleration
+from zktui.maintenance.gates import agent_check, node_checks
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus
+
+PASSED, UNMET = CheckStatus.PASSED, CheckStatus.UNMET
+STARTED = 5000.0
+"""When the agents' containers started before the drain, on the node's clock."""
+
+
+def make_agent(name, kind, **fields):
+    return make_other_pod(name, kind, **{"container_id": "old", "start_times": (("main", STARTED),), **fields})
+
+
+CNI, PROXY = make_agent("cni-1", "DaemonSet"), make_agent("proxy-1", "Node", mirror=True)
+AGENTS = (Agent("default", "cni", False, "old", "a", STARTED), Agent("default", "proxy-1", True, "old", "a", STARTED))
+WITH_AGENTS = THREE.add(CNI, PROXY)
+REBOOTED = WITH_AGENTS.node(info=NodeInfo("b")).pod("proxy-1", container_id="new")
+ENDED_BY_REBOOT = ContainerExit("main", 255, STARTED, STARTED + 100)
+CRASH = ContainerExit("main", 1, STARTED + 101, STARTED + 104)
+
+
+def check(case, seconds=600.0):
+    ready_for = {pod.uid: seconds for pod in case.snapshot.pods_by_node["node-1"].value or ()}
+    return agent_check.check_agents(case.snapshot, case.nodes[0], Baseline(AGENTS, ("DiskPressure",)), ready_for)
+
+
+def test_only_ready_daemonset_and_static_pods_are_agents():
+    broken = make_other_pod("a-1", "DaemonSet", ready=False)
+    pods = (PROXY, CNI, make_other_pod("web-1"), make_other_pod("bare", owner=None), broken)
+    assert agent_check.list_healthy_agents(THREE.nodes[0], pods, STARTED) == AGENTS
+    assert agent_check.list_other_daemonsets(pods, AGENTS[:1]) == (Agent("default", "a"),)
+
+
+@for_each(
+    {
+        "a short run ended less than a minute ago": ({"lasted": 599, "age": 59}, False),
+        "it has run for a minute since": ({"lasted": 3, "age": 60}, True),
+        "one exit after ten minutes is no crash loop": ({"lasted": 600, "age": 1}, True),
+    }
+)
+def test_ready_agent_is_healthy_unless_it_is_between_two_crashes(case, expected):
+    pod = replace(CNI, exits=(ContainerExit("main", 1, STARTED - case["lasted"], STARTED),))
+    assert agent_check.is_healthy(pod, STARTED + case["age"]) is expected
+
+
+@for_each(
+    {
+        "unchanged": (WITH_AGENTS, PASSED),
+        "unready": (WITH_AGENTS.pod("cni-1", ready=False), UNMET),
+        "recreated": (WITH_AGENTS.terminating("cni-1").add(make_other_pod("cni-2", "DaemonSet")), PASSED),
+        "status from before the reboot": (REBOOTED, UNMET),
+        "restarted after the reboot": (REBOOTED.pod("cni-1", container_id="new"), PASSED),
+        "a stale pod does not hide an older one that works": (
+            REBOOTED.pod("cni-1", created_at=2.0).add(make_other_pod("cni-2", "DaemonSet", created_at=1.0)),
+            PASSED,
+        ),
+        "without a container ID, Ready is enough": (REBOOTED.pod("cni-1", container_id=""), PASSED),
+        "static pod missing": (WITH_AGENTS.remove("proxy-1"), UNMET),
+        "pods unreadable": (WITH_AGENTS.read("pods_by_node", FAILED), UNMET),
+        "new pressure": (WITH_AGENTS.node(pressures=("MemoryPressure",)), UNMET),
+        "no network": (WITH_AGENTS.node(pressures=("NetworkUnavailable",)), UNMET),
+        "old pressure": (WITH_AGENTS.node(pressures=("DiskPressure",)), PASSED),
+        "healthy condition": (WITH_AGENTS.node(pressures=("EtcdIsVoter",)), PASSED),
+    }
+)
+def test_agents(case, expected):
+    assert check(case).status is expected
+
+
+@for_each(
+    {
+        "the reboot's own exit needs 10 s": ({"exit": ENDED_BY_REBOOT, "ready_for": 10}, PASSED),
+        "9.9 s are not enough": ({"exit": ENDED_BY_REBOOT, "ready_for": 9.9}, UNMET),
+        "an exit during this boot needs 60 s": ({"exit": CRASH, "ready_for": 60}, PASSED),
+        "59.9 s are not enough after an exit": ({"exit": CRASH, "ready_for": 59.9}, UNMET),
+    }
+)
+def test_agent_must_stay_ready(case, expected):
+    assert check(REBOOTED.pod("cni-1", container_id="new", exits=(case["exit"],)), case["ready_for"]).status is expected
+
+
+def test_exit_from_before_the_drain_does_not_count_without_a_reboot():
+    pod = replace(CNI, exits=(ContainerExit("main", 1, 100.0, 4000.0),))
+    agents = agent_check.list_healthy_agents(THREE.nodes[0], (pod,), STARTED)
+    assert agent_check.list_agent_problems(THREE.add(pod).snapshot, THREE.nodes[0], agents, {pod.uid: 10}) == []
+
+
+def wanted_by(case, **template):
+    return case.also_read(daemonsets={("default", "cni"): seen(PodSpec(**template))})
+
+
+NO_POD = WITH_AGENTS.remove("cni-1")
+RESERVED = (Taint("dedicated", "NoSchedule"),)
+
+
+@for_each(
+    {
+        "it wants a pod": (wanted_by(NO_POD), UNMET),
+        "it was not read": (NO_POD, UNMET),
+        "it cannot be read": (wanted_by(NO_POD).read("daemonsets", FAILED), UNMET),
+        "it was deleted": (wanted_by(NO_POD).read("daemonsets", ABSENT), PASSED),
+        "its selector excludes the node": (wanted_by(NO_POD, node_selector={"gpu": "yes"}), PASSED),
+        "its affinity excludes the node": (wanted_by(NO_POD, node_affinity=bind_to("node-2")), PASSED),
+        "a taint excludes it": (wanted_by(NO_POD.node(taints=RESERVED)), PASSED),
+        "it tolerates the taint": (
+            wanted_by(NO_POD.node(taints=RESERVED), tolerations=(Toleration("dedicated", "Exists"),)),
+            UNMET,
+        ),
+        "a lifecycle taint excludes nothing": (
+            wanted_by(NO_POD.node(taints=(Taint("node.kubernetes.io/not-ready", "NoSchedule"),))),
+            UNMET,
+        ),
+        "a pod that the shutdown ended is not restarted on a tainted node": (
+            wanted_by(WITH_AGENTS.pod("cni-1", ready=False, phase="Failed").node(taints=RESERVED)),
+            PASSED,
+        ),
+        "a terminating pod is not replaced on a tainted node": (
+            wanted_by(WITH_AGENTS.terminating("cni-1").node(taints=RESERVED)),
+            PASSED,
+        ),
+        "a pod that stays despite the taint must be Ready": (
+            wanted_by(WITH_AGENTS.pod("cni-1", ready=False).node(taints=RESERVED)),
+            UNMET,
+        ),
+    }
+)
+def test_daemonset_is_awaited_only_where_it_wants_a_pod(case, expected):
+    assert check(case).status is expected
+
+
+@for_each(
+    {"none recorded": (Baseline(), PASSED), "nothing recorded": (Baseline(is_missing=True), CheckStatus.NOT_CHECKED)}
+)
+def test_pods_are_not_needed_without_agents(case, expected):
+    snapshot = THREE.read("pods_by_node", FAILED).snapshot
+    assert agent_check.check_agents(snapshot, THREE.nodes[0], case, {}).status is expected
+
+
+def test_newest_live_pod_of_an_agent_is_named():
+    pods = (
+        make_other_pod("cni-2", "DaemonSet", ready=False, created_at=2.0),
+        make_other_pod("cni-3", "DaemonSet", ready=False, created_at=3.0),
+        make_other_pod("cni-4", "DaemonSet", deleting_since=5.0, created_at=4.0),
+    )
+    assert "default/cni-3" in check(WITH_AGENTS.pod("cni-1", ready=False).add(*pods)).detail
+
+
+RESTARTED = replace(CNI, container_id="new", start_times=(("main", STARTED + 50),))
+SIDECAR_RESTARTED = replace(CNI, start_times=(("main", STARTED), ("sidecar", STARTED + 50)))
+
+
+@for_each(
+    {
+        "unchanged": (("a", [CNI]), {}),
+        "status from before the reboot": (("b", [CNI]), {}),
+        "restarted before the reboot": (("a", [RESTARTED]), {"container_id": "new", "started_at": STARTED + 50}),
+        "another container restarted": (("a", [SIDECAR_RESTARTED]), {"started_at": STARTED + 50}),
+        "restarted by the reboot": (
+            ("b", [RESTARTED]),
+            {"container_id": "new", "boot_id": "b", "started_at": STARTED + 50, "exits_after": STARTED},
+        ),
+        "the new container is not up yet": (("b", [replace(RESTARTED, ready=False)]), {}),
+        "the old pod is still up": (("b", [RESTARTED, CNI]), {}),
+    }
+)
+def test_agent_follows_its_containers(case, expected):
+    assert agent_check.follow_container(AGENTS[0], *case) == replace(AGENTS[0], **expected)
+
+
+@for_each(
+    {
+        "nothing has changed": (WITH_AGENTS, 1.0),
+        "the node has rebooted": (REBOOTED, NOW),
+        "a container has restarted": (WITH_AGENTS.pod("cni-1", start_times=SIDECAR_RESTARTED.start_times), NOW),
+        "the pod was unready between two reads": (WITH_AGENTS.pod("cni-1", ready_since=7.0), NOW),
+    }
+)
+def test_ready_period_starts_over_with_any_change(case, expected):
+    period = agent_check.extend_ready_period(None, THREE.nodes[0], CNI, 1.0)
+    assert agent_check.extend_ready_period(period, case.nodes[0], case.get_pod("cni-1"), NOW).since == expected
+
+
+@for_each({"old status": (REBOOTED, False), "unready": (WITH_AGENTS.pod("cni-1", ready=False), True)})
+def test_agent_is_called_unready_only_if_it_is(case, expected):
+    assert (check(case).detail == node_checks.describe_unready(case.get_pod("cni-1"))) is expected

@@ -1,0 +1,165 @@
+"""The `agents` node check: a node's DaemonSet and static pods are Ready, and stay so.
+
+A container without a readiness probe is Ready whenever it runs, so one read cannot tell a healthy agent from one that
+crashes every few seconds. `ready_for` has the seconds for which each pod, by UID, has been Ready with its containers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Node, Pod, PodSpec
+from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
+from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, CheckStatus, ReadyPeriod
+from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
+from zktui.maintenance.snapshot.node_filters import node_affinity_reason, taint_reason
+from zktui.util.text import format_age
+
+STABLE_SECONDS, STABLE_SECONDS_AFTER_EXIT = 10.0, 60.0
+BACKOFF_RESET = 600.0
+"""Seconds that a container must have run for the kubelet not to count its exit as part of a crash loop."""
+
+
+def identify_agent(pod: Pod) -> Agent | None:
+    if pod.mirror:
+        return Agent(pod.namespace, pod.name, is_static=True)
+    return Agent(pod.namespace, pod.owner.name) if pod.owner is not None and pod.owner.kind == "DaemonSet" else None
+
+
+def _find_agent_pods(agent: Agent, pods: Pods) -> list[Pod]:
+    return [pod for pod in pods if identify_agent(pod) == agent.identity]
+
+
+def _get_latest_start(pod: Pod) -> float:
+    return max((at for _, at in pod.start_times), default=0.0)
+
+
+def is_healthy(pod: Pod, timestamp: float) -> bool:
+    """Return whether the pod is Ready, and not merely between two crashes."""
+    crashed = (last.container for last in pod.exits if last.finished_at - last.started_at < BACKOFF_RESET)
+    ages = (timestamp - (pod.get_start_time(container) or timestamp) for container in crashed)
+    return is_up(pod) and all(age >= STABLE_SECONDS_AFTER_EXIT for age in ages)
+
+
+def list_healthy_agents(node: Node, pods: Pods, timestamp: float) -> tuple[Agent, ...]:
+    healthy = {agent: pod for pod in pods if (agent := identify_agent(pod)) is not None and is_healthy(pod, timestamp)}
+    agents = (
+        replace(
+            agent,
+            container_id=pod.container_id,
+            boot_id=node.info.boot_id,
+            started_at=_get_latest_start(pod),
+            exits_after=max((last.started_at for last in pod.exits), default=0.0),
+        )
+        for agent, pod in healthy.items()
+    )
+    return tuple(sorted(agents, key=lambda agent: (agent.namespace, agent.name)))
+
+
+def list_other_daemonsets(pods: Pods, known: Sequence[Agent]) -> tuple[Agent, ...]:
+    """Return the DaemonSets that have a pod among these, except the known ones."""
+    found = {agent for pod in pods if (agent := identify_agent(pod)) is not None and not agent.is_static}
+    return tuple(sorted(found - {agent.identity for agent in known}, key=lambda agent: (agent.namespace, agent.name)))
+
+
+def follow_container(agent: Agent, boot_id: str, pods: Pods) -> Agent:
+    """Return the agent with the containers that have replaced its recorded ones during this boot, if any."""
+    up = [pod for pod in _find_agent_pods(agent, pods) if is_up(pod)]
+    if up and all(pod.container_id != agent.container_id for pod in up):
+        agent = replace(
+            agent, container_id=up[0].container_id, boot_id=boot_id, exits_after=_get_exit_cutoff(agent, boot_id)
+        )
+    is_current = agent.boot_id == boot_id
+    return replace(agent, started_at=max(map(_get_latest_start, up))) if up and is_current else agent
+
+
+def _get_exit_cutoff(agent: Agent, boot_id: str) -> float:
+    """Return the start time up to which an exited container is no sign of a fault. A reboot ends every container."""
+    return agent.exits_after if boot_id == agent.boot_id else agent.started_at
+
+
+def extend_ready_period(period: ReadyPeriod | None, node: Node, pod: Pod, now: float) -> ReadyPeriod:
+    """Return the period of a pod that is Ready now."""
+    containers = (node.info.boot_id, pod.container_id, pod.start_times, pod.restarts, pod.ready_since)
+    return period if period is not None and period.containers == containers else ReadyPeriod(containers, now)
+
+
+def list_bad_conditions(node: Node) -> tuple[str, ...]:
+    """Return the true conditions that are known to be bad. Other programs add some that are true on a healthy node."""
+    return tuple(name for name in node.pressures if name.endswith("Pressure") or name == "NetworkUnavailable")
+
+
+def list_absent_daemonsets(agents: Iterable[Agent], pods: Pods) -> list[Agent]:
+    """Return the DaemonSets without a pod that will run again. A graceful node shutdown leaves pods that have ended."""
+    staying = tuple(pod for pod in pods if not pod.is_finished and not pod.is_terminating)
+    return [agent for agent in agents if not agent.is_static and not _find_agent_pods(agent, staying)]
+
+
+def check_agents(
+    snapshot: ClusterSnapshot, node: Node, baseline: Baseline, ready_for: Mapping[str, float]
+) -> CheckResult:
+    """Require the agents that were healthy to be so again, and the node to have no new bad condition."""
+    if baseline.is_missing:
+        return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, NOT_RECORDED)
+    problems = [f"the node has {name}" for name in list_bad_conditions(node) if name not in baseline.conditions]
+    problems += list_agent_problems(snapshot, node, baseline.agents, ready_for)
+    success = "its DaemonSet and static pods are Ready again" if baseline.agents else "it had no Ready agent"
+    return build_result(NodeCheck.AGENTS, problems, success)
+
+
+def list_agent_problems(
+    snapshot: ClusterSnapshot, node: Node, agents: Sequence[Agent], ready_for: Mapping[str, float]
+) -> list[str]:
+    read = snapshot.pods_by_node.get(node.name, Observation[Pods]())
+    if read.value is None:
+        return [read.reason] if agents else []
+    unwanted = [a for a in list_absent_daemonsets(agents, read.value) if not _is_wanted(snapshot, node, a)]
+    chosen = {agent: _choose_pod(agent, node, read.value) for agent in agents if agent not in unwanted}
+    if problems := [text for agent, pod in chosen.items() if (text := _find_problem(agent, node, pod, ready_for))]:
+        return problems
+    is_stable = all(ready_for.get(pod.uid, 0.0) >= STABLE_SECONDS for pod in chosen.values() if pod is not None)
+    return [] if is_stable else [f"its agents have not been Ready for {format_age(STABLE_SECONDS)} yet"]
+
+
+def _is_wanted(snapshot: ClusterSnapshot, node: Node, agent: Agent) -> bool:
+    """Return whether the DaemonSet may create a pod on the node, once that has no lifecycle taint."""
+    template = snapshot.daemonsets.get((agent.namespace, agent.name), Observation[PodSpec]())
+    if template.value is None:
+        return not template.absent
+    pod = Pod(agent.namespace, agent.name, "", spec=template.value)
+    settled = replace(node, taints=tuple(taint for taint in node.taints if not is_lifecycle_taint(taint.key)))
+    return not node_affinity_reason(pod, settled) and not taint_reason(pod, settled)
+
+
+def _choose_pod(agent: Agent, node: Node, pods: Pods) -> Pod | None:
+    """Return the pod by which the agent is judged: one that works, or else the newest."""
+
+    def rank(pod: Pod) -> tuple[bool, bool, float]:
+        return is_up(pod) and not _is_stale(agent, node, pod), not pod.is_terminating, pod.created_at or 0.0
+
+    return max(_find_agent_pods(agent, pods), key=rank, default=None)
+
+
+def _is_stale(agent: Agent, node: Node, pod: Pod) -> bool:
+    """Until the kubelet reports again, the API shows the status from before the reboot."""
+    return node.info.boot_id != agent.boot_id and bool(agent.container_id) and pod.container_id == agent.container_id
+
+
+def _find_problem(agent: Agent, node: Node, pod: Pod | None, ready_for: Mapping[str, float]) -> str:
+    if pod is None:
+        name = f"{agent.namespace}/{agent.name}"
+        return f"static pod {name} is missing" if agent.is_static else f"DaemonSet {name} has no pod on the node"
+    name, cutoff = f"pod {pod.namespace}/{pod.name}", _get_exit_cutoff(agent, node.info.boot_id)
+    last = max((last for last in pod.exits if last.started_at > cutoff), key=lambda e: e.finished_at, default=None)
+    if last is not None and (seconds := ready_for.get(pod.uid, 0.0) if is_up(pod) else 0.0) < STABLE_SECONDS_AFTER_EXIT:
+        # The text before the parentheses stays the same through a crash loop, so that it is journaled once.
+        state = f"Ready for {format_age(seconds)}" if is_up(pod) else pod.status
+        limit = format_age(STABLE_SECONDS_AFTER_EXIT)
+        return f"{name} must stay Ready for {limit} after a crash ({last.container} exited with {last.code}; {state})"
+    if not is_up(pod):
+        return describe_unready(pod)
+    return f"{name} has not restarted since the reboot" if _is_stale(agent, node, pod) else ""

@@ -1,0 +1,126 @@
+"""The `capacity` node check: each deleted node has a replacement that can take pods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Node
+from zktui.maintenance.gates.agent_check import list_other_daemonsets
+from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
+from zktui.maintenance.gates.node_checks import build_result
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, PoolRecord
+from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
+from zktui.util.text import format_count, summarize_names
+
+POOL_LABELS = (
+    "eks.amazonaws.com/nodegroup",
+    "alpha.eksctl.io/nodegroup-name",
+    "cloud.google.com/gke-nodepool",
+    "kubernetes.azure.com/agentpool",
+    "agentpool",
+    "kops.k8s.io/instancegroup",
+)
+KARPENTER_LABEL = "karpenter.sh/nodepool"
+"""Karpenter adds a node only for pods that need one, so a deleted node may never be replaced."""
+MAX_CANDIDATES = 8
+"""The most new nodes whose pods are read."""
+
+AgentCheck = Callable[[Node], str]
+"""Returns what is wrong with the agents of a new node, or ""."""
+
+
+class _Match(Struct, frozen=True):
+    """The new nodes of one pool."""
+
+    pool: str
+    replacements: list[Node]
+    obstacles: list[str]
+    """A clause on each new node that cannot be a replacement."""
+
+
+def find_pool(node: Node) -> str | None:
+    """Return `label=value` for the node's pool, "" if it has none, or None if the node needs no replacement."""
+    if KARPENTER_LABEL in node.labels:
+        return None
+    return next((f"{label}={node.labels[label]}" for label in POOL_LABELS if label in node.labels), "")
+
+
+def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> CheckResult:
+    """Require a new, healthy and schedulable node for each deleted one, in the same pool if that had one."""
+    if not any(pools.deleted.values()):
+        return build_result(NodeCheck.CAPACITY, (), "no deleted node needs a replacement")
+    if snapshot.nodes.value is None:
+        return build_result(NodeCheck.CAPACITY, [snapshot.nodes.reason], "")
+    problems: list[str] = []
+    for match in _match_replacements(snapshot, pools, check_agents):
+        if len(match.replacements) < pools.deleted[match.pool]:
+            deleted = format_count(pools.deleted[match.pool], "deleted node")
+            counts = f"{len(match.replacements)} of {deleted}{f' with {match.pool}' if match.pool else ''} replaced"
+            states = summarize_names(match.obstacles) or "no further node has joined"
+            problems.append(f"{counts} ({states})")
+    return build_result(NodeCheck.CAPACITY, problems, "each deleted node has a new, Ready and schedulable replacement")
+
+
+def accept_replacements(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> PoolRecord:
+    """Return the record in which today's replacements are all that is owed, and their agents are not read again."""
+    matches = list(_match_replacements(snapshot, pools, check_agents))
+    accepted = pools.accept(node for match in matches for node in match.replacements)
+    return replace(accepted, deleted={match.pool: len(match.replacements) for match in matches})
+
+
+def list_candidates(snapshot: ClusterSnapshot, pools: PoolRecord) -> list[Node]:
+    """Return the newest nodes that could be replacements, and whose agents have yet to be checked."""
+    nodes = [node for node in snapshot.nodes.value or () if pools.nodes.is_new(node) and not pools.has_accepted(node)]
+    fitting = (
+        n for n in nodes if any(_is_in(n, pool) and not _find_obstacle(n, pool, pools) for pool in pools.deleted)
+    )
+    return sorted(fitting, key=lambda node: -(node.created_at or 0.0))[:MAX_CANDIDATES]
+
+
+def list_expected_agents(deleted: Baseline, pods: Pods) -> list[Agent]:
+    """Return the DaemonSets that must work on a replacement with these pods, if they want a pod there."""
+    healthy = [agent.identity for agent in deleted.agents if not agent.is_static]
+    return healthy if deleted.broken is None else [*healthy, *list_other_daemonsets(pods, (*healthy, *deleted.broken))]
+
+
+def _match_replacements(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> Iterator[_Match]:
+    new = [node for node in snapshot.nodes.value or () if pools.nodes.is_new(node)]
+    new.sort(key=lambda node: not pools.has_accepted(node))
+    for pool in sorted(pools.deleted, reverse=True):  # any node can replace one without a pool, so those come last
+        match = _Match(pool, [], [])
+        for node in [node for node in new if _is_in(node, pool)]:
+            if obstacle := _find_obstacle(node, pool, pools):
+                match.obstacles.append(f"{node.name} {obstacle}")
+            elif not pools.has_accepted(node) and (problem := check_agents(node)):
+                match.obstacles.append(f"{node.name}: {problem}")
+            elif len(match.replacements) < pools.deleted[pool]:
+                match.replacements.append(node)
+                new.remove(node)
+        yield match
+
+
+def _is_in(node: Node, pool: str) -> bool:
+    label, _, value = pool.partition("=")
+    return not pool or node.labels.get(label) == value
+
+
+def _find_obstacle(node: Node, pool: str, pools: PoolRecord) -> str:
+    """Return why a new node cannot take the pods of the pool's deleted nodes yet, or ""."""
+    if node.ready is not True:
+        return "is NotReady"
+    if node.unschedulable:
+        return "is cordoned"
+    permanent = pools.taints.get(pool) if pool or find_pool(node) == "" else None
+    keys = (taint.key for taint in node.taints if taint.effect != "PreferNoSchedule")
+    return next((f"has the taint {key}" for key in keys if _is_temporary(key, permanent)), "")
+
+
+def _is_temporary(key: str, permanent: frozenset[str] | None) -> bool:
+    """`permanent` has the taints of the node's deleted twins. Without one, only the name of a taint can tell."""
+    if permanent is not None:
+        return is_lifecycle_taint(key) or key not in permanent
+    return is_lifecycle_taint(key) or key.startswith("node.kubernetes.io/") or key.endswith("/agent-not-ready")
