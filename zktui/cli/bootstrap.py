@@ -16,6 +16,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Cor
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from msgspec import structs
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
     from zktui.operations.drills.service import DrillService
 
 
+BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
 REOPEN_DELAY = 2.0
 """Seconds to wait before reopening a source that ended with an internal error."""
 SESSION_CLOSE_TIMEOUT = 0.5
@@ -281,8 +283,9 @@ async def open_session(
         return SessionProbe(member_client.probe_dialer, clock, writes=writes, limits=member_client.limits)
 
     def build_maintenance() -> MaintenanceService:
-        from zktui.clients.kube.kubeconfig.loader import find_default_server
+        from zktui.clients.kube.kubeconfig.loader import SERVICE_ACCOUNT_DIR, find_default_server
         from zktui.core.exec_batch import BatchingExecutor
+        from zktui.maintenance.planner.own_machine import OwnMachine
         from zktui.maintenance.service import MaintenanceService
         from zktui.maintenance.state.exec_process import ShellLauncher
 
@@ -303,6 +306,9 @@ async def open_session(
             objects=connection.objects,
             launcher=None if settings.served else ShellLauncher(settings.state_dir, connection.context, clock),
             find_default_server=find_default_server,
+            machine=OwnMachine(
+                _read_value(BOOT_ID_FILE), _read_value(SERVICE_ACCOUNT_DIR / "namespace"), socket.gethostname()
+            ),
         )
 
     def build_inspector() -> CheckService:
@@ -440,6 +446,13 @@ class _SourceFeeds:
         async with contextlib.aclosing(stream):  # pyright: ignore[reportArgumentType]  # sources are async generators
             async for batch in stream:
                 self._store.apply(batch)
+
+
+def _read_value(path: Path) -> str:
+    try:
+        return path.read_text(errors="replace").strip()
+    except OSError:
+        return ""
 
 
 def build_holder_identity() -> str:

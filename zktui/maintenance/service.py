@@ -46,6 +46,7 @@ from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import Run, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
+from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
 from zktui.maintenance.planner.preflight import should_read_again
 from zktui.maintenance.planner.work_checks import (
     EXEC_UNAVAILABLE_REASON,
@@ -108,6 +109,7 @@ class MaintenanceService:
         objects: DynamicClient | None = None,
         launcher: ExecLauncher | None = None,
         find_default_server: Callable[[], str] | None = None,
+        machine: OwnMachine | None = None,
     ) -> None:
         """Create the service for one cluster.
 
@@ -131,10 +133,11 @@ class MaintenanceService:
         self._objects = objects
         self._launcher = launcher
         self._find_default_server = find_default_server
+        self._machine = machine or OwnMachine()
         self._store_watch = StoreWatch(store_changes, store_view) if store_changes is not None else None
         self._reviewed: dict[EnsembleKey, Ensemble] = {}
         self._lease_observer = LeaseObserver(cluster, clock, state_folder, holder)
-        self._loader = RunLoader(cluster, members, clock, state_folder, holder)
+        self._loader = RunLoader(cluster, members, clock, state_folder, holder, self._machine)
         self.read_only = read_only
         self.read_only_reason = read_only_reason
         self.engine: Engine | None = None
@@ -197,6 +200,7 @@ class MaintenanceService:
         leftovers = (
             *self._check_unfinished_runs(snapshot, reviewed),
             *self._check_stopped_runs(snapshot, reviewed),
+            *check_own_machine(self._machine, snapshot, reviewed.nodes, options),
             *check_out_of_service(snapshot.nodes.value or ()),
         )
         restarts = dict.fromkeys(

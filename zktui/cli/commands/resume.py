@@ -15,6 +15,7 @@ from zktui.cli.arguments import (
     parse_node_check,
     parse_until,
 )
+from zktui.cli.commands.rollout import add_acknowledge_flag
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
@@ -46,6 +47,7 @@ def add_flags(parser: Parser) -> None:
         metavar="CHECK",
         help="turn off a node check for the rest of the run (repeatable)",
     )
+    add_acknowledge_flag(parser)
 
 
 def add_takeover_flags(parser: Parser, hold_help: str) -> None:
@@ -84,7 +86,13 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
         changes=OptionChanges()
         if abort
         else OptionChanges(
-            args.hold, args.exec, args.until, args.hold_timeout, args.timeout, frozenset(args.no_wait_for)
+            args.hold,
+            args.exec,
+            args.until,
+            args.hold_timeout,
+            args.timeout,
+            frozenset(args.no_wait_for),
+            frozenset(args.acknowledged),
         ),
         output=args.output,
     )

@@ -196,11 +196,14 @@ class OptionChanges(Struct, frozen=True):
     timeout: float | None = None
     no_wait_for: frozenset[NodeCheck] = frozenset()
     """Turned off in addition to the run's own."""
+    acknowledged: frozenset[str] = frozenset()
+    """In addition to the run's own."""
 
     def apply(self, options: Options) -> Options:
         """Return the changed options. Adding the first of `exec` and `until` replaces the default hold with none."""
         changes = {name: value for name in self.__struct_fields__ if (value := getattr(self, name)) is not None}
-        changed = replace(options, **changes | {"no_wait_for": options.no_wait_for | self.no_wait_for})
+        added = {name: getattr(options, name) | getattr(self, name) for name in ("no_wait_for", "acknowledged")}
+        changed = replace(options, **changes | added)
         adds_work = changed.has_work and not options.has_work
         has_default_hold = self.hold is None and options.hold.kind is HoldKind.ASK
         return replace(changed, hold=NO_HOLD) if adds_work and has_default_hold else changed

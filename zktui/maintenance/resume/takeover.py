@@ -26,6 +26,7 @@ from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
 from zktui.maintenance.planner.work_checks import CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, add_work_findings
 from zktui.maintenance.resume.from_leases import LeasedRun, can_be_ended, list_cordoned_nodes
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
@@ -103,6 +104,25 @@ def _require_safe_replacement(run_id: str, plan: Plan, *, is_added: bool) -> Non
         raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
 
 
+def _require_other_machine(machine: OwnMachine, record: LeaseRecord, snapshot: ClusterSnapshot, plan: Plan) -> None:
+    """Raise `RunStartError` if a node's work would end this process. Work that is over, or has rebooted it, cannot."""
+    boot_ids = {name: read.value.info.boot_id for name, read in snapshot.target_nodes.items() if read.value}
+    over = {
+        node.name
+        for node in record.nodes
+        if record.get_step(node).is_releasing
+        or (node.work is not None and node.work.outcome is not None)
+        or (node.work is not None and boot_ids.get(node.name, node.work.boot_id) != node.work.boot_id)
+    }
+    findings = check_own_machine(machine, snapshot, (n for n in plan.nodes if n.name not in over), record.options)
+    for finding in findings:
+        if finding.needs_acknowledgment and finding.code not in record.options.acknowledged:
+            advice = (
+                f"Resume the run from another node or from outside the cluster, or add --acknowledge {finding.code}."
+            )
+            raise RunStartError(f"{finding.text}. Nothing was changed.", advice)
+
+
 def _format_abort(run_id: str) -> str:
     return command_hints.format_zktui("abort", run_id)
 
@@ -118,12 +138,15 @@ ReviewCheck = Callable[[ClusterSnapshot, Plan, Sequence[Ensemble]], Awaitable[Se
 class RunLoader:
     """Reads the data needed to resume a run and builds its state. It changes nothing in the cluster."""
 
-    def __init__(self, cluster: KubeClient, members: MemberClient, clock: Clock, folder: Path, holder: str) -> None:
+    def __init__(
+        self, cluster: KubeClient, members: MemberClient, clock: Clock, folder: Path, holder: str, machine: OwnMachine
+    ) -> None:
         self._cluster = cluster
         self._members = members
         self._clock = clock
         self._folder = folder
         self._holder = holder
+        self._machine = machine
 
     async def load_for_resume(
         self, run: LeasedRun, changes: OptionChanges, check: ReviewCheck | None = None
@@ -151,6 +174,7 @@ class RunLoader:
         if denied:
             raise RunStartError(_describe_blocker(denied[0]), PERMISSION_HINT)
         _require_boot_ids(record, snapshot)
+        _require_other_machine(self._machine, record, snapshot, new_plan)
         if record.options.until is Until.REPLACED:
             reviewed = add_work_findings(new_plan, snapshot, ensembles, can_exec=True)
             _require_safe_replacement(run.run_id, reviewed, is_added=adds_replacement)
