@@ -19,7 +19,7 @@ from zktui.maintenance.resume.document import (
     seems_active,
 )
 from zktui.maintenance.resume.from_journals import JournaledRun
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.maintenance.state.node_annotations import get_cordon_run_id, get_unproven_run_id
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
 from zktui.session import Session
 from zktui.util.text import format_duration, sanitize, summarize_names
@@ -131,7 +131,7 @@ def _build_drill_document(drill: DrillRecovery) -> Document:
 def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
     run_id = get_cordon_run_id(node)
     if not run_id:
-        return "not zktui"
+        return "unknown" if get_unproven_run_id(node) else "not zktui"
     if any(run.run_id == run_id for run in (*overview.runs, *overview.journal_runs)):
         return f"run {run_id}"
     return f"run {run_id}, {'ended' if not overview.read_failures else 'state unknown'}"

@@ -6,7 +6,7 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import CordonNode
-from zktui.maintenance.state.node_annotations import build_cordon_annotations, get_cordon_run_id
+from zktui.maintenance.state.node_annotations import build_cordon_annotations, get_cordon_run_id, get_unproven_run_id
 from zktui.maintenance.state.run_state import StepContext
 
 
@@ -16,11 +16,26 @@ def resolve_unconfirmed_cordon(ctx: StepContext, observed: Node) -> None:
         return
     ctx.update_cordon(unconfirmed=ctx.state.cordon.unconfirmed - {observed.name})
     is_own = get_cordon_run_id(observed) == ctx.run.id
-    ctx.update_named_node(observed.name, cordoned_by_us=is_own)
     if is_own:
+        ctx.update_named_node(observed.name, cordoned_by_us=True)
         ctx.note("own-cordon-confirmed", f"{observed.name} was cordoned by this run (the reply was lost)")
     else:
-        ctx.note("foreign-cordon-confirmed", f"{observed.name} was cordoned by someone else")
+        disown_cordon(ctx, observed, "foreign-cordon-confirmed", f"{observed.name} was cordoned by someone else")
+
+
+def disown_cordon(ctx: StepContext, observed: Node, code: str, text: str) -> None:
+    """Stop counting the node's cordon as this run's. The note applies unless its owner is merely unknown."""
+    ctx.update_named_node(observed.name, cordoned_by_us=False)
+    if get_unproven_run_id(observed) == ctx.run.id:
+        ctx.update_named_node(observed.name, has_unknown_cordon=True)
+        note_unknown_cordon(ctx, observed.name)
+    else:
+        ctx.note(code, text)
+
+
+def note_unknown_cordon(ctx: StepContext, name: str) -> None:
+    text = f"The owner of the cordon of {name} is unknown, because the API server has merged its managedFields"
+    ctx.note("cordon-owner-unknown", f"Warning: {text}. The run leaves that cordon in place")
 
 
 def cordon_ahead(ctx: StepContext) -> bool:
@@ -78,13 +93,14 @@ def track_other_cordons(ctx: StepContext) -> None:
         is_confirmed = node.name in ctx.state.cordon.ahead_done or node.step.is_finished
         if node is not ctx.run.node and node.cordoned_by_us and is_confirmed:
             _check_other_cordon(ctx, node, by_name.get(node.name))
+        elif node.has_unknown_cordon and not (node.name in by_name and by_name[node.name].unschedulable):
+            ctx.update_named_node(node.name, has_unknown_cordon=False)
 
 
 def _check_other_cordon(ctx: StepContext, node: NodeRun, observed: Node | None) -> None:
     if observed is None or observed.uid != node.uid:
         ctx.update_named_node(node.name, cordoned_by_us=False)
         ctx.note("early-cordon-node-deleted", f"{node.name} was deleted while it was cordoned; nothing to uncordon")
-    elif get_cordon_run_id(observed) != ctx.run.id:
-        ctx.update_named_node(node.name, cordoned_by_us=False)
+    elif not ctx.has_own_cordon(observed):
         state = "It now has their cordon" if observed.unschedulable else "It stays schedulable for now"
-        ctx.note("early-cordon-removed", f"{node.name} was uncordoned by someone else. {state}")
+        disown_cordon(ctx, observed, "early-cordon-removed", f"{node.name} was uncordoned by someone else. {state}")

@@ -12,7 +12,7 @@ from zktui.maintenance.model.errors import LeaseHeldError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME, JournalEvent, JournalKind
 from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import describe_holder
-from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id
+from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id, may_have_run_cordon
 
 T = TypeVar("T")
 
@@ -39,7 +39,7 @@ async def set_cordon(
         raise RunStartError(f"{node.name} was replaced by a new node with the same name. Nothing was changed.")
     if current.unschedulable is unschedulable:
         return f"{node.name} is already {'cordoned' if unschedulable else 'schedulable'}."
-    if only_run_id not in ("", get_cordon_run_id(current)):
+    if only_run_id and not may_have_run_cordon(current, only_run_id):
         raise RunStartError(f"{node.name} has been cordoned by someone else. Nothing was changed.")
     kind = JournalKind.CORDON if unschedulable else JournalKind.UNCORDON
     description = f"{kind.capitalize()}ing {node.name}"

@@ -112,15 +112,11 @@ def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
     """Return True while someone else's cordon would keep the command from starting, so that a drain is pointless."""
     name, options, observed = ctx.node.name, ctx.run.plan.options, find_node(ctx.snapshot, ctx.node.name)
     key = f"{name} cordoned"
-    if (
-        options.exec is None
-        or observed is None
-        or not observed.unschedulable
-        or get_cordon_run_id(observed) == ctx.run.id
-    ):
+    if options.exec is None or observed is None or not observed.unschedulable or ctx.has_own_cordon(observed):
         ctx.end_wait(key)
         return False
-    reason = f"Waiting for someone else's cordon of {name} to be lifted. The command runs only under this run's cordon"
+    whose = "the" if ctx.node.has_unknown_cordon else "someone else's"
+    reason = f"Waiting for {whose} cordon of {name} to be lifted. The command runs only under this run's cordon"
     ctx.set_message(reason)
     if key not in ctx.state.wait_started:
         ctx.start_wait(key)
@@ -151,7 +147,7 @@ def _pause_for_elections(ctx: StepContext) -> bool:
 
 def _on_already_cordoned(ctx: StepContext, observed: Node) -> None:
     cordon_ahead.resolve_unconfirmed_cordon(ctx, observed)
-    if not ctx.node.cordoned_by_us:
+    if not ctx.node.cordoned_by_us and not ctx.node.has_unknown_cordon:
         run_id = get_cordon_run_id(observed)
         author = f"run {run_id}" if run_id else "someone else"
         ctx.note("already-cordoned", f"{observed.name} was already cordoned by {author}, and will stay cordoned")
@@ -485,7 +481,7 @@ def _wait_until_back(ctx: StepContext, observed: Node) -> bool:
 
 def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
     """Return whether the node's cordon is someone else's, so that this run leaves it in place."""
-    return node.unschedulable and not (ctx.node.cordoned_by_us and get_cordon_run_id(node) == ctx.run.id)
+    return node.unschedulable and not (ctx.node.cordoned_by_us and ctx.has_own_cordon(node))
 
 
 def _remove_annotations(ctx: StepContext, observed: Node) -> None:
@@ -495,16 +491,18 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
         check_waits.defer_agents(ctx)  # there is no uncordon to hold back, but there may be a next node
     is_own = observed.annotations.get(RUN_ANNOTATION) == ctx.run.id
     patch: AnnotationPatch = build_uncordon_annotations(observed) if is_own else {}
+    cause = "the owner of its cordon is unknown" if ctx.node.has_unknown_cordon else "this run did not cordon it"
     if not patch:
         ctx.update_node(cordoned_by_us=False)
-        result = "stays cordoned: this run did not cordon it" if observed.unschedulable else "is already schedulable"
+        result = f"stays cordoned: {cause}" if observed.unschedulable else "is already schedulable"
         code = "cordon-kept" if observed.unschedulable else "already-schedulable"
         ctx.record(JournalKind.UNCORDON, f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
     elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
-        state = (
-            "now has someone else's cordon, which stays" if observed.unschedulable else "was uncordoned by someone else"
+        kept = (
+            f"stays cordoned: {cause}" if ctx.node.has_unknown_cordon else "now has someone else's cordon, which stays"
         )
+        state = kept if observed.unschedulable else "was uncordoned by someone else"
         text = f"{observed.name} {state}. Removing the run's annotations"
         ctx.send(AnnotateNode(observed, patch), JournalKind.NOTE, text)
 

@@ -10,7 +10,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.engine import unknown_servers
-from zktui.maintenance.engine.cordon_ahead import track_other_cordons
+from zktui.maintenance.engine.cordon_ahead import disown_cordon, track_other_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
 from zktui.maintenance.engine.unplanned import add_unplanned, find_election_cause, track_unplanned, track_updates
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
@@ -19,7 +19,6 @@ from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, tr
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 from zktui.util.text import format_duration
 
@@ -128,9 +127,9 @@ def _track_cordon(ctx: StepContext) -> None:
         author = "by this run (the reply was lost)" if by_us else "by someone else"
         ctx.note("uncordon-confirmed" if by_us else "foreign-uncordon", f"{node.name} was uncordoned {author}")
         ctx.update_node(cordoned_by_us=False)
-    elif get_cordon_run_id(observed) != ctx.run.id:
-        ctx.note("foreign-uncordon", f"{node.name} was uncordoned and cordoned again by someone else")
-        ctx.update_node(cordoned_by_us=False)
+    elif not ctx.has_own_cordon(observed):
+        text = f"{node.name} was uncordoned and cordoned again by someone else"
+        disown_cordon(ctx, observed, "foreign-uncordon", text)
         ctx.update_drain(pods_listed=False)  # pods may have landed in between
 
 

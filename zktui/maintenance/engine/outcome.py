@@ -87,6 +87,8 @@ def _describe_cordons(run: Run, now: float) -> str:
         f"Still cordoned: {summarize_names(nodes, MAX_LISTED_NODES)}."
         if nodes
         else "No nodes left cordoned by this run."
+        if not any(node.has_unknown_cordon for node in run.nodes)
+        else ""
     )
 
 
@@ -105,8 +107,10 @@ def _describe_node(node: NodeRun, now: float) -> str:
 
 def _describe_foreign_cordons(state: MachineState) -> str:
     foreign = state.cordon.foreign | (state.cordon.initial or frozenset())
-    names = [node.name for node in state.run.nodes if node.name in foreign and not node.cordoned_by_us]
-    return f"Cordoned by someone else: {summarize_names(names, MAX_LISTED_NODES)}." if names else ""
+    unknown = [node.name for node in state.run.nodes if node.has_unknown_cordon]
+    others = [n.name for n in state.run.nodes if n.name in foreign and not n.cordoned_by_us and n.name not in unknown]
+    groups = (("Cordoned by someone else", others), ("Still cordoned, owner unknown", unknown))
+    return " ".join(f"{label}: {summarize_names(names, MAX_LISTED_NODES)}." for label, names in groups if names)
 
 
 def _describe_members_down(run: Run) -> str:

@@ -15,7 +15,7 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION, JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import AnnotateNode
 from zktui.maintenance.state.next_steps import format_protection_removal
-from zktui.maintenance.state.node_annotations import build_protection, build_protection_removal, get_cordon_run_id
+from zktui.maintenance.state.node_annotations import build_protection, build_protection_removal
 from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
 
 ANNOTATE_INTENT = "annotate"

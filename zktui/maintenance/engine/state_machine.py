@@ -17,6 +17,7 @@ from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import (
     check_waits,
+    cordon_ahead,
     election_budget,
     evict,
     exec_steps,
@@ -72,7 +73,7 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
-from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id
+from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
 from zktui.util.text import summarize_names
 
@@ -147,6 +148,8 @@ def _start(ctx: StepContext) -> None:
     ctx.record(JournalKind.PLAN, f"Maintenance of {names}", data=plan_to_json(ctx.state))
     for node in (node for node in run.nodes if node.finished_by):
         ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
+    for node in (node for node in run.nodes if node.has_unknown_cordon):
+        cordon_ahead.note_unknown_cordon(ctx, node.name)
     for finding in start.warnings:
         ctx.note(finding.code, f"Warning: {finding.text}")
     if run.note:
@@ -379,7 +382,7 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
     node = find_node(ctx.snapshot, name) if name else None
     if node is None or not has_leases:
         return False
-    is_allowed = ctx.state.requests.extra_uncordon_confirmed or get_cordon_run_id(node) == ctx.run.id
+    is_allowed = ctx.state.requests.extra_uncordon_confirmed or ctx.has_own_cordon(node)
     if node.unschedulable and not is_allowed:
         ctx.note("cordon-kept", f"{name} stays cordoned: its cordon is now someone else's")
     if not node.unschedulable or not is_allowed:

@@ -15,7 +15,6 @@ from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
 from zktui.maintenance.model.run import NodeRun
 from zktui.maintenance.model.unknown_servers import find_server_evidence, is_related
 from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, evaluate_pod
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 
 
@@ -104,7 +103,9 @@ def _check_node(ctx: StepContext) -> str:
     if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
         return (observation is not None and observation.reason) or "node data is stale"
     node = observation.value
-    if node.uid != ctx.node.uid or get_cordon_run_id(node) != ctx.run.id:
+    if ctx.node.has_unknown_cordon:
+        return "the owner of its cordon is unknown. The run drains it again once it has been uncordoned"
+    if node.uid != ctx.node.uid or not ctx.has_own_cordon(node):
         return "its cordon is someone else's. The run drains it again once they have uncordoned it"
     if ctx.run.plan.options.until is Until.REBOOTED and not node.info.boot_id:
         return "the node reports no boot ID, so its reboot could not be verified"

@@ -168,6 +168,8 @@ class NodeRun(Struct, frozen=True):
     pods: tuple[PodRun, ...] = ()
     """The pods in eviction order, with members last."""
     cordoned_by_us: bool = False
+    has_unknown_cordon: bool = False
+    """Whether it has a cordon that may be this run's or someone else's. The run leaves it. Not stored in the Lease."""
     since: float | None = None
     """The time at which the current step began."""
     durations: tuple[tuple[NodeStep, float], ...] = ()

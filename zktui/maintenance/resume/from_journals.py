@@ -16,7 +16,7 @@ from msgspec import Struct
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
-from zktui.maintenance.resume.restore import is_cordoned_by_run
+from zktui.maintenance.resume.restore import may_be_cordoned_by_run
 from zktui.maintenance.state.journal import from_json, group_journals, has_live_writer
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, find_context, to_connection_flags
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
@@ -99,7 +99,7 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
     record = _find_last_record(lines)
     if record is None:
         return None  # the run never held a Lease, or this version cannot read its record
-    cordoned = tuple(node.name for node in record.nodes if is_cordoned_by_run(record, node, None))
+    cordoned = tuple(node.name for node in record.nodes if may_be_cordoned_by_run(record, node, None))
     if record.status is RunStatus.DONE or (record.status.has_ended and not cordoned):
         return None
     context_events = (

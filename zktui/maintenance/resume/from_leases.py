@@ -38,9 +38,9 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.resume.from_journals import JournaledRun, list_journaled_runs, list_last_records, mark_ended
 from zktui.maintenance.resume.restore import (
     describe_next_step,
-    is_cordoned_by_run,
     list_members_down,
     list_remaining_nodes,
+    may_be_cordoned_by_run,
 )
 from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running, restore_work
 from zktui.maintenance.resume.stopped_runs import skip_finished_nodes
@@ -59,7 +59,7 @@ from zktui.maintenance.state.journal_metadata import is_same_context
 from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder, parse_operation_kind
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION, format_protection_removal, format_uncordon_commands
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.maintenance.state.node_annotations import may_have_run_cordon
 from zktui.maintenance.state.stored_ensemble import list_workloads
 
 MAX_LOCAL_RUNS = 5
@@ -350,8 +350,8 @@ def _list_lease_namespaces(events: Sequence[JournalEvent]) -> set[str]:
 def list_cordoned_nodes(run: LeasedRun) -> tuple[str, ...]:
     """Return the nodes that the run cordoned and that are still cordoned with its id."""
     if run.record is None:
-        return tuple(node.name for node in run.nodes or () if get_cordon_run_id(node) == run.run_id)
-    return tuple(n.name for n in run.record.nodes if is_cordoned_by_run(run.record, n, run.nodes))
+        return tuple(node.name for node in run.nodes or () if may_have_run_cordon(node, run.run_id))
+    return tuple(n.name for n in run.record.nodes if may_be_cordoned_by_run(run.record, n, run.nodes))
 
 
 def needs_attention(run: LeasedRun) -> bool:

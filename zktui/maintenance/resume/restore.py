@@ -21,7 +21,7 @@ from zktui.maintenance.resume.restore_work import describe_next_work, restore_wo
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.lease_record import LeaseRecord
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.maintenance.state.node_annotations import get_unproven_run_id, may_have_run_cordon
 from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import (
     CordonState,
@@ -104,6 +104,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         ),
         cordon=CordonState(
             unconfirmed=frozenset(unconfirmed),
+            assumed=frozenset(run.cordoned if inputs.snapshot.nodes.value is None else ()),
             ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
             accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
         ),
@@ -131,7 +132,8 @@ def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: Resume
     since = inputs.now
     if node.since is not None and (inputs.same_clock or node.step.is_finished):
         since -= max(0.0, snapshot.timestamp + (inputs.now - snapshot.at) - node.since)
-    cordoned = is_cordoned_by_run(record, node, snapshot.nodes.value)
+    is_unknown = any(n.uid == node.uid and get_unproven_run_id(n) == record.run_id for n in snapshot.nodes.value or ())
+    cordoned = may_be_cordoned_by_run(record, node, snapshot.nodes.value) and not is_unknown
     step = record.get_step(node) if index == record.current else node.step
     if step is NodeStep.STOPPED:
         step = NodeStep.DRAIN  # the record lacks the step, so a read decides what to evict
@@ -139,15 +141,21 @@ def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: Resume
         step = NodeStep.PENDING
     pods = tuple(_restore_pod(pod, record, inputs) for pod in node.pods)
     restored = replace(
-        node, step=step, since=since, cordoned_by_us=cordoned, pods=pods, work=restore_work(record, node, inputs.events)
+        node,
+        step=step,
+        since=since,
+        cordoned_by_us=cordoned,
+        has_unknown_cordon=is_unknown,
+        pods=pods,
+        work=restore_work(record, node, inputs.events),
     )
     observed = (n for n in snapshot.nodes.value or () if n.uid == node.uid) if step.is_finished else ()
     uncordoned = any(not n.unschedulable for n in observed)
     return replace(restored, pods=_merge_past_evictions(restored, record, inputs), uncordoned=uncordoned)
 
 
-def is_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[Node] | None) -> bool:
-    """Return whether the node currently has this run's cordon.
+def may_be_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[Node] | None) -> bool:
+    """Return whether the node may still have this run's cordon.
 
     The cordon and the run's id are written in one request, so any other cordon is someone else's. If the nodes
     could not be read, a possible cordon counts as the run's, so that none goes unreported.
@@ -156,7 +164,7 @@ def is_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[Node]
     if nodes is None or not possibly:
         return possibly
     observed = next((n for n in nodes if n.name == node.name and n.uid == node.uid), None)
-    return observed is not None and get_cordon_run_id(observed) == record.run_id
+    return observed is not None and may_have_run_cordon(observed, record.run_id)
 
 
 def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:

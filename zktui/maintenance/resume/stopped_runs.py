@@ -10,7 +10,7 @@ from zktui.core import command_hints
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
 from zktui.maintenance.model.run import STATE_ANNOTATION, NodeRun, NodeStep, RunStatus
-from zktui.maintenance.resume.restore import is_cordoned_by_run, list_remaining_nodes
+from zktui.maintenance.resume.restore import list_remaining_nodes, may_be_cordoned_by_run
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 from zktui.maintenance.state.run_history import find_finished_since, list_maintained_nodes
 from zktui.util.text import format_count, summarize_names
@@ -41,7 +41,9 @@ def skip_finished_nodes(
     remaining = record.nodes[record.current :]
     own = {node.uid for node in list_maintained_nodes(record)}
     skipped = {
-        n.uid: n for n in remaining if n.uid in finished_by.keys() - own and not is_cordoned_by_run(record, n, nodes)
+        n.uid: n
+        for n in remaining
+        if n.uid in finished_by.keys() - own and not may_be_cordoned_by_run(record, n, nodes)
     }
     if not skipped:
         return record

@@ -23,12 +23,25 @@ AUTOSCALER_ANNOTATIONS = {
 
 AnnotationPatch = Mapping[str, str | None]
 """Annotations for a merge patch, in which None removes a key."""
+ANONYMOUS_MANAGERS = frozenset({"ancient-changes", "before-first-apply"})
+"""The entries in which the API server keeps fields whose writers it has forgotten, as it does beyond ten managers."""
 
 
 def get_cordon_run_id(node: Node) -> str:
-    """Return the id of the run that cordoned this node, or "" if no run did."""
-    is_own = node.unschedulable and all(manager == FIELD_MANAGER for manager in node.cordon_managers)
-    return node.annotations.get(RUN_ANNOTATION, "") if is_own else ""
+    """Return the id of the run that cordoned this node, or "" if no run is known to have."""
+    is_own = node.unschedulable and set(node.cordon_managers) <= ANONYMOUS_MANAGERS | {FIELD_MANAGER}
+    return node.annotations.get(RUN_ANNOTATION, "") if is_own and not get_unproven_run_id(node) else ""
+
+
+def get_unproven_run_id(node: Node) -> str:
+    """Return the id of the run that may or may not own the cordon, because its manager is forgotten. Otherwise ""."""
+    is_anonymous = bool(node.cordon_managers) and ANONYMOUS_MANAGERS.issuperset(node.cordon_managers)
+    return node.annotations.get(RUN_ANNOTATION, "") if node.unschedulable and is_anonymous else ""
+
+
+def may_have_run_cordon(node: Node, run_id: str) -> bool:
+    """Return whether nothing shows that the run's cordon was removed or replaced."""
+    return run_id in (get_cordon_run_id(node), get_unproven_run_id(node))
 
 
 def build_cordon_annotations(node: Node, run_id: str, *, keep_node: bool) -> AnnotationPatch:

@@ -41,6 +41,7 @@ from zktui.maintenance.state.effects import (
     SetTimer,
     UpdateLease,
 )
+from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
 
 ACTIVE_POLL_INTERVAL = 0.5
 """Seconds between snapshots while a change in the cluster is expected."""
@@ -193,6 +194,8 @@ class CordonState(Struct, frozen=True):
     """The earliest time for the next cordon or uncordon, after one was rejected."""
     unconfirmed: frozenset[str] = frozenset()
     """The nodes whose cordon request got no response. The node's annotation shows whose cordon it is."""
+    assumed: frozenset[str] = frozenset()
+    """The nodes that count as cordoned by this run only because they could not be read at the resume."""
     ahead_done: frozenset[str] = frozenset()
     """The nodes whose early cordon is resolved, because it was either made or not needed."""
     initial: frozenset[str] | None = None
@@ -392,6 +395,12 @@ class StepContext:
     def user(self) -> str:
         """The name of the user who drives the run, from a holder such as `ann@laptop/7 (RUN)`."""
         return self.state.holder.partition(" (")[0].rsplit("@", 1)[0]
+
+    def has_own_cordon(self, node: Node) -> bool:
+        """Return whether the node has this run's cordon. If it no longer shows that, the last verdict holds."""
+        cordon = self.state.cordon
+        was_own = node.name in self.run.cordoned and node.name not in cordon.unconfirmed | cordon.assumed
+        return may_have_run_cordon(node, self.run.id) if was_own else get_cordon_run_id(node) == self.run.id
 
     def qualify_name(self, namespace: str, name: str) -> str:
         """Return the name of an ensemble or a member, with its namespace if the run affects more than one."""

@@ -18,6 +18,7 @@ from zktui.core.kube.unstructured import (
     get_text,
 )
 from zktui.maintenance.model.run import RUN_ANNOTATION
+from zktui.maintenance.state.node_annotations import ANONYMOUS_MANAGERS
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -165,6 +166,8 @@ def describe_cordon(node: Document, now: float) -> str:
     for entry in get_objects(node, "metadata", "managedFields"):
         if get_nested(entry, "fieldsV1", "f:spec", "f:unschedulable") is not None:
             manager = get_text(entry, "manager")
+            if manager in ANONYMOUS_MANAGERS:
+                return "by an unknown user" + (f", perhaps maintenance {run_id}" if run_id else "")
             actor = f"by {manager}" + (f", maintenance {run_id}" if run_id and manager == FIELD_MANAGER else "")
             return f"{actor}, {_format_ago(get_text(entry, 'time'), now)}"
     return f"by maintenance {run_id}" if run_id else "by an unknown user"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from msgspec import Struct
 
@@ -14,7 +14,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.run import BudgetSample, JournalEvent, JournalKind, NodeStep, Run, RunStatus
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.maintenance.state.node_annotations import may_have_run_cordon
 from zktui.tui.maintenance.panels.ensemble_state import (
     EnsembleState,
     build_ensemble_state,
@@ -141,7 +141,8 @@ def build_run_view(inputs: RunInputs) -> RunView:
     cordoned = _list_cordoned(run, cluster)
     cordoned_names = tuple(node.name for node in cordoned)
     worst = min(ensembles, key=rank_ensemble, default=None)
-    facts = ClusterFacts(moves, cordoned_names, worst.advice if worst is not None else "", _list_foreign(run, cluster))
+    foreign = _list_foreign(run, cluster, cordoned_names)
+    facts = ClusterFacts(moves, cordoned_names, worst.advice if worst is not None else "", foreign)
     leaders = {view.quorum.leader for view in watched.values()}
     key = _choose_ensemble(run)
     notice = inputs.notice
@@ -189,18 +190,18 @@ def _list_cordoned(run: Run, cluster: ClusterView) -> tuple[Node, ...]:
     watched = {node.uid: node for node in cluster.nodes} if run.cordoned else {}
     nodes = [watched.get(n.uid) or Node(n.name, n.uid) for n in run.nodes if n.cordoned_by_us]
     if run.status.has_ended and _is_live(cluster, SourceKind.NODES):
-        return tuple(node for node in nodes if get_cordon_run_id(node) == run.id)
+        return tuple(node for node in nodes if may_have_run_cordon(node, run.id))
     return tuple(nodes)
 
 
-def _list_foreign(run: Run, cluster: ClusterView) -> tuple[str, ...]:
-    """Return the nodes of an ended run that have a cordon of someone else."""
+def _list_foreign(run: Run, cluster: ClusterView, own: Collection[str]) -> tuple[str, ...]:
+    """Return the nodes of an ended run that have a cordon which is not known to be its own."""
     if not run.status.has_ended:
         return ()
     if not _is_live(cluster, SourceKind.NODES):
         return tuple(node.name for node in run.plan.nodes if node.was_cordoned)
     uids = {node.uid for node in run.nodes}
-    return tuple(n.name for n in cluster.nodes if n.uid in uids and n.unschedulable and get_cordon_run_id(n) != run.id)
+    return tuple(n.name for n in cluster.nodes if n.uid in uids and n.unschedulable and n.name not in own)
 
 
 def _build_budget_state(view: EnsembleView | None, inputs: RunInputs) -> BudgetState:

@@ -120,7 +120,9 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
     """Summarize an ended run. Skipped and unverified nodes are named, so that they do not appear maintained."""
     counts = f"{count_done_nodes(run)}/{len(run.nodes)} {'node' if len(run.nodes) == 1 else 'nodes'}"
     cordoned = _describe_nodes(facts.cordoned, "still cordoned")
-    cordoned += _describe_nodes(facts.foreign_cordons, "cordoned, but not by this run")
+    unknown = [node.name for node in run.nodes if node.has_unknown_cordon and node.name in facts.foreign_cordons]
+    cordoned += _describe_nodes([n for n in facts.foreign_cordons if n not in unknown], "cordoned, but not by this run")
+    cordoned += _describe_nodes(unknown, "cordoned by an unknown owner")
     cordons = cordoned or " No node is left cordoned."
     if run.status is RunStatus.FAILED:
         return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordons}")
