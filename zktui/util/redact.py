@@ -10,20 +10,36 @@ _SECRET_PATTERNS = (
     # The scheme is kept, because it shows which credential was wrong.
     re.compile(r"(?i)\b(bearer |basic )[\w.~+/=-]{8,}"),
     re.compile(r"\b()eyJ[\w-]{8,}(?:\.[\w-]*){0,4}"),
-    re.compile(r"(\b[a-z][a-z0-9+.-]*://)[^\s/@'\"]+(?=@)"),
-    re.compile(r"""(?i)((?:password|passwd|secret|token|client-key-data|api[_-]?key)["']?\s*[:=]\s*)["'][^"']+["']"""),
+    re.compile(r"(\b[a-z][a-z0-9+.-]*://)[^\s/'\"]+(?=@)"),
+    re.compile(
+        r"""(?i)((?:password|passwd|_pass|secret|token|client-key-data|api[_-]?key)["']?\s*[:=]\s*)["'][^"']+["']"""
+    ),
 )
 """Each pattern keeps its first group. The last requires quotes, to keep a traceback's source lines readable."""
 _SHELL_WORD = r"""(?:'[^']*'|"(?!\$)[^"]*"|[^\s;&|<>()'"`$-][^\s;&|<>()'"`]*)"""
-_COMMAND_PATTERNS = tuple(
-    re.compile(f"({prefix}){_SHELL_WORD}")
-    for prefix in (
-        r"(?i:password|passwd|secret|token|api[_-]?key|access[_-]?key)=",
-        r"(?i:--[\w-]{0,20}(?:password|passwd|secret|token|api-key)) +",
-        r"\bsshpass +-p *",
-        r"\bipmitool\b[^;&|]{0,200}? -P *",
-        r"\bcurl\b[^;&|]{0,200}? (?:-u *|--user +)(?:[^\s:'\"]{1,64}:)?",
-    )
+_NAMES = r"password|passwd|passphrase|secret|token|(?:api|access|secret)[_-]?key"
+_ARGUMENTS = r"(?:(?! ssh )[^;&|]){0,200}?"
+"""A program's own arguments. Those of an ssh that it starts do not count, because there -p is a port."""
+_USER = r"""[^\s:'"]{1,64}:"""
+_READS_STDIN = rf"(?:\bsudo\b{_ARGUMENTS} (?:-[a-zA-Z]*S|--stdin)|--password-stdin\b)"
+_PREFIXES = (
+    rf"(?i:{_NAMES}|(?:\bssh|_|\b)pass|_pwd?)=",
+    rf"(?i:(?<![\w-])--?(?!-?ask-|-?no-)(?:[\w-]{{0,20}}(?:{_NAMES})|(?:[\w-]{{0,20}}-)?pass)) +",
+    rf"\b(?:sshpass|racadm|ilorest|redfishtool|ipmi-?power|fence_\w+|esxcli|az +login)\b{_ARGUMENTS} -p *",
+    rf"\b(?:ipmitool|ipmiutil)\b{_ARGUMENTS} -P *",
+    rf"\bcurl\b{_ARGUMENTS} (?:-[a-zA-Z]{{0,9}}?[uU] *|--(?:proxy-)?user[ =]+)(?:{_USER})?",
+    rf"(?:^|[\s;&|'\"])(?:https?|xh) (?:{_ARGUMENTS} )?(?:-a +|--auth[ =]+)(?:{_USER})?",  # HTTPie
+    rf"{_READS_STDIN}{_ARGUMENTS}<<< *",
+)
+"""What comes before a word that is a secret."""
+_ECHO = r"""\b(?:echo|printf) +(?:-[neE]+ +|['"]%s(?:\\n)?['"] +)?"""
+_HEADER = rf"""(?:-H|--header)[ =]*['"]?[\w-]{{0,40}}(?:{_NAMES}|auth|authorization|cookie|session-id): *"""
+_COMMAND_PATTERNS = (
+    *(re.compile(f"({prefix}){_SHELL_WORD}") for prefix in _PREFIXES),
+    re.compile(rf"({_ECHO}){_SHELL_WORD}(?= *\|[^;&|]{{0,200}}?{_READS_STDIN})"),
+    re.compile(rf"""(?i)({_HEADER})(?! |(?:\w+ )?(?:\$|\[hidden\]))(?:(?<= )[^'"\n]+(?=['"])|[^\s'"]+)"""),
+    # A URL without its scheme, as govc takes it.
+    re.compile(rf"""((?:(?<![\w-])-u +|--url[ =]|_URL=)['"]?(?![a-z]+://){_USER})(?!\$)[^\s'"]+(?=@)"""),
 )
 """The usual ways to pass a secret on a command line. A value that comes from a variable or a command stays visible."""
 
