@@ -12,7 +12,13 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.engine.cordon_ahead import disown_cordon, track_other_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
-from zktui.maintenance.engine.unplanned import add_unplanned, find_election_cause, track_unplanned, track_updates
+from zktui.maintenance.engine.unplanned import (
+    add_unplanned,
+    find_election_cause,
+    record_succession,
+    track_unplanned,
+    track_updates,
+)
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.phrases import describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
@@ -75,6 +81,8 @@ def _record_leaders(ctx: StepContext, causes: Mapping[EnsembleKey, str]) -> None
             continue
         leaders[ensemble.key] = leader.pod
         if old is not None:
+            if old.uid in ctx.state.drain.evicted:
+                record_succession(ctx, ensemble)
             epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
             previous, name = ctx.name_pod(old), ctx.name_pod(leader.pod)
             change = f"Leader re-elected: {name}" if name == previous else f"Leader changed: {previous} → {name}"

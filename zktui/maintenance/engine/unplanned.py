@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from msgspec.structs import replace
@@ -20,6 +21,11 @@ DOWN_AFTER = 5.0
 """Seconds for which a running member must be out of its ensemble to count as down. One slow poll proves nothing."""
 PLANNED_ELECTION_SECONDS = 20.0
 """Seconds without quorum that the run's own eviction of the leader explains."""
+CAUSE_DELAY = 1.0
+"""Seconds by which the watch of a StatefulSet may lag behind that of its pods."""
+JOIN_SECONDS = 60.0
+"""Seconds for which a member that scaling has added must be stable to count. An operator may reconfigure it first."""
+MAX_NAMED_MEMBERS = 100
 
 
 def track_updates(ctx: StepContext) -> None:
@@ -56,13 +62,40 @@ def find_election_cause(ctx: StepContext, ensemble: Ensemble) -> str:
     return "" if is_running else ctx.state.observed.surroundings.outdated.get(leader.uid, "")
 
 
+def record_succession(ctx: StepContext, ensemble: Ensemble) -> None:
+    seen = ctx.state.observed.surroundings
+    ctx.update_observed(surroundings=replace(seen, succeeded_at={**seen.succeeded_at, ensemble.key: ctx.now}))
+
+
 def track_unplanned(ctx: StepContext) -> None:
     """Compare the latest snapshot with the earlier ones. The quorum must have been evaluated on it."""
     for ensemble in ctx.state.ensembles:
+        for group in ensemble.parts:
+            _track_scaling(ctx, group)
         _track_members(ctx, ensemble)
         _track_outage(ctx, ensemble)
     _track_reboots(ctx)
     _track_landed_pods(ctx)
+
+
+def _track_scaling(ctx: StepContext, group: Ensemble) -> None:
+    statefulset, seen = ctx.snapshot.get_statefulset(group).value, ctx.state.observed.surroundings
+    if statefulset is None:
+        return
+    old, new = seen.replicas.get(statefulset.uid, statefulset.replicas), statefulset.replicas
+    subject = ctx.qualify_name(statefulset.namespace, statefulset.name)
+    indexes = range(min(old, new), max(old, new))[:MAX_NAMED_MEMBERS]
+    names = tuple(f"{subject}-{statefulset.first_ordinal + index}" for index in indexes)
+    seen = replace(seen, replicas={**seen.replicas, statefulset.uid: new})
+    if new > old:
+        seen = replace(seen, added=seen.added.union(names))
+    elif new < old:
+        seen = replace(
+            seen, removed=seen.removed.union(u for u, member in seen.members.items() if member.name in names)
+        )
+    ctx.update_observed(surroundings=seen)
+    if names:
+        _report(ctx, UnplannedEvent(UnplannedKind.SCALE_UP if new > old else UnplannedKind.SCALE_DOWN, subject, names))
 
 
 def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
@@ -75,11 +108,13 @@ def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
         if member.ensemble != ensemble.key:
             continue
         del watched[uid]
-        if uid in ctx.state.drain.evicted:
+        if uid in ctx.state.drain.evicted or uid in ctx.state.observed.surroundings.removed:
             continue
-        pod = pods.get(uid)
-        if pod is None or pod.is_terminating:
-            update = ctx.state.observed.surroundings.outdated.get(uid, "")
+        pod, update = pods.get(uid), ctx.state.observed.surroundings.outdated.get(uid, "")
+        is_gone, gone_since = pod is None or pod.is_terminating, member.gone_since or ctx.now
+        if is_gone and not update and ctx.now - gone_since < CAUSE_DELAY:
+            watched[uid] = replace(member, gone_since=gone_since)
+        elif pod is None or is_gone:
             kind = UnplannedKind.UPDATE if update else UnplannedKind.MEMBER_DOWN
             text = f"The rolling update of {update} restarts {member.name}" if update else ""
             _report(ctx, UnplannedEvent(kind, update, (member.name,)), text)
@@ -87,11 +122,18 @@ def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
             watched[uid] = followed
         else:
             _report(ctx, UnplannedEvent(UnplannedKind.MEMBER_DOWN, names=(member.name,)))
-    for uid, pod in pods.items():
-        if not pod.is_terminating and uid in ctx.snapshot.reports and ctx.snapshot.reports[uid].has_serving_role:
-            name = ctx.name_pod(pod)
-            watched[uid] = WatchedMember(name, ensemble.key, _get_start_time(ensemble, pod))
+    for pod in (pod for pod in pods.values() if _is_established(ctx, pod)):
+        watched[pod.uid] = WatchedMember(ctx.name_pod(pod), ensemble.key, _get_start_time(ensemble, pod))
     ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, members=watched))
+
+
+def _is_established(ctx: StepContext, pod: Pod) -> bool:
+    report, period = ctx.snapshot.reports.get(pod.uid), ctx.state.observed.stable_periods.get(pod.uid)
+    if ctx.name_pod(pod) in ctx.state.observed.surroundings.added and (
+        period is None or ctx.now - period.since < JOIN_SECONDS
+    ):
+        return False
+    return not pod.is_terminating and report is not None and report.has_serving_role
 
 
 def _get_start_time(ensemble: Ensemble, pod: Pod) -> float | None:
@@ -139,7 +181,10 @@ def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -
         return True
     leader = ctx.state.observed.leaders.get(ensemble.key)  # unknown if the run was resumed during the election
     evicted_leader = leader.uid in ctx.state.drain.evicted if leader is not None else ctx.run.degraded_since is not None
-    return evicted_leader and seconds < PLANNED_ELECTION_SECONDS
+    # A poll can see the successor before its followers. One that loses its quorum again stops being the leader.
+    age = ctx.now - ctx.state.observed.surroundings.succeeded_at.get(ensemble.key, -math.inf)
+    is_forming = age < PLANNED_ELECTION_SECONDS and ctx.snapshot.find_leader(ensemble) is not None
+    return (evicted_leader or is_forming) and seconds < PLANNED_ELECTION_SECONDS
 
 
 def _track_reboots(ctx: StepContext) -> None:

@@ -19,6 +19,8 @@ class UnplannedKind(enum.StrEnum):
 
     OUTAGE = "unplanned-outage"
     UPDATE = "foreign-update"
+    SCALE_UP = "foreign-scale-up"
+    SCALE_DOWN = "foreign-scale-down"
     MEMBER_DOWN = "unplanned-member-down"
     REBOOT = "unplanned-reboot"
     POD_LANDED = "pod-landed"
@@ -29,7 +31,7 @@ class UnplannedEvent(Struct, frozen=True, omit_defaults=True):
 
     kind: UnplannedKind
     subject: str = ""
-    """The ensemble of an outage, the workload of an update, or the node on which pods landed."""
+    """The ensemble of an outage, the workload of an update or a scaling, or the node on which pods landed."""
     names: tuple[str, ...] = ()
     """The affected members, nodes or pods."""
     count: int = 0
@@ -50,6 +52,10 @@ class UnplannedEvent(Struct, frozen=True, omit_defaults=True):
                 effects += [f"caused {format_count(self.count, 'election')}"] if self.count else []
                 clause = f", which {', and '.join(effects)}" if effects else ""
                 return f"Someone else started a rolling update of {self.subject}{clause}"
+            case UnplannedKind.SCALE_UP:
+                return f"Someone else scaled up {self.subject}, which added {names}"
+            case UnplannedKind.SCALE_DOWN:
+                return f"Someone else scaled down {self.subject}, which removed {names}"
             case UnplannedKind.MEMBER_DOWN:
                 return f"{names} went down without an eviction"
             case UnplannedKind.REBOOT:

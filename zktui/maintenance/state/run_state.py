@@ -114,6 +114,8 @@ class WatchedMember(Struct, frozen=True):
     started: float | None
     """The start time of its container."""
     down_since: float | None = None
+    gone_since: float | None = None
+    """When its pod was first seen terminating or deleted."""
 
 
 class OpenOutage(Struct, frozen=True):
@@ -136,6 +138,14 @@ class Surroundings(Struct, frozen=True):
     outdated: Mapping[str, str] = {}
     """The workload of each pod that a rolling update replaces, by pod UID."""
     outages: Mapping[EnsembleKey, OpenOutage] = {}
+    succeeded_at: Mapping[EnsembleKey, float] = {}
+    """When a new leader was first seen in place of one that the run had evicted."""
+    replicas: Mapping[str, int] = {}
+    """The spec.replicas of each of the ensembles' StatefulSets, by UID."""
+    added: frozenset[str] = frozenset()
+    """The names of the members that were added by scaling."""
+    removed: frozenset[str] = frozenset()
+    """The UIDs of the pods that scaling removes."""
 
 
 class StartState(Struct, frozen=True):

@@ -1,5 +1,7 @@
 """The outcome of a run says what is true, and the journal, the Lease and the report all have the same one."""
 
+import random
+
 import pytest
 from msgspec.structs import replace
 
@@ -45,6 +47,71 @@ async def test_healthy_run_has_nothing_unplanned_and_no_advice(tmp_path, spare_n
     assert (get_exit_code(run), run.outcome.unplanned, list_advice(run)) == (0, (), [])
     assert sorted(run.outcome.finished) == sorted(harness.world.nodes)
     assert build_report(engine.journal.events).elections
+
+
+@pytest.mark.parametrize("seed", range(30))
+async def test_run_without_faults_reports_nothing_unplanned_under_any_poll_timing(tmp_path, seed):
+    rng = random.Random(seed)
+    harness = make_work_harness(tmp_path, seed=seed, replicas=rng.choice((3, 3, 5)), spare_nodes=rng.choice((0, 1)))
+    poll, longest = harness.members.poll, rng.choice((0.3, 0.7, 1.4))
+
+    async def poll_late(*args, **kwargs):
+        """Let each member answer at its own moment, so that a snapshot can span an election."""
+        await harness.clock.sleep(rng.choice((0.0, rng.uniform(0.0, longest))))
+        report = await poll(*args, **kwargs)
+        await harness.clock.sleep(rng.choice((0.0, 0.0, rng.uniform(0.0, longest / 3))))
+        return report
+
+    leader = harness.world.pods[harness.world.leader].node
+    await start_run(harness, (leader,), FAST_OPTIONS)
+    harness.members.poll = poll_late
+    run = await wait_for_run_end(harness)
+    assert (run.status, run.unplanned, harness.world.elections) == (RunStatus.DONE, (), 1)
+
+
+async def test_outage_right_after_the_runs_own_election_is_unplanned(tmp_path):
+    harness = make_work_harness(tmp_path, spare_nodes=0)
+    world, old_leader = harness.world, harness.world.pods[harness.world.leader]
+    await start_run(harness, (old_leader.node,), replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 30)))
+    await harness.clock.advance_until(lambda: world.leader not in ("", old_leader.uid))
+    await advance_time(harness, 3)
+    world.crash(find_follower(harness, old_leader.node), 4)
+    assert UnplannedKind.OUTAGE in list_unplanned(await wait_for_run_end(harness))
+
+
+async def hold_spare_node(tmp_path, replicas):
+    """Return a harness whose run holds a node without a member, while the StatefulSet has these of five replicas."""
+    harness = make_work_harness(tmp_path, replicas=5)
+    harness.world.leader, harness.world.scaled_replicas = harness.world.find_pod("zk-0").uid, replicas
+    await advance_time(harness, 30)
+    engine = await start_run(harness, ("node-6",), replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 150)))
+    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
+    return harness
+
+
+@pytest.mark.parametrize("lag", [None, 0.5], ids=["seen together", "the pod's deletion is seen first"])
+async def test_member_that_scaling_removes_did_not_go_down(tmp_path, lag):
+    harness = await hold_spare_node(tmp_path, 5)
+    world = harness.world
+    if lag is not None:
+        world.delete_pod(world.find_pod("zk-4"))
+        harness.service.engine.send_command(RunCommand(CommandKind.NOTE))  # any command is followed by a snapshot
+        await advance_time(harness, lag)
+    world.scaled_replicas = 4
+    (event,) = (await wait_for_run_end(harness)).unplanned
+    assert (event.kind, event.subject, event.names) == (UnplannedKind.SCALE_DOWN, "zk", ("zk-4",))
+
+
+@pytest.mark.parametrize(("stable_for", "went_down"), [(10, False), (70, True)])
+async def test_member_that_scaling_adds_can_go_down_only_once_it_has_settled(tmp_path, stable_for, went_down):
+    harness = await hold_spare_node(tmp_path, 4)
+    world = harness.world
+    world.scaled_replicas = 5
+    await harness.clock.advance_until(lambda: (pod := world.find_pod("zk-4")) and pod.joined)
+    await advance_time(harness, stable_for)
+    world.crash(world.find_pod("zk-4"), 15)
+    events = list_unplanned(await wait_for_run_end(harness))
+    assert (events[UnplannedKind.SCALE_UP].names, UnplannedKind.MEMBER_DOWN in events) == (("zk-4",), went_down)
 
 
 async def test_lost_quorum_and_a_member_that_stays_down_are_named_and_exit_with_3(tmp_path):
