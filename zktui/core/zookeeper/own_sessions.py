@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Callable
 from typing import NamedTuple
 
 SESSION_TIMEOUT = 15.0
@@ -22,6 +23,7 @@ class AbandonedSession(NamedTuple):
 
 
 _ABANDONED: dict[int, AbandonedSession] = {}
+_UNCONFIRMED: dict[object, AbandonedSession] = {}
 _SESSIONS: dict[int, int] = {}
 """The `id` of the connection that holds or last held each session."""
 _UINT64_MASK = 2**64 - 1
@@ -43,6 +45,20 @@ def abandon_session(session: int, connection: object, pod_uid: str) -> None:
 def get_abandoned_sessions() -> dict[int, AbandonedSession]:
     """Return the sessions that lost their connection and were not resumed, by id."""
     return _ABANDONED.copy()
+
+
+def record_request(pod_uid: str) -> Callable[[], object]:
+    """Record a request for a new session, and return what to call once the server has granted or refused it.
+
+    A server that replies too late has still created the session. zktui never learns its id, and cannot close it.
+    """
+    key = object()
+    _UNCONFIRMED[key] = AbandonedSession(pod_uid, time.time())
+    return lambda: _UNCONFIRMED.pop(key, None)
+
+
+def list_unconfirmed_sessions() -> list[AbandonedSession]:
+    return list(_UNCONFIRMED.copy().values())
 
 
 def is_own_session(session: int) -> bool:

@@ -84,6 +84,8 @@ class MemberDetail(Struct, frozen=True):
     """The number of znodes, counted together with `ephemerals`."""
     expired_sessions: int | None = None
     """The sessions that this JVM has expired since it started, or since `srst`. ZooKeeper 3.6 and later."""
+    local_sessions: int | None = None
+    """The open sessions that exist only on this server, with `localSessionsEnabled`."""
 
 
 class MemberReport(Struct, frozen=True):

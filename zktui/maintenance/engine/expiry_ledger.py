@@ -5,14 +5,15 @@ with it. The total is therefore the sum of each container's increases. It is com
 was read from before it led until it stopped.
 
 The counters include the sessions that zktui abandoned when a member stopped. One expiry is left out for each of those,
-from the time at which it is due.
+from the time at which it is due. A request for a session that got no reply in time may have left one too. An expiry at
+that time is counted, but marked as possibly zktui's.
 """
 
 from __future__ import annotations
 
 import enum
 import math
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from zktui.core.kube.objects import Pod
@@ -87,10 +88,16 @@ class ExpiryLedger:
         self._own: dict[tuple[int, float], _OwnExpiry] = {}
         """By session id and the time of its loss."""
         self._inherited: list[_OwnExpiry] = []
+        self._unconfirmed: dict[AbandonedSession, _OwnExpiry] = {}
 
     @property
     def expired(self) -> int:
         return self._expired - sum(own.is_matched for own in self._list_own())
+
+    @property
+    def maybe_own(self) -> int:
+        """How many of the `expired` sessions may be zktui's."""
+        return sum(own.is_matched for own in self._unconfirmed.values())
 
     @property
     def has_source(self) -> bool:
@@ -123,7 +130,8 @@ class ExpiryLedger:
         term = self._leader, leader.zxid.epoch if leader.zxid is not None else None
         if self._term not in (None, term):
             self.record_disruption(now)
-            for own in self._list_own():  # A new leader gives every session its whole timeout again.
+            # A new leader gives every session its whole timeout again.
+            for own in (*self._list_own(), *self._unconfirmed.values()):
                 own.latest = now + own.timeout + self._slack if own.is_open else own.latest
         self._term = term
 
@@ -141,16 +149,21 @@ class ExpiryLedger:
         increase = value - server.counter
         server.source, server.counter, server.read_at = ExpirySource.COUNTER, value, sent_at
         self._expired += increase
-        for own in [own for own in self._list_own() if own.is_open and own.earliest <= now][:increase]:
-            own.is_matched, own.is_open = True, False
-        for own in self._list_own() if server is self._leader else ():
-            own.is_open &= sent_at <= own.latest
+        self._match((*self._list_own(), *self._unconfirmed.values()), increase, server, sent_at, now)
 
     def record_log(self, server: ServerRecord, expired: int, now: float) -> None:
         """Record that a log at INFO was read up to now, with this many further expiries of other clients' sessions."""
         if server.source is not ExpirySource.COUNTER:
             server.source, server.read_at = ExpirySource.LOG, now
             self._expired += expired
+            self._match(tuple(self._unconfirmed.values()), expired, server, now, now)
+
+    def _match(self, own: Collection[_OwnExpiry], count: int, server: ServerRecord, sent_at: float, now: float) -> None:
+        """Assign this many expiries to the first sessions that are due."""
+        for expiry in [expiry for expiry in own if expiry.is_open and expiry.earliest <= now][:count]:
+            expiry.is_matched, expiry.is_open = True, False
+        for expiry in own if server is self._leader else ():
+            expiry.is_open &= sent_at <= expiry.latest
 
     def record_abandoned(self, sessions: Mapping[int, AbandonedSession], now: float, timestamp: float) -> None:
         """Record all sessions that zktui has abandoned. One that is missing since the last call was resumed."""
@@ -159,6 +172,15 @@ class ExpiryLedger:
             or self._expect_expiry(now - (timestamp - session.timestamp))
             for session_id, session in sessions.items()
             if session.pod_uid in self.servers
+        }
+
+    def record_unconfirmed(self, requests: Iterable[AbandonedSession], now: float, timestamp: float) -> None:
+        """Record all requests without a reply. A member can stall for syncLimit, and then still create the session."""
+        stall = self.ensemble.stabilization_period
+        self._unconfirmed = {
+            request: self._unconfirmed.get(request) or self._expect_expiry(now - (timestamp - request.timestamp), stall)
+            for request in requests
+            if request.pod_uid in self.servers
         }
 
     def inherit_abandoned(self, count: int, lost_at: float) -> None:
@@ -173,11 +195,11 @@ class ExpiryLedger:
     def _list_own(self) -> list[_OwnExpiry]:
         return [*self._inherited, *self._own.values()]
 
-    def _expect_expiry(self, lost_at: float) -> _OwnExpiry:
+    def _expect_expiry(self, lost_at: float, delay: float = 0.0) -> _OwnExpiry:
         shortest, longest = self.ensemble.session_timeout_range
         timeout = min(max(SESSION_TIMEOUT, shortest), longest)
         # A client may notice a silent server only after two thirds of the timeout.
-        return _OwnExpiry(lost_at + timeout / 3, lost_at + timeout + self._slack, timeout)
+        return _OwnExpiry(lost_at + timeout / 3, lost_at + delay + timeout + self._slack, timeout)
 
     def _observe_pod(self, pod: Pod) -> None:
         started = pod.get_start_time(self.ensemble.get_owner_group(pod).container)

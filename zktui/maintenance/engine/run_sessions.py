@@ -102,6 +102,8 @@ class RunSessions:
         changed = replace(count, steps=tuple(s for s in count.steps if journaled is None or s not in journaled.steps))
         if changed.steps:
             text = "; ".join(step.describe() for step in changed.steps)
+            if own := count.maybe_own - (journaled.maybe_own if journaled is not None else 0):
+                text += f". {own} may be zktui's own"
         elif journaled is None or not journaled.has_source:
             before = count.ephemerals_before
             text = "Counting expired sessions" + (

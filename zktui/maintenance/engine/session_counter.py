@@ -15,7 +15,7 @@ from typing import cast
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Clock, LogBatch, LogSource, MemberClient
-from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, is_own_session
+from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, is_own_session, list_unconfirmed_sessions
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.expiry_ledger import ExpiryLedger, ExpirySource, ServerRecord
 from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
@@ -32,6 +32,8 @@ EPHEMERALS_MAX_AGE = 10.0
 LOG_TAIL_LINES = 1000
 
 _EXPIRY_PATTERN = re.compile(r"Expiring session 0x([0-9a-f]{1,16}), timeout of")
+_LOCAL_SESSIONS_LINE = "Local sessions enabled"
+"""Logged once, when a server starts."""
 _SERVER_LINE_PATTERN = re.compile(r"myid[:=]|zookeeper\.server\.|o\.a\.z\.s|ServerCnxn|Processing \w{4} command")
 """Matches a line of the server itself. Bitnami's start script logs at INFO even where the server does not."""
 
@@ -72,6 +74,7 @@ class SessionCounter:
         self._ephemerals_before = self._earlier.ephemerals_before
         self._ephemerals: tuple[float, int | None] = -math.inf, None
         """When the latest number was read, and the number."""
+        self._has_local_sessions = self._earlier.has_local_sessions
         self._is_closed = False
         self.ledger = ExpiryLedger(ensemble)
 
@@ -85,6 +88,7 @@ class SessionCounter:
         pods, leader = snapshot.get_member_pods(ensemble), snapshot.find_leader(ensemble)
         ledger.observe(pods, leader, stopped, now)
         ledger.record_abandoned(get_abandoned_sessions(), now, self._clock.timestamp())
+        ledger.record_unconfirmed(list_unconfirmed_sessions(), now, self._clock.timestamp())
         self._intervals = {}
         for pod in (pod for pod in pods if pod.uid in snapshot.reports and snapshot.reports[pod.uid].mode.is_serving):
             server, is_leader = ledger.servers[pod.uid], leader is not None and leader.pod.uid == pod.uid
@@ -125,6 +129,8 @@ class SessionCounter:
             has_source=ledger.has_source or self._earlier.has_source,
             is_partial=ledger.is_partial(now) or self._is_resumed,
             is_pending=ledger.is_pending(now),
+            has_local_sessions=self._has_local_sessions,
+            maybe_own=self._earlier.maybe_own + ledger.maybe_own,
             ephemerals_before=self._ephemerals_before,
             ephemerals_after=ephemerals if now - read_at <= EPHEMERALS_MAX_AGE else None,
         )
@@ -148,6 +154,7 @@ class SessionCounter:
         metrics = await self._members.read_metrics(self.ledger.ensemble, server.pod)
         if metrics.ephemerals is not None and own_znodes == self._count_own_znodes(names):
             self._record_ephemerals(max(0, metrics.ephemerals - own_znodes), sent_at)
+        self._has_local_sessions |= bool(metrics.local_sessions)
         if metrics.expired_sessions is not None:
             self.ledger.record_counter(server, metrics.expired_sessions, sent_at, self._clock.now())
         if server.source is ExpirySource.COUNTER and server in self._log_tasks:
@@ -168,6 +175,7 @@ class SessionCounter:
         stream = cast("AsyncGenerator[LogBatch]", logs.follow(server.pod.key, container, tail=LOG_TAIL_LINES))
         async with aclosing(stream):
             async for batch in stream:
+                self._has_local_sessions |= any(_LOCAL_SESSIONS_LINE in line.text for line in batch.lines)
                 expired = sum(
                     not is_own_session(int(match[1], 16))
                     for line in batch.lines

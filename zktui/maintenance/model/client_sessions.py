@@ -71,6 +71,10 @@ class SessionCount(Struct, frozen=True):
     """Whether sessions that the last election or eviction cut off can still expire."""
     ephemerals_before: int | None = None
     ephemerals_after: int | None = None
+    has_local_sessions: bool = False
+    """Whether a server has sessions that end with it. No server counts those."""
+    maybe_own: int = 0
+    """How many of the expired sessions may be zktui's own, because it had asked for one and got no reply in time."""
 
     @property
     def expired(self) -> int | None:
@@ -78,7 +82,7 @@ class SessionCount(Struct, frozen=True):
 
     @property
     def is_lower_bound(self) -> bool:
-        return self.has_source and (self.is_partial or self.is_pending)
+        return self.has_source and (self.is_partial or self.is_pending or self.has_local_sessions)
 
     def describe_expired(self, *, with_steps: bool = True) -> str:
         """Return the number, the steps with the most expiries, and why the number is a lower bound or unknown."""
@@ -90,6 +94,9 @@ class SessionCount(Struct, frozen=True):
         elif steps[MAX_NAMED_STEPS:]:
             steps[MAX_NAMED_STEPS:] = ["the rest in other steps"]
         details = [", ".join(steps)] if steps and with_steps else []
+        if self.maybe_own:
+            details.append(f"{'it' if self.expired == 1 else self.maybe_own} may be zktui's own")
+        details += ["local sessions are not counted"] * self.has_local_sessions
         details += ["not counted all the time"] * self.is_partial + ["more can still expire"] * self.is_pending
         return format_expired((self,)) + (f" ({'; '.join(details)})" if details else "")
 
@@ -111,6 +118,8 @@ class SessionCount(Struct, frozen=True):
             "atLeast": self.is_lower_bound,
             "partial": self.is_partial,
             "pending": self.is_pending,
+            "localSessions": self.has_local_sessions,
+            "maybeOwn": self.maybe_own,
             "ephemeralsBefore": self.ephemerals_before,
             "ephemeralsAfter": self.ephemerals_after,
             "steps": [
@@ -135,6 +144,8 @@ class SessionCount(Struct, frozen=True):
             is_pending=get_bool(document, "pending"),
             ephemerals_before=get_int(document, "ephemeralsBefore"),
             ephemerals_after=get_int(document, "ephemeralsAfter"),
+            has_local_sessions=get_bool(document, "localSessions"),
+            maybe_own=get_int(document, "maybeOwn") or 0,
         )
 
 

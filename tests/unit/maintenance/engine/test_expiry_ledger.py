@@ -165,3 +165,15 @@ def test_own_session_that_was_resumed_or_expired_long_ago_hides_no_expiry() -> N
     del servers.abandoned[2]
     servers.run()
     assert servers.ledger.expired == 2
+
+
+@pytest.mark.parametrize(("after", "maybe_own"), [(2, 0), (16, 1), (25, 1), (40, 0)])
+def test_expiry_after_a_request_without_a_reply_is_counted_and_may_be_zktuis(after: int, maybe_own: int) -> None:
+    servers = Servers()
+    servers.run()
+    requests = [AbandonedSession(uid, servers.now) for uid in ("uid-zk-1", "another-ensemble")]
+    servers.ledger.record_unconfirmed(requests, servers.now, servers.now)
+    servers.run(after)
+    servers.counters[0] += 2
+    servers.run()
+    assert (servers.ledger.expired, servers.ledger.maybe_own) == (2, maybe_own)

@@ -16,7 +16,8 @@ from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import LogBatch, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.own_sessions import register_session
+from zktui.core.zookeeper.own_sessions import AbandonedSession, register_session
+from zktui.maintenance.engine import session_counter
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.archive import find_runs
@@ -178,3 +179,28 @@ async def test_log_is_the_source_only_if_the_server_logs_at_info(tmp_path: Path,
     await start_run(harness, ("node-4",), LONG_HOLD)
     await wait_for_run_end(harness)
     assert (read_count(harness)["expired"], read_count(harness)["atLeast"]) == (expired, False)
+
+
+@pytest.mark.parametrize("source", ["counter", "log"])
+async def test_count_is_a_lower_bound_with_local_sessions(tmp_path: Path, source: str) -> None:
+    harness = make_harness(tmp_path)
+    harness.members.has_counter, harness.members.local_sessions = source == "counter", 1
+    harness.service._logs = FakeLogs(harness, ["[myid:1] - INFO  [main:QuorumPeer@1] - Local sessions enabled"], [])
+    await start_run(harness, ("node-4",), LONG_HOLD)
+    run = await wait_for_run_end(harness)
+    count = read_count(harness)
+    assert (count["expired"], count["atLeast"], count["localSessions"]) == (0, True, True)
+    assert "local sessions are not counted" in run.message
+
+
+async def test_expiry_that_may_be_zktuis_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
+    request = AbandonedSession(harness.world.leader, harness.clock.timestamp() - 10)
+    monkeypatch.setattr(session_counter, "list_unconfirmed_sessions", lambda: [request])
+    engine = await start_run(harness, ("node-4",), LONG_HOLD)
+    await expire_during_hold(harness, engine, 1)
+    await wait_for_run_end(harness)
+    assert (read_count(harness)["expired"], read_count(harness)["maybeOwn"]) == (1, 1)
+    assert all(
+        "may be zktui's own" in e.text for e in engine.journal.events if "expired during" in e.text or e.kind == "done"
+    )

@@ -282,6 +282,7 @@ class FakeMemberClient:
     expired: Counter[str] = field(default_factory=Counter)
     """The sessions that each server has expired, by pod UID."""
     ephemerals: int = 12
+    local_sessions: int = 0
     tried: list[tuple[float, PeerPath]] = field(default_factory=list)
     data_bytes: int | None = None
 
@@ -313,7 +314,10 @@ class FakeMemberClient:
         if not self.has_counter or sim_pod is None or not self.world.get_mode(sim_pod).is_serving:
             return MemberDetail()
         return MemberDetail(
-            ephemerals=self.ephemerals, expired_sessions=self.expired[pod.uid], data_bytes=self.data_bytes
+            ephemerals=self.ephemerals,
+            expired_sessions=self.expired[pod.uid],
+            data_bytes=self.data_bytes,
+            local_sessions=self.local_sessions,
         )
 
     def expire_sessions(self, count: int) -> None:

@@ -125,9 +125,10 @@ def parse_stats(body: bytes) -> ServerStatus:
 def parse_monitor(body: bytes) -> MemberDetail:
     """Return the metrics in a reply to `monitor`. The Prometheus metrics provider writes them as floats."""
     reply = parse_object(body)
-    numbers = (reply.get(key) for key in ("ephemerals_count", "stale_sessions_expired", "approximate_data_size"))
-    ephemerals, expired, size = (_as_count(int(n) if isinstance(n, float) and n.is_integer() else n) for n in numbers)
-    return MemberDetail(ephemerals=ephemerals, data_bytes=size, expired_sessions=expired)
+    numbers = map(reply.get, ("ephemerals_count", "stale_sessions_expired", "approximate_data_size", "local_sessions"))
+    counts = (_as_count(int(n) if isinstance(n, float) and n.is_integer() else n) for n in numbers)
+    ephemerals, expired, size, local = counts
+    return MemberDetail(ephemerals=ephemerals, data_bytes=size, expired_sessions=expired, local_sessions=local)
 
 
 def parse_client_port(body: bytes) -> int | None:

@@ -120,6 +120,7 @@ def parse_mntr(text: str) -> MntrReply | None:
         quorum_size=_parse_count(fields.get("zk_quorum_size")),
         znodes=_parse_count(fields.get("zk_znode_count")),
         expired_sessions=_parse_count(fields.get("zk_stale_sessions_expired")),
+        local_sessions=_parse_count(fields.get("zk_local_sessions")),
     )
     return MntrReply(mode, parse_version(fields["zk_version"]), detail)
 

@@ -22,7 +22,7 @@ from zktui.clients.zookeeper.protocol.types import (
 )
 from zktui.core.interfaces import Dialer
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.own_sessions import SESSION_TIMEOUT, abandon_session, register_session
+from zktui.core.zookeeper.own_sessions import SESSION_TIMEOUT, abandon_session, record_request, register_session
 from zktui.util.debug_log import log_request, zookeeper_log
 from zktui.util.text import format_duration
 
@@ -58,6 +58,7 @@ class ZooKeeperSession:
         self._closed = False
         self._close_thread: threading.Thread | None = None
         self._lock = threading.Lock()
+        self._settle_request: Callable[[], object] = lambda: None
         self.id: SessionId | None = None
         """The session's id and password, once it is open."""
 
@@ -82,6 +83,8 @@ class ZooKeeperSession:
             if self._closed:
                 raise SessionLostError("the session is closed")
             self._handler, self._client = handler, client
+            if resume is None:
+                self._settle_request = record_request(self.pod.uid)
             connected = client.start_async()
         while not connected.wait(_POLL_INTERVAL):
             if handler.is_disconnected or time.monotonic() - handler.connected_at > timeout or self._closed:
@@ -91,6 +94,8 @@ class ZooKeeperSession:
                     else f"no session after {format_duration(timeout)}"
                 )
                 expired = kazoo_client.is_expired(client)
+                if handler.is_disconnected or handler.sock is None:
+                    self._settle_request()
                 # A new session that was confirmed too late cannot be resumed, because its id is unknown.
                 self.close(graceful=not self._resumable or resume is None)
                 if expired:
@@ -101,6 +106,7 @@ class ZooKeeperSession:
     def _track(self, session_id: int, is_connected: bool) -> None:
         if is_connected:
             register_session(session_id, self)
+            self._settle_request()
         else:
             abandon_session(session_id, self, self.pod.uid)
 

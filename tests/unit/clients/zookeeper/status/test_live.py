@@ -28,13 +28,14 @@ from tests.unit.clients.zookeeper.servers import (
 )
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.protocol.types import SessionLostError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
 from zktui.clients.zookeeper.znode_connect import PodConnector
 from zktui.core.deltas import PollResult
 from zktui.core.interfaces import BrowserError, BrowserSession, NoResponse, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.own_sessions import get_abandoned_sessions
+from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, list_unconfirmed_sessions
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, MemberReport, ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
@@ -396,6 +397,25 @@ async def test_counter_shows_the_expiry_of_a_session_that_zktui_abandoned(harnes
     lost = get_abandoned_sessions()
     assert [session.id[0] in lost for session in (closed, resumed, abandoned)] == [False, False, True]
     assert lost[abandoned.id[0]].pod_uid == leader.uid
+    async with asyncio.timeout(DEADLINE):
+        while (await harness.members.read_metrics(ENSEMBLE, leader, DEADLINE)).expired_sessions == before:  # noqa: ASYNC110
+            await asyncio.sleep(0.2)
+
+
+async def test_session_that_a_slow_server_grants_too_late_expires_and_is_known_as_unconfirmed(harness: Harness) -> None:
+    leader = harness.get_pod(await harness.wait_for_all_serving())
+    follower = harness.get_pod(next(name for name in ("zk-0", "zk-1") if name != leader.name))
+    before = (await harness.members.read_metrics(ENSEMBLE, leader, DEADLINE)).expired_sessions
+    known = set(list_unconfirmed_sessions())
+    prompt, late = (ZooKeeperSession(harness.dialer, follower.key, 2181) for _ in range(2))
+    prompt.open(DEADLINE)
+    prompt.close(DEADLINE)
+    harness.servers.freeze(leader.name)  # the follower takes the request, and the leader has to commit it
+    with pytest.raises(SessionLostError):
+        late.open(0.1)
+    late.close(DEADLINE)
+    harness.servers.thaw(leader.name)
+    assert [request.pod_uid for request in set(list_unconfirmed_sessions()) - known] == [follower.uid]
     async with asyncio.timeout(DEADLINE):
         while (await harness.members.read_metrics(ENSEMBLE, leader, DEADLINE)).expired_sessions == before:  # noqa: ASYNC110
             await asyncio.sleep(0.2)
