@@ -43,7 +43,7 @@ from zktui.maintenance.model.errors import (
 from zktui.maintenance.model.options import OptionChanges, Options
 from zktui.maintenance.model.plan import Action, Finding, FindingLevel, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import Run, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import RUN_ANNOTATION, Run, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
@@ -54,7 +54,7 @@ from zktui.maintenance.planner.work_checks import (
     build_review_scope,
     check_default_cluster,
 )
-from zktui.maintenance.report.archive import salvage_events
+from zktui.maintenance.report.archive import record_uncordon, salvage_events
 from zktui.maintenance.resume.from_journals import list_last_records
 from zktui.maintenance.resume.from_leases import LeasedRun, LeaseObserver, needs_attention, to_unfinished_run
 from zktui.maintenance.resume.stopped_runs import can_be_continued, check_repeated_nodes
@@ -373,7 +373,7 @@ class MaintenanceService:
         self._require_can_change()
         namespaces = self._list_namespaces()
         with closing(self._open_action_journal()) as journal:
-            return await set_cordon(
+            summary = await set_cordon(
                 self._cluster,
                 self._clock,
                 journal,
@@ -382,6 +382,9 @@ class MaintenanceService:
                 unschedulable=unschedulable,
                 only_run_id=only_run_id,
             )
+        if not unschedulable and (run_id := only_run_id or node.annotations.get(RUN_ANNOTATION)):
+            await asyncio.to_thread(record_uncordon, self._folder, run_id, node.name, self._clock.timestamp())
+        return summary
 
     def _open_action_journal(self) -> FileJournal:
         """Open a journal for a change outside a run."""

@@ -12,7 +12,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import protection
 from zktui.maintenance.engine.node_health import record_health
-from zktui.maintenance.engine.outcome import build_outcome
+from zktui.maintenance.engine.outcome import build_outcome, describe_cordons
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import STATE_ANNOTATION, JournalKind, NodeStep, Run, RunStatus
@@ -93,7 +93,8 @@ def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") 
     ctx.update_run(reason=reason, reason_code=code)
     outcome = set_outcome(ctx, reason)
     kind = JournalKind.ABORT if status is RunStatus.ABORTED else JournalKind(status.value)
-    ctx.record(kind, outcome.message, data=outcome.to_json() | ({"code": code} if code else {}))
+    details = {"code": code, "cordonText": describe_cordons(ctx.run, ctx.now) if outcome.cordoned else ""}
+    ctx.record(kind, outcome.message, data=outcome.to_json() | {key: text for key, text in details.items() if text})
 
 
 def set_outcome(ctx: StepContext, reason: str) -> RunOutcome:

@@ -26,7 +26,6 @@ from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
-from zktui.util.text import format_duration
 
 UNSCHEDULABLE_AFTER = 5.0
 """Seconds that a successor may remain unscheduled before it counts as UNSCHEDULABLE."""
@@ -230,10 +229,9 @@ def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: En
     period = ctx.state.observed.stable_periods.get(successor.uid)
     stabilization = get_stabilization_period(ctx, ensemble)
     if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):
-        took = f" ({format_duration(ctx.now - pod.deleted_at)})" if pod.deleted_at is not None else ""
-        text = f"{ctx.name_pod(successor)} rejoined, in sync{took}"
+        pod = ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
+        text = f"{ctx.name_pod(successor)} rejoined, in sync{pod.describe_downtime()}"
         ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.pod.uid})
-        ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
     elif period is None or ctx.now - period.since >= stabilization:
         ctx.update_pod(pod.pod.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))
     else:

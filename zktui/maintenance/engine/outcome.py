@@ -37,7 +37,7 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
     if degraded:
         headline += f", but {summarize_names(degraded)} {'are' if degraded[1:] else 'is'} degraded"
     leftovers = (
-        "" if is_clean else _describe_cordons(run, now),
+        "" if is_clean else describe_cordons(run, now),
         _describe_foreign_cordons(state),
         _describe_members_down(run),
         _describe_command(run),
@@ -81,7 +81,7 @@ def _list_conditions(state: MachineState, now: float) -> tuple[EnsembleCondition
     )
 
 
-def _describe_cordons(run: Run, now: float) -> str:
+def describe_cordons(run: Run, now: float) -> str:
     nodes = [f"{node.name} ({_describe_node(node, now)})" for node in run.nodes if node.cordoned_by_us]
     return (
         f"Still cordoned: {summarize_names(nodes, MAX_LISTED_NODES)}."

@@ -21,6 +21,7 @@ from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
 from zktui.maintenance.model.plan import Action, Gate, GateName, GateStatus, Plan
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.util.text import format_duration
 
 LEASE_NAME = "zktui-maintenance"
 """The name of the Lease that makes runs mutually exclusive. There is one in the namespace of each affected ensemble."""
@@ -157,6 +158,14 @@ class PodRun(Struct, frozen=True):
     """The reason why the replacement does not rejoin, if known. `note` includes it."""
     outage_accepted: bool = False
     """Whether the user accepted that the ensemble may have no quorum while this member is down."""
+    was_unwatched: bool = False
+    """Whether the run was stopped at some time between this pod's eviction and its rejoin."""
+
+    def describe_downtime(self) -> str:
+        """Return the time from the deletion to the rejoin as a parenthesis, or "" unless all of it was observed."""
+        if self.deleted_at is None or self.rejoined_at is None or self.was_unwatched:
+            return ""
+        return f" ({format_duration(self.rejoined_at - self.deleted_at)})"
 
 
 class NodeRun(Struct, frozen=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import stat
@@ -12,11 +13,18 @@ from typing import cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.report.as_json import to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
-from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
-from zktui.maintenance.state.journal import from_json, group_journals, has_live_writer, parse_journal_name
+from zktui.maintenance.report.model import AFTER_RUN_KEY, STATUS_UNATTENDED, RunReport, build_report
+from zktui.maintenance.state.journal import (
+    append_after_end,
+    from_json,
+    group_journals,
+    has_live_writer,
+    list_run_journals,
+    parse_journal_name,
+)
 from zktui.util.errors import UsageError
 from zktui.util.text import sanitize, summarize_names
 
@@ -99,6 +107,19 @@ def save_report(journal: Path) -> str:
     except OSError as error:
         return f"Cannot write the run's report: {error.strerror}."
     return ""
+
+
+def record_uncordon(state_dir: Path, run_id: str, node: str, timestamp: float) -> None:
+    """Update the report of an ended run on this machine, if that left the node cordoned. Never raises."""
+    paths = list_run_journals(state_dir, run_id)
+    report, problem = load_report(paths)
+    if report is None or problem or report.status == STATUS_UNATTENDED or node not in report.cordoned:
+        return
+    data = {"node": node, "unschedulable": False, AFTER_RUN_KEY: True}
+    with contextlib.suppress(OSError):  # The uncordon is in a journal of its own.
+        event = JournalEvent(0, timestamp, JournalKind.UNCORDON, f"{node} uncordoned after the run", node, data=data)
+        append_after_end(paths[-1], event)
+        save_report(paths[-1])
 
 
 def _write_atomically(path: Path, text: str) -> None:

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from zktui.core.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
-from zktui.maintenance.model.outcome import RunOutcome
+from zktui.maintenance.model.outcome import MAX_LISTED_NODES, RunOutcome
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, NodeStep, RunStatus
 from zktui.maintenance.report.blind_spots import (
     BlindSpot,
@@ -33,12 +33,13 @@ from zktui.maintenance.report.outages import (
     split_parts,
 )
 from zktui.maintenance.report.session_counts import collect_session_counts
-from zktui.util.text import format_duration
+from zktui.util.text import format_duration, summarize_names
 
 STATUS_UNATTENDED = "unattended"
 """The status of a run whose process exited or died before the journal recorded the run's end."""
 NO_END_MESSAGE = "The program ended before the run did."
 """The `message` in the JSON report of a run whose journal has no end. Stored reports pin it."""
+AFTER_RUN_KEY = "afterRun"
 MESSAGE_KINDS = (
     JournalKind.PAUSE,
     JournalKind.RESUME,
@@ -144,19 +145,16 @@ class RunReport(Struct, frozen=True):
     def format_downtime(self, move: EvictionRecord) -> str:
         """Return how long a member was down, or "" if that is unknown.
 
-        If it was deleted or rejoined during a blind spot, only the next process observed that. The duration is then
-        marked as a lower or upper bound.
+        It may have been deleted, or have rejoined, at any time in a blind spot. Only the monitored time then counts.
         """
         if move.deleted_at is None or move.rejoined_at is None:
             return ""
-        seconds = move.rejoined_at - move.deleted_at
-        text = format_duration(seconds)
-        for spot in self.unwatched:
-            if move.evicted_at <= spot.ended_at and spot.started_at < move.deleted_at:
-                text = f"at least {format_bound(seconds, upper=False)}"
-            elif move.deleted_at <= spot.started_at and spot.ended_at <= move.rejoined_at:
-                text = f"up to {format_bound(seconds, upper=True)}"
-        return text
+        spots = [s for s in self.unwatched if move.evicted_at <= s.ended_at and s.started_at < move.rejoined_at]
+        if not spots:
+            return format_duration(move.rejoined_at - move.deleted_at)
+        end = next((spot.started_at for spot in spots if move.deleted_at <= spot.started_at), move.rejoined_at)
+        seconds = end - move.deleted_at
+        return f"at least {format_bound(seconds, upper=False)}" if seconds >= 1 else "not monitored"
 
     def sum_outage_seconds(self, kind: str) -> tuple[float, float | None]:
         """Return the lower and upper bound of the total outage time of this kind, over all ensembles.
@@ -185,12 +183,13 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
     """
     if not events:
         raise ValueError("the run's journal is empty")
+    all_events, events = events, [event for event in events if not is_after_run(event)] or events
     plans = [event for event in events if event.kind == JournalKind.PLAN]
     plan: Mapping[str, JsonValue] = plans[0].data if plans else {}
     parts = tuple(split_parts(events))
     quorums = tuple(parse_quorum_periods(parts))
     summaries = [event.data for event in events if event.kind == JournalKind.TOTALS]
-    status, outcome = _find_outcome(events)
+    status, outcome = _find_outcome(all_events)
     probe_summary = _merge_probe_results(summaries)
     members = frozenset(member for event in plans for member in _iter_member_names(event.data))
     return RunReport(
@@ -207,7 +206,7 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
         unprobed=tuple(find_unprobed_periods(parts)) if probe_summary is not None else (),
         notes=tuple(dict.fromkeys(get_string(event.data, "note") for event in events if "note" in event.data)),
         plan=plan,
-        nodes=_build_node_timelines(events, get_strings(plan, "nodes")),
+        nodes=_build_node_timelines(all_events, get_strings(plan, "nodes")),
         moves=_build_eviction_records(events, members),
         replies=tuple(event for event in events if event.kind == JournalKind.REPLY),
         messages=tuple(event for event in events if event.kind in MESSAGE_KINDS),
@@ -223,6 +222,11 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
     )
 
 
+def is_after_run(event: JournalEvent) -> bool:
+    """Return whether the event is the uncordon of a node that the run had left cordoned when it ended."""
+    return event.data.get(AFTER_RUN_KEY) is True
+
+
 def _only_discards(part: Sequence[JournalEvent]) -> bool:
     """Return whether a part aborted the run without working on a node."""
     kinds = {event.kind for event in part}
@@ -232,9 +236,10 @@ def _only_discards(part: Sequence[JournalEvent]) -> bool:
 
 def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
     """Return the final status and the outcome. Only the newest part can end the run."""
-    inferred = _infer_outcome(events)
+    inferred, uncordoned = _infer_outcome(events), list[str]()
     for event in reversed(events):
         data = event.data
+        uncordoned += [event.node] if is_after_run(event) else []
         if "cordoned" in data or event.kind in (JournalKind.DONE, JournalKind.FAILED):
             status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
             outcome = replace(
@@ -247,10 +252,21 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
             )
             # Earlier releases recorded only the cordoned nodes, or none of these.
             lists = {key: get_strings(data, key) for key in ("cordoned", "finished", "remaining") if key in data}
-            return status, replace(outcome, **lists)
+            return status, _drop_cordons(replace(outcome, **lists), uncordoned, get_string(data, "cordonText"))
         if event.kind == JournalKind.PLAN:
             break
     return STATUS_UNATTENDED, inferred
+
+
+def _drop_cordons(outcome: RunOutcome, names: Sequence[str], cordon_text: str) -> RunOutcome:
+    """Return the outcome after these nodes were uncordoned. `cordon_text` is its sentence on the cordons, if known."""
+    if not names:
+        return outcome
+    left = tuple(name for name in outcome.cordoned if name not in names)
+    groups = (("Uncordoned after the run", sorted(names)), ("Still cordoned", left if cordon_text else ()))
+    text = " ".join(f"{label}: {summarize_names(nodes, MAX_LISTED_NODES)}." for label, nodes in groups if nodes)
+    headline = outcome.headline.replace(cordon_text, text) if cordon_text else f"{outcome.headline} {text}"
+    return replace(outcome, headline=headline, cordoned=left)
 
 
 def _read_crowded_node(data: Document) -> CrowdedNode:

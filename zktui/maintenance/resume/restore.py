@@ -17,7 +17,7 @@ from zktui.maintenance.model.node_work import ExecResult
 from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import NodePlan, Plan
 from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.maintenance.resume.restore_work import describe_next_work, restore_work
+from zktui.maintenance.resume.restore_work import describe_next_work, restore_finished_work, restore_work
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.lease_record import LeaseRecord
@@ -69,6 +69,7 @@ class ResumeInput(Struct, frozen=True):
 def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
     """Return the state of the resumed run before its `StartInput`."""
     nodes = tuple(_restore_node(record, index, node, inputs) for index, node in enumerate(record.nodes))
+    nodes = restore_finished_work(nodes, inputs.events)
     timestamp = inputs.snapshot.timestamp + (inputs.now - inputs.snapshot.at)
     run = Run(
         record.run_id,
@@ -204,7 +205,8 @@ def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> Pod
     if not has_left or (past is None and pod.pod.uid not in record.evicted):
         return pod
     if past is None:
-        return replace(pod, attempts=max(1, pod.attempts))  # evicted from another machine, at an unknown time
+        # It was evicted from another machine, at an unknown time.
+        return replace(pod, attempts=max(1, pod.attempts), was_unwatched=True)
     timestamp = inputs.snapshot.timestamp + (inputs.now - inputs.snapshot.at)
 
     def to_monotonic(at: float | None) -> float | None:
@@ -216,6 +218,7 @@ def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> Pod
         evicted_at=to_monotonic(past.evicted_at),
         deleted_at=to_monotonic(past.deleted_at),
         rejoined_at=to_monotonic(past.rejoined_at),
+        was_unwatched=past.spans_resume or past.rejoined_at is None,
     )
 
 

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
-from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun
+from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
+from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, NodeStep
+from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
 from zktui.maintenance.state.lease_format import EXEC_INTENT
 from zktui.maintenance.state.lease_record import LeaseRecord
 
@@ -29,6 +30,20 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
     if work.has_failed(options):
         return replace(work, retry_requested=True, resumed_after_failure=True)
     return work
+
+
+def restore_finished_work(nodes: Sequence[NodeRun], events: Sequence[JournalEvent]) -> tuple[NodeRun, ...]:
+    """Return the nodes with what the journal says about their finished work, which the record no longer has."""
+    evidence = collect_evidence(events)
+    return tuple(_add_evidence(n, evidence[n.name]) if n.step.is_finished and n.name in evidence else n for n in nodes)
+
+
+def _add_evidence(node: NodeRun, evidence: NodeEvidence) -> NodeRun:
+    if evidence.outcome in tuple(WorkOutcome):
+        node = replace(node, work=NodeWork(attempts=evidence.attempts, outcome=WorkOutcome(evidence.outcome)))
+    if node.step is NodeStep.VERIFIED and evidence.before is not None and evidence.after is not None:
+        node = replace(node, health=NodeHealth(evidence.before, evidence.after))
+    return node
 
 
 def may_be_running(record: LeaseRecord, node: NodeRun) -> bool:

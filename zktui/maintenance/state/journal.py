@@ -103,6 +103,16 @@ class FileJournal(Journal):
         self._error = f"The journal {self.path} is closed."
 
 
+def append_after_end(path: Path, event: JournalEvent) -> None:
+    """Add an event to a closed journal, unless it is in use or ends in a partial line. May raise `OSError`."""
+    with path.open("r+b") as file:
+        if _is_locked_elsewhere(file.fileno()):
+            return
+        ends = [line[-1:] for line in file]
+        if ends[-1:] == [b"\n"]:
+            file.write(dump_json(to_json(replace(event, seq=len(ends) + 1))).encode() + b"\n")
+
+
 def _write_all(fd: int, line: bytes) -> None:
     while line:
         line = line[os.write(fd, line) :]

@@ -21,6 +21,8 @@ class PastEviction(Struct, frozen=True):
     """The time at which the server granted the eviction."""
     deleted_at: float | None = None
     rejoined_at: float | None = None
+    spans_resume: bool = False
+    """Whether the run was resumed before the pod had rejoined."""
 
 
 def collect_evictions(events: Sequence[JournalEvent]) -> dict[str, PastEviction]:
@@ -31,6 +33,8 @@ def collect_evictions(events: Sequence[JournalEvent]) -> dict[str, PastEviction]
         if event.kind == JournalKind.EVICT:
             pod = PodKey(get_string(event.data, "namespace"), event.pod, uid)
             evictions.setdefault(uid, PastEviction(pod, event.node))
+        elif event.kind == JournalKind.PLAN:
+            evictions |= {u: replace(e, spans_resume=True) for u, e in evictions.items() if e.rejoined_at is None}
         elif uid not in evictions:
             continue
         elif event.kind == JournalKind.REPLY and event.data.get("outcome") == "granted":

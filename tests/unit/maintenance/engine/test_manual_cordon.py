@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
+from tests.unit.maintenance.engine.work_helpers import advance_time, resume_by_id
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION
+from zktui.maintenance.model.options import NO_HOLD, Hold
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, CommandKind, NodeStep, RunCommand
+from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
 
 
@@ -67,3 +73,30 @@ async def test_cordon_is_rejected_for_replaced_node_and_in_read_only_mode(tmp_pa
     with pytest.raises(ReadOnlyError):
         await read_only_harness.service.set_cordon(get_node(read_only_harness), unschedulable=True)
     assert harness.cluster.calls == read_only_harness.cluster.calls == []
+
+
+async def test_uncordon_after_an_abort_updates_the_runs_report(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-4",), replace(FAST_OPTIONS, hold=Hold()))
+    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
+    engine.send_command(RunCommand(CommandKind.ABORT))
+    run = await wait_for_run_end(harness)
+    (before,) = find_runs(tmp_path, run.id)
+    await advance_time(harness, 30)
+    uncordon = asyncio.ensure_future(harness.service.set_cordon(get_node(harness, "node-4"), unschedulable=False))
+    await harness.clock.advance_until(lambda: not get_node(harness, "node-4").unschedulable)
+    await uncordon  # it writes the report in a thread, which virtual time does not wait for
+    (after,) = find_runs(tmp_path, run.id)
+    assert (before.report.cordoned, after.report.cordoned, after.problem) == (("node-4",), (), "")
+    assert (after.status, after.report.ended_at) == ("aborted", before.report.ended_at)
+    assert after.report.nodes[0].uncordoned_at > after.report.ended_at
+    saved = after.markdown_path.read_text().partition("## Run")[0]  # later sections quote the journal
+    assert ("Still cordoned" in saved, "kubectl" in saved, "Uncordoned after the run: node-4" in saved) == (
+        False,
+        False,
+        True,
+    )
+
+    await resume_by_id(harness, run.id, hold=NO_HOLD)
+    await wait_for_run_end(harness)
+    assert [(past.status, past.problem) for past in find_runs(tmp_path, run.id)] == [("done", "")]

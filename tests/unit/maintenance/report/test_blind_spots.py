@@ -89,7 +89,8 @@ def test_longest_gap_is_reported_with_unprobed_time() -> None:
 
 
 @pytest.mark.parametrize(
-    ("deleted_at", "downtime"), [(42.0, "at least 8s"), (41.9, "at least 8.1s"), (11.95, "up to 38s")]
+    ("deleted_at", "downtime"),
+    [(42.0, "at least 8s"), (41.9, "at least 8.1s"), (11.95, "not monitored")],
 )
 def test_member_downtime_is_only_as_exact_as_observed(deleted_at: float, downtime: str) -> None:
     """The pod may have been deleted right after its eviction, long before the next process observed the deletion."""
@@ -102,6 +103,14 @@ def test_member_downtime_is_only_as_exact_as_observed(deleted_at: float, downtim
         else [*first[:3], replace(deleted, seq=4), *second[:3], rejoined]
     )
     assert f"| {downtime} |" in to_markdown(build_report(events))
+
+
+def test_member_downtime_leaves_out_the_unmonitored_time() -> None:
+    deleted = JournalEvent(4, T0 + 12.0, "gone", "zk-2 is gone", "node-3", "zk-2", "uid-2")
+    last = JournalEvent(5, T0 + 15.0, "note", "still here")
+    rejoined = JournalEvent(6, T0 + 50.0, "rejoined", "zk-2 is back", "node-3", "zk-2", "uid-9", {"was": "uid-2"})
+    report = build_report([*make_killed_part()[:3], deleted, last, *make_resumed_part()[:3], rejoined])
+    assert report.format_downtime(report.moves[0]) == "at least 3s"
 
 
 def test_json_omits_figures_that_unwatched_time_invalidates() -> None:

@@ -24,6 +24,8 @@ from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import ExecCommand, Hold, OptionChanges, Until
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.tui.maintenance.panels.node_state import build_node_states
+from zktui.tui.maintenance.panels.summary import build_outcome_rows
 
 
 async def find_free_run(harness):
@@ -187,3 +189,22 @@ async def test_served_session_cannot_resume_a_run_with_a_command(tmp_path):
     harness.service = harness.create_service(tmp_path, None)
     with pytest.raises(RunStartError, match="zktui serve"):
         await resume(harness)
+
+
+@pytest.mark.parametrize("has_journal", [True, False])
+async def test_last_screen_of_a_resumed_run_covers_the_whole_run(tmp_path, has_journal):
+    harness = make_work_harness(tmp_path / "first", spare_nodes=0)
+    engine = await start_run(harness, ("node-1", "node-2"), replace(REBOOT, acknowledged=frozenset({"elections"})))
+    await harness.clock.advance_until(lambda: len(harness.launcher.processes) == 2)
+    engine.send_command(RunCommand(CommandKind.ABORT))
+    await wait_for_run_end(harness)
+    await advance_time(harness, 300)
+    if not has_journal:
+        harness.service = harness.create_service(tmp_path / "second", harness.launcher, "bob@desktop")
+    engine = await resume(harness)
+    run = await wait_for_run_end(harness)
+    states = build_node_states(run, (), (), (), harness.clock.now())
+    assert [len(build_outcome_rows(state, run)) for state in states] == [1, 1]
+    assert [node.health is not None and node.health.has_rebooted for node in run.nodes] == [has_journal, True]
+    # The second member was Pending while nobody watched, so its time would be mostly a guess.
+    assert [bool(node.pods[-1].describe_downtime()) for node in run.nodes] == [has_journal, False]

@@ -10,7 +10,7 @@ from zktui.core import command_hints
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import PodRun, Run
+from zktui.maintenance.model.run import NodeStep, PodRun, Run
 from zktui.maintenance.state.next_steps import list_next_steps
 from zktui.tui.maintenance.panels.gates import build_key_row
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
@@ -23,7 +23,7 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.document import Hint
-from zktui.util.text import format_count, format_duration
+from zktui.util.text import format_count
 
 
 def build_final_rows(view: RunView) -> list[PageRow]:
@@ -78,9 +78,7 @@ def build_move_row(move: Move) -> PageRow:
     pod, location = move.pod, f" on {move.destination}" if move.destination else ""
     match move.status:
         case MoveStatus.REJOINED:
-            times = (pod.deleted_at, pod.rejoined_at)  # as in the journal and the report
-            took = f" ({format_duration(times[1] - times[0])})" if times[0] is not None and times[1] is not None else ""
-            mark, tone, text = OK_MARK, Tone.SAFE, f"{move.label} rejoined{location}, in sync{took}"
+            mark, tone, text = OK_MARK, Tone.SAFE, f"{move.label} rejoined{location}, in sync{pod.describe_downtime()}"
         case MoveStatus.UP:
             mark, tone, text = "●", Tone.SAFE, f"{move.label} is up{location}. The run ended before it was verified."
         case MoveStatus.DOWN:
@@ -96,6 +94,8 @@ def build_move_row(move: Move) -> PageRow:
 def build_outcome_rows(state: NodeState, run: Run) -> list[PageRow]:
     """Build a row on how the node's --exec or --until ended, with its versions if they have changed."""
     outcome, health = format_outcome(state.node, run.plan.options), state.node.health
+    if outcome is None and run.plan.options.has_work and state.node.step is NodeStep.VERIFIED:
+        outcome = Span("finished before the resume", Tone.SAFE)  # on another machine, which has the journal
     if outcome is None:
         return []
     spans = [Span(f"{state.name}: "), outcome]
