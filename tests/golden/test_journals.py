@@ -101,17 +101,15 @@ async def test_maintenance_with_work(tmp_path, capsys):
 
 def test_record_of_the_node_checks():
     """The stored names of the baseline are its field names."""
-    agent, census = Agent("ns", "name", True, "container", "boot"), Census(1.0, frozenset({1}))
+    agent, census = Agent("ns", "name", True, "container", "boot", 2.0, 1.0), Census(1.0, frozenset({1}))
     baseline = Baseline(
         (agent,), ("DiskPressure",), (Workload("ns", "Kind", "name", True, 1, census, "error"),), "", True, True, True
     )
+    baseline = replace(baseline, broken=(agent.identity,), taints=frozenset({"key"}))
+    pools = PoolRecord(census, {"POOL": 1}, {"POOL": baseline.taints}, frozenset({1}))
     state = make_state(Options(hold_timeout=60.0))
     nodes = (replace(state.run.nodes[0], baseline=baseline), *state.run.nodes[1:])
-    record = json.loads(
-        encode_record(
-            replace(state.with_nodes(nodes), observed=replace(state.observed, pools=PoolRecord(census, {"POOL": 1})))
-        )
-    )
+    record = json.loads(encode_record(replace(state.with_nodes(nodes), observed=replace(state.observed, pools=pools))))
     document = {"baseline": record["nodes"][0]["baseline"], "checks": record["checks"]}
     assert_golden("node-checks", describe_documents("lease record", [document]))
 
@@ -122,7 +120,7 @@ def test_journal_lines_of_runs_with_faults():
     A change of the engine can send a schedule another way. If that loses a line, add a seed that reaches it.
     """
     operators = {}
-    schedules = {DIRECTED: range(10), "stormy": (*range(20), 23, 57, 76), "worst": (*range(10), 23, 51)}
+    schedules = {DIRECTED: range(10), "stormy": (*range(20), 23, 57, 61, 75, 76), "worst": (*range(10), 23, 51)}
     for mix, seeds in schedules.items():
         for seed in seeds:
             simulation = make_schedule(mix, seed)

@@ -490,6 +490,8 @@ RUN_RULES = (
         "What was healthy before a node's drain is healthy again before the run goes on.",
         f"{CHECK_WAITS}::test_broken_agent_stops_the_run_at_its_node_until_a_resume_turns_the_check_off",
         f"{CHECK_WAITS}::test_status_from_before_the_reboot_does_not_count",
+        f"{CHECK_WAITS}::test_agent_that_crashes_after_the_reboot_stops_the_run_although_it_is_ready",
+        f"{CHECK_WAITS}::test_bad_node_image_stops_the_run_at_the_first_replacement",
         f"{CHECK_WAITS}::test_command_waits_until_the_volume_is_unmounted",
         f"{CHECK_WAITS}::test_second_broker_is_not_evicted_while_the_first_cannot_start",
         f"{CHECK_WAITS}::test_next_node_is_deleted_only_after_a_usable_replacement_of_the_same_pool",
@@ -498,6 +500,11 @@ RUN_RULES = (
         "No work starts on a control-plane node while another one, or one of its static pods, is not Ready.",
         f"{CHECK_WAITS}::test_control_plane_node_is_not_started_while_another_is_broken",
         f"{CHECK_WAITS}::test_control_plane_is_checked_again_before_the_command",
+    ),
+    make_rule(
+        "A run reboots its own machine, or evicts its own pod, only with an acknowledgment.",
+        "maintenance/planner/test_own_machine.py::test_review",
+        "maintenance/planner/test_own_machine.py::test_resume_on_a_remaining_node_needs_the_acknowledgment",
     ),
     make_rule(
         "A stopped run can be continued, and skips the nodes that it or a later run has finished.",

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import Pod, PodSpec
 from zktui.core.zookeeper.types import EnsembleKey, MemberReport, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, to_observation
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
@@ -166,6 +166,9 @@ class SnapshotReader:
         snapshot = self.snapshot
         if self.scope.for_gates:
             yield from (self._request_node_pods(name) for name in self.world.nodes if name not in snapshot.pods_by_node)
+        for daemonset in sorted(self.scope.checks.daemonsets):
+            setter = self._make_item_setter("daemonsets", daemonset)
+            yield ReadRequest("owner", lambda: self._to_success(PodSpec()), setter)
         if self.scope.for_drain_filters:
             node_pods = [p for n in self.scope.nodes for p in snapshot.pods_by_node[n].value or ()]
             for pod in node_pods:

@@ -12,7 +12,16 @@ from zktui.clients.kube.codec import decode, structs
 from zktui.clients.kube.codec.pod import decode_pod_spec
 from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import Requirement, Selector
-from zktui.core.kube.objects import AffinityTerm, AttachLimits, HostPort, OwnerReference, Pod, SpreadConstraint, Taint
+from zktui.core.kube.objects import (
+    AffinityTerm,
+    AttachLimits,
+    ContainerExit,
+    HostPort,
+    OwnerReference,
+    Pod,
+    SpreadConstraint,
+    Taint,
+)
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.text import parse_timestamp
 
@@ -165,6 +174,26 @@ def test_start_time_is_known_only_for_running_containers() -> None:
     assert pod.get_start_time("untold") is pod.get_start_time("e") is pod.get_start_time("nobody") is None
 
 
+def test_starts_and_exits_cover_sidecars_but_not_init_containers() -> None:
+    times = {"startedAt": "1970-01-01T00:00:01Z", "finishedAt": "1970-01-01T00:00:04Z"}
+    state = {
+        "state": {"running": {"startedAt": "1970-01-01T00:00:05Z"}},
+        "lastState": {"terminated": {"exitCode": 2, **times}},
+    }
+    pod = make_pod(
+        spec={
+            "initContainers": [{"name": "init"}, {"name": "sidecar", "restartPolicy": "Always"}],
+            "hostname": "job-0",
+        },
+        status={
+            "containerStatuses": [{"name": "main", **state}],
+            "initContainerStatuses": [{"name": "init", **state}, {"name": "sidecar", **state}],
+        },
+    )
+    assert (pod.start_times, pod.hostname) == ((("main", 5.0), ("sidecar", 5.0)), "job-0")
+    assert pod.exits == (ContainerExit("main", 2, 1.0, 4.0), ContainerExit("sidecar", 2, 1.0, 4.0))
+
+
 def make_container(cpu: str, **fields: Any) -> dict[str, Any]:
     return {"name": "c", "resources": {"requests": {"cpu": cpu, "memory": "1Mi"}}, **fields}
 
@@ -254,7 +283,15 @@ def test_pod_volumes_mounts_and_containers() -> None:
 
 
 @pytest.mark.parametrize(
-    ("managers", "run"), [((), "run-1"), (("zktui",), "run-1"), (("kubectl",), ""), (("zktui", "argocd"), "")]
+    ("managers", "run"),
+    [
+        ((), "run-1"),
+        (("zktui",), "run-1"),
+        (("kubectl",), ""),
+        (("zktui", "argocd"), ""),
+        (("ancient-changes",), ""),
+        (("ancient-changes", "zktui"), "run-1"),
+    ],
 )
 def test_cordon_belongs_to_the_annotated_run_unless_another_manager_owns_it(managers, run):
     entries = [
