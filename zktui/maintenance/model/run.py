@@ -177,8 +177,6 @@ class NodeRun(Struct, frozen=True):
     pods: tuple[PodRun, ...] = ()
     """The pods in eviction order, with members last."""
     cordoned_by_us: bool = False
-    has_unknown_cordon: bool = False
-    """Whether it has a cordon that may be this run's or someone else's. The run leaves it. Not stored in the Lease."""
     since: float | None = None
     """The time at which the current step began."""
     durations: tuple[tuple[NodeStep, float], ...] = ()
@@ -196,6 +194,8 @@ class NodeRun(Struct, frozen=True):
     """Set from before the cordon until the node's last check is over, if any node check applies."""
     checks: tuple[CheckResult, ...] = ()
     """The latest result of each node check. The Lease does not store them."""
+    has_unknown_cordon: bool = False
+    """Whether it has a cordon that may be this run's or someone else's. The run leaves it. Not stored in the Lease."""
 
     def get_check(self, check: NodeCheck) -> CheckResult | None:
         return next((result for result in self.checks if result.check is check), None)
