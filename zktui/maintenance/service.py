@@ -382,8 +382,9 @@ class MaintenanceService:
                 unschedulable=unschedulable,
                 only_run_id=only_run_id,
             )
-        if not unschedulable and (run_id := only_run_id or node.annotations.get(RUN_ANNOTATION)):
-            await asyncio.to_thread(record_uncordon, self._folder, run_id, node.name, self._clock.timestamp())
+        run_id = only_run_id or node.annotations.get(RUN_ANNOTATION, "")
+        if not unschedulable and (journals := list_run_journals(self._folder, run_id)):
+            await asyncio.to_thread(record_uncordon, journals, node.name, self._clock.timestamp())
         return summary
 
     def _open_action_journal(self) -> FileJournal:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from zktui.core import command_hints
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import CordonNode
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import build_cordon_annotations, get_cordon_run_id, get_unproven_run_id
 from zktui.maintenance.state.run_state import StepContext
 
@@ -35,7 +37,8 @@ def disown_cordon(ctx: StepContext, observed: Node, code: str, text: str) -> Non
 
 def note_unknown_cordon(ctx: StepContext, name: str) -> None:
     text = f"The owner of the cordon of {name} is unknown, because the API server has merged its managedFields"
-    ctx.note("cordon-owner-unknown", f"Warning: {text}. The run leaves that cordon in place")
+    advice = f"Uncordon it {UNCORDON_CONDITION}: {command_hints.format_kubectl('uncordon', name)}"
+    ctx.note("cordon-owner-unknown", f"Warning: {text}. The run leaves that cordon in place. {advice}")
 
 
 def cordon_ahead(ctx: StepContext) -> bool:

@@ -122,7 +122,7 @@ def list_agent_problems(
     if problems := [text for agent, pod in chosen.items() if (text := _find_problem(agent, node, pod, ready_for))]:
         return problems
     is_stable = all(ready_for.get(pod.uid, 0.0) >= STABLE_SECONDS for pod in chosen.values() if pod is not None)
-    return [] if is_stable else [f"its agents have not been Ready for {format_age(STABLE_SECONDS)} yet"]
+    return [] if is_stable else [f"each agent must stay Ready for {format_age(STABLE_SECONDS)}"]
 
 
 def _is_wanted(snapshot: ClusterSnapshot, node: Node, agent: Agent) -> bool:

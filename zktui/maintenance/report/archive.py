@@ -22,7 +22,6 @@ from zktui.maintenance.state.journal import (
     from_json,
     group_journals,
     has_live_writer,
-    list_run_journals,
     parse_journal_name,
 )
 from zktui.util.errors import UsageError
@@ -109,9 +108,8 @@ def save_report(journal: Path) -> str:
     return ""
 
 
-def record_uncordon(state_dir: Path, run_id: str, node: str, timestamp: float) -> None:
-    """Update the report of an ended run on this machine, if that left the node cordoned. Never raises."""
-    paths = list_run_journals(state_dir, run_id)
+def record_uncordon(paths: Sequence[Path], node: str, timestamp: float) -> None:
+    """Update the report of the run with these journals, if it has ended and left the node cordoned. Never raises."""
     report, problem = load_report(paths)
     if report is None or problem or report.status == STATUS_UNATTENDED or node not in report.cordoned:
         return

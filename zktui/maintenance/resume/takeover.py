@@ -93,14 +93,14 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
             raise RunStartError(text, "Resume without --until rebooted, or discard the run.")
 
 
-def _require_safe_replacement(run_id: str, plan: Plan, *, is_added: bool) -> None:
-    """Raise `RunStartError` if --until replaced needs an acknowledgment that only a new run's review can take.
+def _require_safe_replacement(plan: Plan, *, is_added: bool) -> None:
+    """Raise `RunStartError` if --until replaced needs an acknowledgment that the run does not have.
 
     A run of zktui 0.2 was never asked about the control plane.
     """
     codes = (CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, DATA_LOSS_CODE) if is_added else (CONTROL_PLANE_CODE,)
     if finding := next((f for f in plan.unacknowledged if f.code.partition(":")[0] in codes), None):
-        advice = f"Discard the run ({_format_abort(run_id)}), then start a new run with --acknowledge {finding.code}."
+        advice = f"To accept this, add --acknowledge {finding.code}"
         raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
 
 
@@ -177,7 +177,7 @@ class RunLoader:
         _require_other_machine(self._machine, record, snapshot, new_plan)
         if record.options.until is Until.REPLACED:
             reviewed = add_work_findings(new_plan, snapshot, ensembles, can_exec=True)
-            _require_safe_replacement(run.run_id, reviewed, is_added=adds_replacement)
+            _require_safe_replacement(reviewed, is_added=adds_replacement)
         findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
             advice = f"Fix the problem and resume, or discard the run: {_format_abort(run.run_id)}"

@@ -124,7 +124,7 @@ async def test_plain_drain_of_a_control_plane_node_gets_no_warning(tmp_path):
     assert "control-plane" not in [f.code for f in (await review(harness, replace(EXEC, exec=None))).findings]
 
 
-async def test_resume_cannot_add_the_replacement_of_a_control_plane_node(tmp_path):
+async def test_resume_adds_the_replacement_of_a_control_plane_node_only_with_the_acknowledgment(tmp_path):
     harness = make_work_harness(tmp_path)
     label_control_plane(harness, "node-4")
     engine = await start_run(harness, ("node-4",), REBOOT)
@@ -133,6 +133,9 @@ async def test_resume_cannot_add_the_replacement_of_a_control_plane_node(tmp_pat
     run = await wait_for_run_end(harness)
     with pytest.raises(RunStartError, check=lambda error: "--acknowledge control-plane" in error.hint):
         await resume_by_id(harness, run.id, until=Until.REPLACED)
+    engine = await resume_by_id(harness, run.id, until=Until.REPLACED, acknowledged=frozenset({"control-plane"}))
+    assert engine.run.plan.options.until is Until.REPLACED
+    await harness.run_until_complete(harness.service.detach())
 
 
 @pytest.mark.parametrize(

@@ -32,6 +32,7 @@ from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.snapshot import cluster_snapshot
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state import node_annotations, run_state
 
 SEED = os.environ.get("SEED", "")
 FIXED_SEEDS = range(20)
@@ -191,9 +192,10 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
         "unknown cordon outcome": [(node_steps, "is_outcome_unknown", make_stub(False))],
         "replaced node": [(module, "is_node_gone", make_stub(False)) for module in (observe, node_steps)],
         "cordon owner": [
-            (module, "get_cordon_run_id", make_stub("run-1")) for module in (cordon_ahead, node_steps, observe)
+            (module, "get_cordon_run_id", make_stub("run-1"))
+            for module in (cordon_ahead, node_steps, run_state, node_annotations)
         ],
-        "leftovers at end": [(outcome, "_describe_cordons", make_stub(""))],
+        "leftovers at end": [(outcome, "describe_cordons", make_stub(""))],
         "leftovers after journal failure": [(state_machine, "set_outcome", make_stub(None))],
     }
 

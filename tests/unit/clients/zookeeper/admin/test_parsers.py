@@ -119,6 +119,7 @@ def test_parse_mntr_with_floats_and_of_follower() -> None:
         watches=0,
         ephemerals=0,
         data_bytes=218,
+        local_sessions=0,
         quorum_size=3,
         znodes=5,
         expired_sessions=0,
