@@ -58,13 +58,13 @@ def _record_node(ctx: StepContext, node: Node, pods: Pods) -> Baseline:
 
 def track_ready_periods(ctx: StepContext) -> None:
     """Follow the agents in every step, so that the time of the other waits counts."""
-    scope, periods = ctx.state.scope, dict(ctx.state.observed.ready_periods)
-    if scope is None or all(node.baseline is None for node in ctx.run.nodes):
+    if all(node.baseline is None for node in ctx.run.nodes):
         ctx.update_observed(ready_periods={})
         return
-    for name in (*scope.nodes, *scope.checks.pods_on):
-        node, read = ctx.snapshot.find_any_node(name).value, ctx.snapshot.pods_by_node.get(name)
-        for pod in (read.value or ()) if read is not None else ():
+    periods, listed = dict(ctx.state.observed.ready_periods), {n.name: n for n in ctx.snapshot.nodes.value or ()}
+    for name, read in ctx.snapshot.pods_by_node.items():
+        node = find_node(ctx.snapshot, name) or listed.get(name)
+        for pod in read.value or ():
             if not is_up(pod):
                 periods.pop(pod.uid, None)
             elif node is not None and agent_check.identify_agent(pod) is not None:

@@ -60,7 +60,7 @@ def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: A
         if len(match.replacements) < pools.deleted[match.pool]:
             deleted = format_count(pools.deleted[match.pool], "deleted node")
             counts = f"{len(match.replacements)} of {deleted}{f' with {match.pool}' if match.pool else ''} replaced"
-            states = summarize_names(match.obstacles) or "no further node has joined"
+            states = summarize_names(match.obstacles) if match.obstacles else "no further node has joined"
             problems.append(f"{counts} ({states})")
     return build_result(NodeCheck.CAPACITY, problems, "each deleted node has a new, Ready and schedulable replacement")
 
@@ -82,8 +82,11 @@ def list_candidates(snapshot: ClusterSnapshot, pools: PoolRecord) -> list[Node]:
 
 
 def list_expected_agents(deleted: Baseline, pods: Pods) -> list[Agent]:
-    """Return the DaemonSets that must work on a replacement with these pods, if they want a pod there."""
-    healthy = [agent.identity for agent in deleted.agents if not agent.is_static]
+    """Return the DaemonSets that must work on a replacement with these pods, if they want a pod there.
+
+    A new node of the same name can inherit the old pods and their status, as after a reboot.
+    """
+    healthy = [agent for agent in deleted.agents if not agent.is_static]
     return healthy if deleted.broken is None else [*healthy, *list_other_daemonsets(pods, (*healthy, *deleted.broken))]
 
 

@@ -298,7 +298,7 @@ class ObservedState(Struct, frozen=True):
     pools: PoolRecord | None = None
     """Set from the first list of nodes, if the `capacity` check applies."""
     ready_periods: Mapping[str, ReadyPeriod] = {}
-    """Those of the agents on the current node and on its replacements, by pod UID."""
+    """Those of the agents on the nodes that were read since the last baseline, by pod UID."""
 
 
 class MachineState(Struct, frozen=True):

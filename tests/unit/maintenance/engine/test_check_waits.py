@@ -542,6 +542,26 @@ async def test_bad_node_image_stops_the_run_at_the_first_replacement(tmp_path, a
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
+@pytest.mark.parametrize("report_delay", [0.0, 30.0])
+async def test_pod_that_survives_a_replacement_of_the_same_name_must_start_again(tmp_path, report_delay):
+    harness = make(tmp_path, spare_nodes=1)
+    world, agent = harness.world, get_agent(harness, "node-4")
+    world.agent_report_delay = report_delay
+
+    async def script(name):
+        if name == "node-4":
+            del world.nodes[name]
+            harness.clock.call_later(8, lambda: add_node(harness, name, ready=False))
+            harness.clock.call_later(10, lambda: world.boot_node(name))
+        return 0
+
+    harness.launcher.script = script
+    engine = await start_run(harness, ("node-4", "node-1"), REPLACE)
+    await harness.clock.advance_until(lambda: engine.run.current == 1 and engine.run.nodes[0].baseline is None)
+    assert STABLE_SECONDS <= world.now - agent.restart_times[-1] < STABLE_SECONDS + 5
+    await harness.run_until_complete(harness.service.detach())
+
+
 async def test_daemonset_that_was_broken_on_the_deleted_node_may_be_so_on_its_replacement(tmp_path):
     harness = make_replacing(tmp_path, unready_until=math.inf)
     for pod in harness.world.pods.values():

@@ -11,6 +11,7 @@ from zktui.maintenance.model.node_checks import Agent, Baseline, Census, CheckSt
 
 PASSED, UNMET = CheckStatus.PASSED, CheckStatus.UNMET
 POOL = "agentpool=a"
+OLD_CNI = Agent("default", "cni", False, "old")
 NONE_DELETED = PoolRecord(Census.take(THREE.nodes))
 
 
@@ -115,14 +116,14 @@ def test_only_the_newest_nodes_that_could_be_replacements_are_read():
 
 @for_each(
     {
-        "all but those that were broken": ((Agent("default", "logs"),), ["cni", "gpu"]),
-        "an older release recorded only the healthy ones": (None, ["cni"]),
+        "all but those that were broken": ((Agent("default", "logs"),), [OLD_CNI, Agent("default", "gpu")]),
+        "an older release recorded only the healthy ones": (None, [OLD_CNI]),
     }
 )
 def test_daemonsets_that_a_replacement_needs(case, expected):
-    deleted = Baseline((Agent("default", "cni", False, "old"), Agent("default", "proxy", True)), broken=case)
+    deleted = Baseline((OLD_CNI, Agent("default", "proxy", True)), broken=case)
     pods = tuple(make_other_pod(f"{name}-1", "DaemonSet") for name in ("logs", "gpu"))
-    assert capacity_check.list_expected_agents(deleted, pods) == [Agent("default", name) for name in expected]
+    assert capacity_check.list_expected_agents(deleted, pods) == expected
 
 
 @for_each({"pool": ({"agentpool": "a"}, POOL), "none": ({}, ""), "Karpenter": ({"karpenter.sh/nodepool": "a"}, None)})
@@ -134,3 +135,7 @@ def test_only_the_new_nodes_that_cannot_take_pods_are_named():
     case = joined(new_node("usable"), new_node("starting", ready=False))
     detail = capacity_check.check_capacity(case.snapshot, replace(NONE_DELETED, deleted={POOL: 2}), lambda _: "").detail
     assert ("starting" in detail, "usable" in detail) == (True, False)
+    detail = capacity_check.check_capacity(
+        THREE.snapshot, replace(NONE_DELETED, deleted={POOL: 2}), lambda _: ""
+    ).detail
+    assert "no further node has joined" in detail

@@ -210,7 +210,7 @@ DETECTING_SEEDS = {
     "lease": 0,
     "abort": 7,
     "unknown cordon outcome": 74,
-    "replaced node": 23,
+    "replaced node": 61,
     "cordon owner": 44,
     "leftovers at end": 2,
     "leftovers after journal failure": 0,
