@@ -259,6 +259,7 @@ class MaintenanceService:
             text = unfinished_run_reason(lease, own_run_id) if lease is not None else ""
             if text:
                 command = command_hints.format_zktui("where", namespace=namespace)
+                text = text.removesuffix(f". For details: {command}")  # the finding shows its command
                 yield Finding(FindingLevel.STOP, text, command, "unfinished", command=command)
 
     def _check_stopped_runs(self, snapshot: ClusterSnapshot, plan: Plan) -> Iterator[Finding]:
