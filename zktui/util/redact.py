@@ -10,7 +10,7 @@ _SECRET_PATTERNS = (
     # The scheme is kept, because it shows which credential was wrong.
     re.compile(r"(?i)\b(bearer |basic )[\w.~+/=-]{8,}"),
     re.compile(r"\b()eyJ[\w-]{8,}(?:\.[\w-]*){0,4}"),
-    re.compile(r"(\b[a-z][a-z0-9+.-]*://)[^\s/'\"]+(?=@)"),
+    re.compile(r"(\b[a-z][a-z0-9+.-]{0,30}://)[^\s/'\"]+(?=@)"),
     re.compile(
         r"""(?i)((?:password|passwd|_pass|secret|token|client-key-data|api[_-]?key)["']?\s*[:=]\s*)["'][^"']+["']"""
     ),
