@@ -664,3 +664,17 @@ def test_capacity_can_be_overridden_before_the_nodes_were_listed():
 
 def test_member_of_an_ensemble_that_is_no_longer_known_has_no_successor():
     assert until.list_successor_nodes(with_successor(DELETED).state(ensembles=()).context.state) == ()
+
+
+def test_replacement_that_has_passed_is_not_read_again():
+    case = counts(RECOVERING, 2).observed_state(pools=POOLS).change(nodes=(*THREE.nodes, make_node("new")))
+    assert check_waits.build_check_scope(case.apply(check_waits.wait_for_recovery)).pods_on == frozenset()
+
+
+def test_agents_are_awaited_while_the_nodes_pods_cannot_be_read():
+    case = RETURNED.read("pods_by_node", FAILED)
+    assert observe_wait(lambda ctx: check_waits.wait_before_uncordon(ctx, restores_quorum=False), case) == "wait unmet"
+
+
+def test_volume_is_not_reported_before_the_claims_of_the_pods_that_stay_are_read():
+    assert observe_wait(check_waits.wait_before_command, VOLUME_USER.read("claims", UNREAD)) == "wait"

@@ -166,6 +166,7 @@ SIDECAR_RESTARTED = replace(CNI, start_times=(("main", STARTED), ("sidecar", STA
             {"container_id": "new", "boot_id": "b", "started_at": STARTED + 50, "exits_after": STARTED},
         ),
         "the new container is not up yet": (("b", [replace(RESTARTED, ready=False)]), {}),
+        "of two pods, the later start counts": (("a", [CNI, RESTARTED]), {"started_at": STARTED + 50}),
         "the old pod is still up": (("b", [RESTARTED, CNI]), {}),
     }
 )
@@ -189,3 +190,8 @@ def test_ready_period_starts_over_with_any_change(case, expected):
 @for_each({"old status": (REBOOTED, False), "unready": (WITH_AGENTS.pod("cni-1", ready=False), True)})
 def test_agent_is_called_unready_only_if_it_is(case, expected):
     assert (check(case).detail == node_checks.describe_unready(case.get_pod("cni-1"))) is expected
+
+
+def test_latest_crash_is_named():
+    exits = (CRASH, ContainerExit("sidecar", 137, STARTED + 105, STARTED + 108))
+    assert "sidecar exited with 137" in check(REBOOTED.pod("cni-1", container_id="new", exits=exits), 5).detail

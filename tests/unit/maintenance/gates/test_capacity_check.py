@@ -110,7 +110,9 @@ def test_agents_of_a_replacement_are_checked_until_it_is_accepted():
 def test_only_the_newest_nodes_that_could_be_replacements_are_read():
     unfit = (new_node("down", ready=False, created_at=99.0), new_node("other", "b", created_at=99.0))
     case = joined(*unfit, *(new_node(f"new-{number}", created_at=float(number)) for number in range(1, 11)))
-    candidates = capacity_check.list_candidates(case.snapshot, NONE_DELETED.add_deleted(POOL, None))
+    candidates = capacity_check.list_candidates(
+        case.snapshot, replace(NONE_DELETED, deleted={POOL: 1, "agentpool=c": 1})
+    )
     assert [node.name for node in candidates] == [f"new-{number}" for number in range(10, 2, -1)]
 
 
