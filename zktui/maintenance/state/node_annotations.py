@@ -29,7 +29,7 @@ ANONYMOUS_MANAGERS = frozenset({"ancient-changes", "before-first-apply"})
 
 def get_cordon_run_id(node: Node) -> str:
     """Return the id of the run that cordoned this node, or "" if no run is known to have."""
-    is_own = node.unschedulable and set(node.cordon_managers) <= ANONYMOUS_MANAGERS | {FIELD_MANAGER}
+    is_own = node.unschedulable and all(m in (FIELD_MANAGER, *ANONYMOUS_MANAGERS) for m in node.cordon_managers)
     return node.annotations.get(RUN_ANNOTATION, "") if is_own and not get_unproven_run_id(node) else ""
 
 

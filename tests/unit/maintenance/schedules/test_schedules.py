@@ -81,7 +81,8 @@ def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:
     schedule.checker.on_step = coverage.record_step
     try:
         schedule.run()
-        assert mix != "calm" or not schedule.state.run.unplanned, "a run without faults reported an unplanned event"
+        unplanned = [event for engine in schedule.engines for event in engine.state.run.unplanned]
+        assert mix != "calm" or not unplanned, f"a run without faults reported {unplanned}"
     except Exception as error:
         tail = "\n".join(schedule.log[-60:])
         replay_command = f"SEED={mix}:{seed} .venv/bin/pytest {os.path.relpath(__file__)} -k replayed -s"
