@@ -133,7 +133,8 @@ def test_tui_drains_leader_node_by_keys(cluster: ScenarioCluster, znodes: ZnodeT
         terminal.wait_for_text("READY", "1 election", leader["pod"])
         start_reviewed_plan(terminal, "Context: ")
         # The screen must show that the member is down, and then that it has rejoined.
-        terminal.wait_for_text(re.compile("0 +disruptions allowed"), f"◌ {leader['pod']}", "2/3 up")
+        member_down = (re.compile("0 +disruptions allowed"), f"◌ {leader['pod']}", "2/3 up")
+        terminal.wait_for_text(*member_down, deadline=CLUSTER_DEADLINE)  # One late reply restarts the stabilization.
         terminal.wait_for_prompt("DRAINED", "3/3 up", deadline=CLUSTER_DEADLINE)
         assert read_nodes(cluster)[leader["node"]]["unschedulable"] is True
         terminal.press("u")
