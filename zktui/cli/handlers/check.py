@@ -111,7 +111,7 @@ def _build_check_json(check: Check) -> dict[str, JsonValue]:
         "title": check.title,
         "result": check.result.value,
         "evidence": [{"member": e.member or None, "result": e.result.value, "message": e.text} for e in check.evidence],
-        "advice": check.advice,
+        "advice": f"{check.advice} {check.revert_note}".rstrip(),
         "patch": list(check.fix_commands),
         "byHand": check.manual_command or None,
     }

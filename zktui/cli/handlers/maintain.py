@@ -129,7 +129,8 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
     if hold.kind is HoldKind.LEAVE and node_count > 1:
         raise UsageError(
             "--hold leave supports only one node, because the next node's members may have nowhere to run.",
-            "Run the command once for each node.",
+            "Nothing was changed. To move to a new node pool, cordon the old one with kubectl, then run maintain with "
+            "-l SELECTOR and --hold 0. Nodes that are already cordoned stay so.",
         )
     if hold.kind is HoldKind.ASK and not request.plan_only and not is_interactive():
         raise UsageError(

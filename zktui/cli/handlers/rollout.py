@@ -202,7 +202,7 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
     confirmation = await check_obstacles(plan.obstacles, ensemble.name, options.override, quiet=request.is_json)
     if update.action is UpdateAction.PAUSE:  # pausing stops no member, so it needs no confirmation
         result = await run_interruptible(
-            lambda _: workloads.execute_update(plan, confirmation, build_progress_printer(options.output))
+            lambda is_stopped: workloads.execute_update(plan, confirmation, lambda _: None, is_stopped)
         )
         return _report_pause(result, plan, request)
     ensemble_name = sanitize(f"{ensemble.namespace}/{ensemble.name}")
@@ -230,6 +230,8 @@ def _report_pause(result: RolloutResult, plan: UpdatePlan, request: RolloutReque
     text = format_document(build_update_result(plan, result).document)
     if result.status is not RolloutStatus.DONE:
         warn(text)
+        if request.is_json:
+            echo_json(build_json_object("Rollout", plan.ensemble, **build_result_fields(result)), indent=2)
     elif request.is_json:
         echo_json(build_json_object("Rollout", plan.ensemble, status="held", partition=plan.replicas), indent=2)
     else:

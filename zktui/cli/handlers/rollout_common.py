@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Literal, TypeVar
 
@@ -17,13 +18,14 @@ from zktui.cli.handlers.status import build_no_ensemble_error
 from zktui.core import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
-from zktui.core.kube.managers import STRIMZI_ROLL_ANNOTATION
+from zktui.core.kube.managers import find_operator
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.client_sessions import JSON_KEY
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.model.run import JsonValue
+from zktui.operations.rollout.findings import read_restart_cost
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
@@ -89,26 +91,31 @@ async def select_statefulset(session: Session, verb: str = "") -> Ensemble:
     if f"statefulset/{name}" in ensemble.owner_names:
         return await read_ensemble(session, ensemble.namespace, name)
     if not ensemble.is_statefulset:
-        raise UsageError(*describe_unsupported_owner(ensemble, verb))
+        restarts = verb in ("restart", "undo")
+        cost = await read_restart_cost(require_workloads(session).clients, ensemble) if restarts else ""
+        raise UsageError(*describe_unsupported_owner(ensemble, verb, cost))
     return ensemble
 
 
-def describe_unsupported_owner(ensemble: Ensemble, verb: str = "") -> tuple[str, str]:
+def describe_unsupported_owner(ensemble: Ensemble, verb: str = "", cost: str = "") -> tuple[str, str]:
     """Return the message and hint for an ensemble whose workload zktui does not update.
 
-    The hint has a command only if that does what `verb` asked for.
+    The hint has a command only if that does what `verb` asked for. `cost` is that of a restart now.
     """
     owners = sanitize(join_names(ensemble.owner_names))
     text = f"{sanitize(ensemble.name)} is managed by {owners}. zktui can only roll out a single StatefulSet."
     workload = next((o for o in ensemble.owner_names if o.startswith(("deployment/", "statefulset/"))), None)
+    unchanged = f"Nothing was changed. {to_sentence(cost)}" if cost else "Nothing was changed."
+    if verb == "restart" and cost:
+        return text, unchanged
+    arguments: tuple[str, ...] = ()
     if workload is not None and verb in ("restart", "undo", "status", "history"):
         arguments = ("rollout", verb, workload)
-    elif verb == "restart" and ensemble.owner_names[0].startswith("strimzipodset/"):
-        arguments = ("annotate", ensemble.owner_names[0], STRIMZI_ROLL_ANNOTATION, "--overwrite")
-    else:
-        return text, f"Nothing was changed. Use {'kubectl' if workload else 'the operator that manages these pods'}."
-    command = command_hints.format_kubectl(*arguments, namespace=ensemble.namespace)
-    return text, f"Nothing was changed. Use {command}"
+    elif verb == "restart" and (operator := find_operator(None, {}, ensemble.parts[0].controller)):
+        arguments = operator.build_restart_arguments(ensemble.owner_names[0], time.time())
+    if not arguments:
+        return text, f"{unchanged} Use {'kubectl' if workload else 'the operator that manages these pods'}."
+    return text, f"{unchanged} Use {command_hints.format_kubectl(*arguments, namespace=ensemble.namespace)}"
 
 
 async def read_ensemble(session: Session, namespace: str, name: str) -> Ensemble:

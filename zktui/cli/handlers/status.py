@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -15,11 +15,14 @@ from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.client_count import recount_clients
 from zktui.core.crowding import SPREAD_ACTION
 from zktui.core.deltas import SourceKind
+from zktui.core.diagnosis import voter_list
 from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
 from zktui.core.discovery import remote_voters
+from zktui.core.discovery.detect import runs_keeper
+from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import DisruptionBudget, Node
-from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_voter_view
+from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive, resolve_voter_view
 from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode
 from zktui.maintenance.model.read_errors import find_list_failure
@@ -33,7 +36,7 @@ from zktui.util.errors import (
     NotPermittedError,
     ZktuiError,
 )
-from zktui.util.text import format_age, join_names, sanitize
+from zktui.util.text import format_age, join_names, sanitize, summarize_names
 
 if TYPE_CHECKING:
     from zktui.cli.handlers.status_explain import DetectionReport
@@ -81,6 +84,8 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
     denied = [f.error for f in view.sources.values() if f.state is SourceState.DENIED]
     denied += [reason for ensemble in view.ensembles if (reason := await _find_permission_error(session, ensemble))]
     _print_status(view, session, output, explanation)
+    if explanation is None and (keepers := _describe_keepers(session)):
+        warn(keepers)
     for reason in dict.fromkeys(denied):
         warn(f"Not permitted: {sanitize(reason)}")
     if denied:
@@ -260,10 +265,16 @@ def build_no_ensemble_error(session: Session) -> ZktuiError:
     scope = "any namespace" if is_everywhere else f"namespace {session.context.namespace}"
     named = f' named "{name}"' if (name := settings.ensemble or settings.statefulset) else ""
     command = command_hints.format_zktui("status", "--explain")
+    hint = f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}"
     return NoEnsembleError(
-        f"No ZooKeeper ensemble{named} was found in {scope} of context {context}.",
-        f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}",
+        f"No ZooKeeper ensemble{named} was found in {scope} of context {context}.", _describe_keepers(session) or hint
     )
+
+
+def _describe_keepers(session: Session) -> str:
+    others = (sts for sts in session.store.list_statefulsets() if detect_ensemble(sts) is None)
+    names = sorted(f"{sts.namespace}/{sts.name}" for sts in others if runs_keeper(sts.template))
+    return sanitize(f"ClickHouse Keeper is not supported: {summarize_names(names)}.") if names else ""
 
 
 def build_status_document(view: ClusterView, session: Session) -> Document:
@@ -283,7 +294,8 @@ def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> D
     quorum = view.quorum
     pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
     budgets_known = find_list_failure(cluster_view, SourceKind.BUDGETS) is None
-    warnings = (describe_separate_data(view.members), *(f"{node.describe()}." for node in view.crowded_nodes))
+    warnings = [describe_separate_data(view.members), *(f"{node.describe()}." for node in view.crowded_nodes)]
+    warnings += _describe_voter_list(view) if pods_known else ()
     return {
         "namespace": view.ensemble.namespace,
         "name": view.ensemble.name,
@@ -370,6 +382,8 @@ def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
         command = crowded.format_command(command_hints.get_connection_flags())
         lines += [f"! {sanitize(crowded.describe())}. To {SPREAD_ACTION}:", f"  $ {sanitize(command)}"]
     lines += format_notes(view.members)
+    if pods_error is None and advice is None:  # The advice names the voters without a pod.
+        lines += [f"! {sanitize(warning)}" for warning in _describe_voter_list(view)]
     lines += [f"! {sanitize(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
     lines += [f"! {sanitize(message)}" for message in remote_voters.describe_remote_voters(view.remote_voters)]
     if view.voter_conflicts:
@@ -388,6 +402,22 @@ def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
     if find_list_failure(cluster_view, SourceKind.NODES) is not None:
         lines.append("? Cordoned nodes unknown: cannot list nodes")
     return "\n".join(lines)
+
+
+def _describe_voter_list(view: EnsembleView) -> Iterator[str]:
+    """Name the voters without a pod, except those that have a line of their own, and the servers in no voter list."""
+    known = {voter.server.myid for voter in view.remote_voters}
+    failed = {name for name, _ in view.creation_failures}
+    absent = [server for server in find_voters_without_pod(view.members, view.config) if server.myid not in known]
+    own = {s.host for s in absent if any(voter_list.is_group_host(group, s.host) for group in view.ensemble.parts)}
+    hosts = (voter_list.get_pod_name(s.host) if s.host in own else s.host for s in absent)
+    if names := [name for name in hosts if name not in failed]:
+        warning = f"{join_names(names)} {'are voters' if names[1:] else 'is a voter'} without a pod in this ensemble."
+        leftovers = voter_list.find_leftover_voters(view.ensemble, view.members, view.config)
+        is_removable = leftovers and view.quorum.health is QuorumHealth.QUORUM
+        yield f"{warning} Next: {voter_list.describe_removal(view.ensemble, leftovers)[0]}" if is_removable else warning
+    for member in voter_list.find_unlisted_members(view.members, view.config):
+        yield f"{member.pod.name} {voter_list.UNLISTED_STATE}."
 
 
 def format_quorum(view: EnsembleView) -> str:

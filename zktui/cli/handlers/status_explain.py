@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.discovery.detect import Detection, detect_server, non_detection_reason
+from zktui.core.discovery.detect import Detection, detect_server, non_detection_reason, runs_keeper
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet
 from zktui.core.zookeeper.quorum import resolve_voter_view
@@ -55,7 +55,8 @@ class Workload(NamedTuple):
                 *(str(port) for _, port in container.ports),
                 *(v for _, v in container.env),
             ]
-        return bool(pod.override.sources or pod.override.errors) or any(map(_ZOOKEEPER_HINT_PATTERN.search, texts))
+        is_marked = bool(pod.override.sources or pod.override.errors)
+        return is_marked or runs_keeper(pod.spec) or any(map(_ZOOKEEPER_HINT_PATTERN.search, texts))
 
 
 class DetectionReport(NamedTuple):
@@ -152,7 +153,10 @@ def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[E
     if report.unused_rules:
         yield "\nConfigured rules that match no workload:"
         yield from (_wrap(rule, 1) for rule in report.unused_rules)
-    example = next((workload.title for workload in (*near_misses, *others)), "statefulset/NAME")
+    candidates = [workload for workload in near_misses if not runs_keeper(workload.sample.spec)]
+    if near_misses and not candidates:
+        return  # No rule can make zktui work with ClickHouse Keeper.
+    example = next((workload.title for workload in (*candidates, *others)), "statefulset/NAME")
     yield "\n" + _wrap(f"To override the detection, add a rule to {report.config_file}:")
     yield f'  [[workload]]\n  name = "{sanitize(example)}"'
     yield "  zookeeper = true   # or false; also: container, client-port, ensemble"

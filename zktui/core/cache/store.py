@@ -210,9 +210,13 @@ class Store:
             remote_parts=tuple(self._build_ensemble_view(part, ensembles, budgets, now) for part in remote.values()),
         )
 
+    def list_statefulsets(self) -> Iterable[StatefulSet]:
+        """Return every watched StatefulSet, whatever it runs."""
+        return cast(Iterable[StatefulSet], self._get_objects(SourceKind.STATEFULSETS))
+
     def _merge_ensembles(self) -> tuple[MergedEnsemble, ...]:
         """Return all ensembles, each with its pods."""
-        ensembles = detect_ensembles(cast(Iterable[StatefulSet], self._get_objects(SourceKind.STATEFULSETS)))
+        ensembles = detect_ensembles(self.list_statefulsets())
         by_owner: dict[str, list[Pod]] = {e.statefulset.uid: [] for e in ensembles}
         others = list(cast(Iterable[Pod], self._get_objects(SourceKind.OTHER_PODS)))
         for pod in cast(Iterable[Pod], self._get_objects(SourceKind.PODS)):

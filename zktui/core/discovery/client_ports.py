@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import NamedTuple
 
+from zktui.core.kube.manager_profiles import OPERATORS
 from zktui.core.kube.objects import Container
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
 
@@ -65,9 +66,6 @@ _NON_CLIENT_PORT_WORDS = frozenset(
 )
 """Words in the names of ports that do not serve clients."""
 _DEFAULT_PEER_PORTS = frozenset({2888, 3888})
-_STRIMZI_SCRIPT = "/zookeeper_run.sh"
-_STRIMZI_PORT = 12181
-"""The plaintext port of Strimzi's servers. It accepts only local connections, which include a port-forward."""
 
 
 def parse_listen_ports(text: str) -> ListenPorts:
@@ -87,8 +85,9 @@ def infer_listen_ports(container: Container) -> ListenPorts:
         settings.pop("secureClientPort", None)
     settings.update(_iter_settings(text))
     configured = _build_listen_ports(settings, text)
-    if any(word.endswith(_STRIMZI_SCRIPT) for word in container.command):
-        return ListenPorts(_STRIMZI_PORT, DEFAULT_CLIENT_PORT, configured.admin)
+    for script, port in (profile.local_port for profile in OPERATORS):
+        if script and any(word.endswith(script) for word in container.command):
+            return ListenPorts(port, DEFAULT_CLIENT_PORT, configured.admin)  # A port-forward is a local connection.
     peers = _DEFAULT_PEER_PORTS | _find_peer_ports(text)
     named = [(port, frozenset(_WORD_PATTERN.findall(name))) for name, port in container.ports if port not in peers]
     candidates = [(number, parts) for number, parts in named if _NON_CLIENT_PORT_WORDS.isdisjoint(parts)]

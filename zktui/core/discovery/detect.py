@@ -11,20 +11,22 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from zktui.core.discovery.cmdline import Program, iter_programs, to_word_set
-from zktui.core.kube.objects import Container, Pod
+from zktui.core.kube.manager_profiles import OPERATORS
+from zktui.core.kube.objects import Container, Pod, PodSpec
 from zktui.core.kube.overrides import NO_OVERRIDE, Override
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
 
 QUORUM_PORTS = frozenset({2888, 3888})
-OPERATOR_LABELS = {
+SERVER_LABELS = {
     "app.kubernetes.io/name": ("zookeeper",),
     "app.kubernetes.io/component": ("zookeeper",),
     "app": ("zookeeper", "zk"),
-    "kind": ("ZookeeperMember",),
     "component": ("zookeeper",),
-    "strimzi.io/component-type": ("zookeeper",),
-    "platform.confluent.io/type": ("zookeeper",),
+    **{key: (value,) for key, value in (profile.server_label for profile in OPERATORS) if key},
 }
+KEEPER_REASON = "runs ClickHouse Keeper, which zktui does not support"
+_KEEPER_PORTS = frozenset({9181, 9234})
+"""The default client and Raft ports of ClickHouse Keeper, which a ClickHouse server can embed."""
 
 _ZOOKEEPER_WORDS = to_word_set("zookeeper zk zkserver")
 _MAIN_CLASSES = frozenset({"QuorumPeerMain", "ZooKeeperServerMain", "HQuorumPeer"})
@@ -104,7 +106,7 @@ def detect_server_container(
     if override.zookeeper is not None and not forced:
         return None
     label_evidence = tuple(
-        f"label {key}={labels[key]}" for key, values in OPERATOR_LABELS.items() if labels.get(key) in values
+        f"label {key}={labels[key]}" for key, values in SERVER_LABELS.items() if labels.get(key) in values
     )
     assessments = [(_assess_container(c), c) for c in containers if _is_candidate(c, override)]
     qualified = [
@@ -125,8 +127,26 @@ def non_detection_reason(pod: Pod) -> str:
         return override.zookeeper.source
     if override.container is not None and not any(_is_candidate(c, override) for c in pod.spec.containers):
         return f"{override.container.source}: no such container"
+    if runs_keeper(pod.spec):
+        return KEEPER_REASON
     reasons = (_assess_container(container).rejection_reason for container in _list_active_containers(pod))
     return "; ".join(dict.fromkeys(reasons)) or "the command only sleeps"
+
+
+def runs_keeper(spec: PodSpec) -> bool:
+    """Return whether a container runs ClickHouse Keeper, alone or inside a ClickHouse server."""
+    return any(map(_is_keeper, spec.containers))
+
+
+@lru_cache(maxsize=4096)
+def _is_keeper(container: Container) -> bool:
+    programs = [_split_name(" ".join((p.name, *p.arguments[:1]))) for p in iter_programs(container.command)]
+    image = _split_name(container.image.partition("@")[0])
+    names = [parts for parts in (image, *programs) if "clickhouse" in parts]
+    if is_idle_container(container) or any({"client", "operator", "exporter"}.intersection(parts) for parts in names):
+        return False
+    has_ports = any(number in _KEEPER_PORTS for _, number in container.ports)
+    return any(has_ports or "keeper" in parts for parts in names)
 
 
 def _list_active_containers(pod: Pod) -> Iterable[Container]:

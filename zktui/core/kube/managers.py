@@ -5,33 +5,21 @@ Helm and kubectl change a workload only when someone runs them, so they are not 
 
 from __future__ import annotations
 
-import enum
 import re
+from string import Template
 from typing import NamedTuple
 
 from zktui.core.kube.labels import Labels
+from zktui.core.kube.manager_profiles import GITOPS_CONTROLLERS, OPERATORS, UNKNOWN, Profile
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_text
+from zktui.util.text import format_rfc3339
 
-STRIMZI_ROLL_ANNOTATION = "strimzi.io/manual-rolling-update=true"
-"""The annotation that makes Strimzi's operator replace a pod itself, or all pods of a set."""
 _MANAGED_BY_LABEL, _INSTANCE_LABEL = "app.kubernetes.io/managed-by", "app.kubernetes.io/instance"
 _GROUP_KIND_PATTERN = re.compile(r"[a-z0-9-]+(?:\.[a-z0-9-]+)+_(?P<kind>[a-z]+)")
-"""Matches the managed-by label of Stackable's operators, such as zookeeper.stackable.tech_zookeepercluster."""
+"""Matches a managed-by label with an API group and a kind, such as zookeeper.stackable.tech_zookeepercluster."""
 _RECONCILER_PATTERN = re.compile(r"^manager$|(?<!kube-)controller|operator|reconcil|gitops|configsync|fleetagent")
 """Matches the field managers of other controllers. `manager` is the default of programs built with Kubebuilder."""
-
-
-class Tool(enum.StrEnum):
-    """The recognized managers. An operator's value is a part of its API group."""
-
-    PRAVEGA = "pravega"
-    STACKABLE = "stackable"
-    STRIMZI = "strimzi"
-    SOLR = "solr"
-    CONFLUENT = "confluent"
-    ARGO_CD = "argocd"
-    FLUX = "flux"
 
 
 class Manager(NamedTuple):
@@ -40,76 +28,71 @@ class Manager(NamedTuple):
     kind: str
     name: str
     """The resource's name, or "" if only the controller is known. `kind` is then the controller's name."""
-    tool: Tool | None = None
+    profile: Profile = UNKNOWN
 
     def __str__(self) -> str:
         return f"{self.kind} {self.name}" if self.name else self.kind
 
-
-class _FluxController(NamedTuple):
-    kind: str
-    field_manager: str
-    prefix: str
-    opt_outs: tuple[tuple[str, str], ...]
-    """The labels or annotations with which it leaves an existing object alone."""
-
-
-_FLUX_CONTROLLERS = (
-    _FluxController("HelmRelease", "helm-controller", "helm.toolkit.fluxcd.io/", (("driftDetection", "disabled"),)),
-    _FluxController(
-        "Kustomization",
-        "kustomize-controller",
-        "kustomize.toolkit.fluxcd.io/",
-        (("reconcile", "disabled"), ("ssa", "ignore"), ("ssa", "ifnotpresent")),
-    ),
-)
+    def build_restart_arguments(self, workload: str, timestamp: float) -> tuple[str, ...]:
+        """Return the arguments of kubectl for the restart that the manager provides or documents, if it is known."""
+        values = {"name": self.name, "workload": workload, "now": format_rfc3339(timestamp)}
+        return tuple(Template(word).substitute(values) for word in self.profile.restart)
 
 
 def find_operator(workload: object, pod_labels: Labels, custom_set: OwnerReference | None = None) -> Manager | None:
     """Return the operator's resource behind a workload, or None. `custom_set` is a custom resource that owns pods."""
-    if cluster := pod_labels.get("strimzi.io/cluster"):
-        return Manager(pod_labels.get("strimzi.io/kind", "Kafka"), cluster, Tool.STRIMZI)
     managed_by, instance = pod_labels.get(_MANAGED_BY_LABEL, ""), pod_labels.get(_INSTANCE_LABEL, "")
     owner = next((o for o in get_objects(workload, "metadata", "ownerReferences") if get_bool(o, "controller")), None)
-    if owner is not None:
-        tool = _find_tool(get_text(owner, "apiVersion"))
-        # The Solr operator creates a ZookeeperCluster for Pravega's operator, and reverts changes to it in turn.
-        if tool is Tool.PRAVEGA and (solr_cloud := pod_labels.get("solr-cloud")):
-            return Manager("SolrCloud", solr_cloud, Tool.SOLR)
-        return Manager(get_text(owner, "kind"), get_text(owner, "name"), tool)
-    if (match := _GROUP_KIND_PATTERN.fullmatch(managed_by)) is not None and instance:
-        return Manager(match["kind"], instance, _find_tool(managed_by))
-    if custom_set is not None:
-        return Manager(custom_set.kind, custom_set.name)
+    group, kind, name = (get_text(owner, key) for key in ("apiVersion", "kind", "name"))
+    if owner is None and (match := _GROUP_KIND_PATTERN.fullmatch(managed_by)) is not None and instance:
+        group, kind, name = managed_by, match["kind"], instance
+    elif owner is None and custom_set is not None:
+        kind, name = custom_set.kind, custom_set.name
+    for profile in OPERATORS:
+        if profile.api_group and profile.api_group not in group.split("."):
+            continue
+        if labeled := pod_labels.get(profile.pod_label):
+            return Manager(pod_labels.get(profile.kind_label, profile.kind), labeled, profile)
+        if not profile.pod_label or kind == profile.pod_set_kind != "":
+            return Manager(kind, name, profile)
+    if kind or name:
+        return Manager(kind, name)
     return Manager(managed_by, "") if managed_by.endswith("operator") else None
 
 
-def _find_tool(api_group: str) -> Tool | None:
-    return next((tool for tool in (Tool.PRAVEGA, Tool.STACKABLE, Tool.CONFLUENT) if tool in api_group.split(".")), None)
+def find_manager(workload: Document) -> Manager | None:
+    """Return the workload's operator, or else the GitOps controller that tracks it or sets its update strategy."""
+    labels = get_mapping(workload, "spec", "template", "metadata", "labels")
+    return find_operator(workload, {key: str(value) for key, value in labels.items()}) or _find_gitops(workload)
 
 
-def find_manager(statefulset: Document) -> Manager | None:
-    """Return the StatefulSet's operator, or else the GitOps controller that tracks it or sets its update strategy."""
-    labels = get_mapping(statefulset, "spec", "template", "metadata", "labels")
-    return find_operator(statefulset, {key: str(value) for key, value in labels.items()}) or _find_gitops(statefulset)
+def _get_marks(workload: Document) -> Document:
+    return {**get_mapping(workload, "metadata", "labels"), **get_mapping(workload, "metadata", "annotations")}
 
 
-def _find_gitops(statefulset: Document) -> Manager | None:
-    marks = {**get_mapping(statefulset, "metadata", "labels"), **get_mapping(statefulset, "metadata", "annotations")}
+def _find_gitops(workload: Document) -> Manager | None:
+    marks = _get_marks(workload)
     writers = [
         get_text(entry, "manager")
-        for entry in get_objects(statefulset, "metadata", "managedFields")
+        for entry in get_objects(workload, "metadata", "managedFields")
         if get_nested(entry, "fieldsV1", "f:spec", "f:updateStrategy") is not None
     ]
-    tracking_id = get_text(marks, "argocd.argoproj.io/tracking-id")
-    application = tracking_id.partition(":")[0] or get_text(marks, "argocd.argoproj.io/instance")
-    if application or any(writer.startswith("argocd") for writer in writers):
-        application = application or get_text(marks, _INSTANCE_LABEL)  # Helm charts set this label too.
-        return Manager("Argo CD application" if application else "Argo CD", application, Tool.ARGO_CD)
-    for flux in _FLUX_CONTROLLERS:
-        name, namespace = get_text(marks, f"{flux.prefix}name"), get_text(marks, f"{flux.prefix}namespace")
-        is_exempt = any(get_text(marks, flux.prefix + key).lower() == value for key, value in flux.opt_outs)
-        if (name or flux.field_manager in writers) and not is_exempt:
-            return Manager(f"Flux {flux.kind}", f"{namespace}/{name}" if namespace and name else name, Tool.FLUX)
-        writers = [writer for writer in writers if writer != flux.field_manager]
+    for profile in GITOPS_CONTROLLERS:
+        name = next(filter(None, (get_text(marks, mark).partition(":")[0] for mark in profile.marks)), "")
+        others = [writer for writer in writers if not writer.startswith(profile.field_manager)]
+        is_exempt = any(get_text(marks, key).lower() == value for key, value in profile.opt_outs)
+        if (name or others != writers) and not is_exempt:
+            name, namespace = name or get_text(marks, profile.shared_mark), get_text(marks, profile.namespace_mark)
+            kind = profile.kind if name else profile.controller or profile.kind
+            return Manager(kind, f"{namespace}/{name}" if namespace and name else name, profile)
+        writers = others
     return next((Manager(f"field manager {w}", "") for w in writers if _RECONCILER_PATTERN.search(w)), None)
+
+
+def describe_helm_upgrade(workload: Document) -> str:
+    """Return the sentence on what Helm does to a patch of this workload, or "" if Helm did not install it."""
+    marks = _get_marks(workload)
+    release = get_text(marks, "meta.helm.sh/release-name")
+    if {get_text(marks, _MANAGED_BY_LABEL), get_text(marks, "heritage")} & {"Helm", "Tiller"}:
+        release = release or get_text(marks, _INSTANCE_LABEL) or get_text(marks, "release")
+    return f"The next upgrade of Helm release {release} can undo a patch, so change its values too" if release else ""

@@ -11,8 +11,10 @@ from collections.abc import Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates import phrases, quorum_rule
@@ -233,6 +235,9 @@ def _build_shortfall_gate(
         remedy = phrases.describe_voter_list_remedy(problem.pods[0], snapshot.find_leader(ensemble))
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
     remedy = phrases.describe_shortfall_remedy(result, tuple(missing), has_options=request.has_options)
+    leftovers = find_leftover_voters(ensemble, snapshot.list_members(ensemble), result.voters.config)
+    if leftovers and len(leftovers) == len(missing) and result.quorum.health is QuorumHealth.QUORUM:
+        remedy = describe_removal(ensemble, leftovers)[0]
     return Gate(name, GateStatus.WAITING if result.may_recover else GateStatus.BLOCKED, reason + details, at, remedy)
 
 

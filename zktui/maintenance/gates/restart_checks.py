@@ -9,13 +9,15 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Pod
 from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathStatus
-from zktui.core.zookeeper.types import Ensemble
+from zktui.core.zookeeper.quorum import QuorumHealth, evaluate_quorum
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member
 from zktui.maintenance.gates.data_loss import check_data_dirs_known, check_data_loss
 from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE, find_disk_stop, find_disk_warning
 from zktui.maintenance.gates.peer_links import PEER_CONNECTIONS_CODE, find_link_stop, find_link_warning
 from zktui.maintenance.gates.quorum_rule import is_possibly_serving
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
 from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus
+from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency
 from zktui.maintenance.snapshot.dependencies import Restart, list_dependencies
 from zktui.maintenance.snapshot.node_filters import node_affinity_reason, volume_binding_reason
@@ -30,6 +32,8 @@ RESTART_CODES = frozenset({DISK_SPACE_CODE, PEER_CONNECTIONS_CODE, MISSING_DEPEN
 """The stops of a review that also close the quorum gate if they arise later."""
 NEW_ADDRESS_WINDOW = 60.0
 """The seconds after a pod's creation in which DNS caches may not have its address yet."""
+DATA_LOSS_COST = "A restart loses data that no other voter has"
+_UNKNOWN_COST = "The state of the quorum is unknown, so a restart can cause an outage"
 
 
 def check_restart_facts(
@@ -164,6 +168,27 @@ def _is_pinned(snapshot: ClusterSnapshot, pod: Pod) -> bool:
         if not (node_affinity_reason(pod, node) or volume_binding_reason(pod, node, scheduling))
     ]
     return allowed == [pod.node]
+
+
+def describe_restart_cost(members: Sequence[Member], config: EnsembleConfig | None, findings: Iterable[Finding]) -> str:
+    """Return what it costs now to restart the members without checks, or "" if zktui knows of no cost.
+
+    `findings` are those of a review of this ensemble. The reports count as fresh, because nothing is stopped on them.
+    """
+    stops = [finding.code for finding in findings if finding.needs_acknowledgment]
+    if any(code.startswith(DATA_LOSS_CODE) for code in stops):
+        return DATA_LOSS_COST
+    if not members:
+        return ""
+    quorum = evaluate_quorum(members, config, min(member.report.at for member in members))
+    if quorum.health is not QuorumHealth.QUORUM:
+        is_lost = quorum.health is QuorumHealth.NO_QUORUM
+        return "There is no quorum, and a restart prolongs the outage" if is_lost else _UNKNOWN_COST
+    if not quorum.failure_tolerance:
+        if quorum.serving < quorum.voters:
+            return f"Only {quorum.serving}/{quorum.voters} voters are known to be up, so a restart can lose quorum"
+        return "The ensemble tolerates no failure, so a restart causes an outage"
+    return f"A restarted member may not rejoin ({stops[0]}), so restarts can lose quorum" if stops else ""
 
 
 def require_acknowledged(findings: Iterable[Finding], acknowledged: Collection[str]) -> None:

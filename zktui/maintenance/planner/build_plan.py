@@ -45,7 +45,7 @@ from zktui.maintenance.planner.preflight import (
 )
 from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simulation
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
-from zktui.maintenance.snapshot.drain_filters import DrainSelection, classify_pods
+from zktui.maintenance.snapshot.drain_filters import KEEPER_CODE, DrainSelection, classify_pods
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
@@ -104,7 +104,13 @@ def build_plan(
         session_timeout=min((find_shortest_session_timeout(snapshot, e)[0] for e, _ in moved), default=None),
     )
     gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, options) if plan.can_start else None
-    return plan if gate_finding is None else replace(plan, findings=(*plan.findings, gate_finding))
+    return plan if gate_finding is None else _add_finding(plan, gate_finding)
+
+
+def _add_finding(plan: Plan, finding: Finding) -> Plan:
+    """Append the finding, without its remedy if the plan already gives it."""
+    is_repeated = any(other.remedy == finding.remedy for other in plan.findings)
+    return replace(plan, findings=(*plan.findings, replace(finding, remedy="") if is_repeated else finding))
 
 
 def _check_request(names: Sequence[str], options: Options) -> Iterable[Finding]:
@@ -134,12 +140,15 @@ def _check_repeated_moves(simulation: Simulation) -> Iterable[Finding]:
 
 def _describe_no_ensemble(snapshot: ClusterSnapshot, selections: dict[str, DrainSelection]) -> Finding:
     """Suggest an unguarded drain only if the nodes are known to have no ZooKeeper server."""
-    verdicts = (verdict for selection in selections.values() for _, verdict in selection.others)
-    has_server = any(f.code.startswith(UNKNOWN_SERVER_CODE) for verdict in verdicts for f in verdict.findings)
+    codes = {f.code for selection in selections.values() for _, verdict in selection.others for f in verdict.findings}
+    has_server = any(code.startswith(UNKNOWN_SERVER_CODE) for code in codes)
     if has_server or any(snapshot.pods_by_node.get(name, Observation[Pods]()).value is None for name in selections):
         text = "The ensemble is unknown: no server on these nodes reported its voter list"
         status = command_hints.format_zktui("status", "--explain")
         return Finding(FindingLevel.STOP, text, status, "no-ensemble", command=status)
+    if KEEPER_CODE in codes:
+        text = "No ZooKeeper ensemble was found, and zktui cannot protect the quorum of ClickHouse Keeper"
+        return Finding(FindingLevel.STOP, text, code="no-ensemble")
     text = "No ZooKeeper ensemble was found, so there is no quorum to protect"
     drain = command_hints.format_kubectl("drain", *selections)
     return Finding(FindingLevel.STOP, text, drain, "no-ensemble", command=drain)
@@ -252,14 +261,12 @@ class _NodePlanBuilder:
             action = build_out_of_service_action(name)
             remedy = "repair the node, or power it off and mark it out of service"
             yield Finding(FindingLevel.STOP, text, remedy, "not-ready", action=action)
-        if node.unschedulable:
-            run = get_cordon_run_id(node)
-            by_run = f" by run {run}" if run else ""
-            text = (
-                f"Node {name} is already cordoned{by_run}. This run will not uncordon it. Do that {UNCORDON_CONDITION}"
-            )
+        if node.unschedulable and (run := get_cordon_run_id(node)):
+            text = f"Node {name} was left cordoned by run {run}. Uncordon it yourself, {UNCORDON_CONDITION}"
             uncordon = command_hints.format_kubectl("uncordon", name)
             yield Finding(FindingLevel.WARN, text, uncordon, "was-cordoned", command=uncordon)
+        elif node.unschedulable:  # The user may be retiring it, as in a move to another node pool.
+            yield Finding(FindingLevel.WARN, f"Node {name} is already cordoned, and stays so", code="was-cordoned")
         node_pods = self.snapshot.pods_by_node.get(name)
         if node_pods is None or node_pods.value is None:
             reason = node_pods.reason if node_pods else f"The pods on {name} were not read"

@@ -61,5 +61,5 @@ def check_sessions(snapshot: ClusterSnapshot, ensemble: Ensemble, impact: Client
     remedy = "use longer session timeouts"
     if impact.not_lingering:
         command = command_hints.format_zktui("check", "process-failure", namespace=ensemble.namespace)
-        remedy = f"make the pods linger after they stop; see {command}"
+        remedy = f"make the pods linger after they stop, if they can; see {command}"
     yield Finding(FindingLevel.WARN, text, remedy, SESSION_TIMEOUT_CODE)

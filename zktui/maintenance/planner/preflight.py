@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
@@ -141,10 +142,13 @@ def _check_quorum(snapshot: ClusterSnapshot, ensemble: Ensemble, options: Option
             f"{name} is degraded: {quorum.serving}/{quorum.voters} up. {outlook}",
             "bring all members up first",
         )
+        command = ""
         if unknown := [member.pod.name for member in members if member.is_unknown]:
             text = f"The state of {summarize_names(unknown)} is unknown. {name} has {quorum.serving}/{quorum.voters} up"
             remedy = "plan again when all members respond"
-        yield Finding(FindingLevel.WARN, text, remedy, "degraded")
+        elif leftovers := find_leftover_voters(ensemble, members, snapshot.get_config(ensemble)):
+            remedy, command = describe_removal(ensemble, leftovers)
+        yield Finding(FindingLevel.WARN, text, remedy, "degraded", command=command)
 
 
 def _check_budgets(

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.discovery.detect import KEEPER_REASON, runs_keeper
 from zktui.core.kube.labels import Selector, parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.overrides import NO_OVERRIDE
@@ -25,6 +26,7 @@ from zktui.util.text import format_duration
 _DAEMONSET_API_VERSION = "apps/v1"
 _FINISHED_PHASES = ("Succeeded", "Failed")
 DAEMONSET_UNKNOWN_CODE = "daemonset-unknown"
+KEEPER_CODE = "clickhouse-keeper"
 BUDGET_WAITS_CODE = "budget-waits"
 BUDGET_NEVER_CODE = "budget-never"
 """Acknowledges that the run waits for a pod whose PDB can never allow its eviction. `--yes` also does."""
@@ -191,6 +193,10 @@ def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) 
     if verdict.action is DrainAction.SKIP or _has_finished_phase(pod):
         return verdict
     signs = find_server_evidence(pod)
+    if not signs and runs_keeper(pod.spec):
+        text = f"{_format_pod(pod)} {KEEPER_REASON}. Its quorum is not checked"
+        warning = Finding(FindingLevel.WARN, text, "check that the other Keeper servers are up", KEEPER_CODE)
+        return replace(verdict, findings=(warning, *verdict.findings))
     if not signs:
         return _warn_about_override(pod, verdict)
     code = format_unknown_server_code(pod)

@@ -11,14 +11,12 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.kube.managers import STRIMZI_ROLL_ANNOTATION
+from zktui.core.kube.manager_profiles import STRIMZI, STRIMZI_ROLL_ANNOTATION
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.owners import BARE_POD_KIND
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, Gate, GateName, GateStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker, create_tracker, is_related
-
-STRIMZI_KIND = "StrimziPodSet"
 
 
 def describe_update_in_progress(group: Ensemble, pods: Sequence[Pod]) -> str:
@@ -47,7 +45,7 @@ def list_recreation_findings(ensemble: Ensemble) -> list[Finding]:
     """Return the review's findings about owners that are not StatefulSets."""
     findings: list[Finding] = []
     for group in ensemble.owner_groups or (ensemble,):
-        if group.controller is not None and group.controller.kind == STRIMZI_KIND:
+        if group.controller is not None and group.controller.kind == STRIMZI.pod_set_kind:
             text = (
                 f"The Strimzi operator recreates the evicted pods of {group.owner_names[0]}. "
                 f"It also restarts any pod annotated with {STRIMZI_ROLL_ANNOTATION}"

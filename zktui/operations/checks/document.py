@@ -58,7 +58,8 @@ def build_report_document(reports: Sequence[CheckReport], *, verbose: bool = Fal
     sections: list[Section] = []
     for report in reports:
         name = Styled(f"{report.namespace}/{report.name}: ", TextStyle.STRONG)
-        sections.append(build_section("", Paragraph((name, summarize_results(report.checks, report.skipped)))))
+        summary = Paragraph((name, summarize_results(report.checks, report.skipped)))
+        sections.append(build_section("", summary, _build_revert_note(report.checks)))
         sections += _build_chapter_sections(report) if verbose else _build_problem_sections(report.checks)
     if not verbose:
         sections.append(build_section("", Hint("see every check", command="add --verbose")))
@@ -79,6 +80,7 @@ def build_chapter_document(
         build_section(
             "",
             Paragraph((Styled(f"{chapter.heading}: ", TextStyle.STRONG), summary)),
+            _build_revert_note(checks or ()),
             Hint("run this chapter", key="c") if can_run_more else None,
         ),
         *_build_problem_sections(checks or ()),
@@ -92,7 +94,7 @@ def build_check_document(check: Check) -> Document:
     has_fix = bool(check.fix_commands) and check.result is not CheckResult.PASS
     copy_hint = Hint(f"copy {step}", key="y", indent=1) if has_fix else None
     return (
-        build_section("", _build_check_blocks(check, check.evidence), copy_hint),
+        build_section("", _build_check_blocks(check, check.evidence), _build_revert_note((check,)), copy_hint),
         build_section("Tutorial command", Command(check.manual_command) if check.manual_command else None),
     )
 
@@ -151,6 +153,11 @@ def _list_problem_evidence(check: Check) -> tuple[CheckEvidence, ...]:
     return tuple(item for item in check.evidence if item.result is not CheckResult.PASS)
 
 
+def _build_revert_note(checks: Iterable[Check]) -> Paragraph | None:
+    notes = (check.revert_note for check in checks if check.result is not CheckResult.PASS)
+    return next(map(Paragraph, filter(None, notes)), None)
+
+
 def _build_heading(mark: Styled, title: str, code: str) -> Paragraph:
     return Paragraph((Styled(title, TextStyle.STRONG), Styled(f" ({code})", TextStyle.MUTED)), mark)
 
@@ -164,7 +171,7 @@ def _build_check_blocks(check: Check, evidence: Iterable[CheckEvidence]) -> Iter
         yield Paragraph(check.advice, indent=1)
     if check.fix_commands:
         yield Paragraph(Styled("Fix:", TextStyle.STRONG), indent=1)
-        yield from (Command(line, indent=1) for line in check.fix_commands)
+        yield from (Command(line, indent=1) for line in check.fix_steps)
 
 
 def _build_skipped_blocks(skipped: SkippedCheck) -> Iterator[Block]:

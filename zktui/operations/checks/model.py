@@ -103,15 +103,30 @@ class Check(Struct, frozen=True):
     """Why the check does not apply to this ensemble, in which case it needs no evidence, or "" if it applies."""
     unknown_advice: str = ""
     """What replaces `advice` if nothing is known to be wrong, but the result is unknown."""
+    guard_commands: tuple[str, str] | None = None
+    """The commands before and after the fix, which let zktui check each restart that it causes."""
+    revert_note: str = ""
+    """A sentence on what can undo the fix. It is the same for all checks of an ensemble."""
+
+    @property
+    def fix_steps(self) -> tuple[str, ...]:
+        """The fix commands within their guard."""
+        guard = self.guard_commands
+        return self.fix_commands if guard is None else (guard[0], *self.fix_commands, guard[1])
 
     @property
     def result(self) -> CheckResult:
         return max((e.result for e in self.evidence), key=lambda r: r.severity, default=CheckResult.UNKNOWN)
 
 
+def changes_template(command: str) -> bool:
+    """Return whether a fix command changes a pod template, and therefore replaces members."""
+    return '"template":' in command or " set resources " in command
+
+
 def take_next_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
     """Return the fix commands that are safe to run together: up to and including the first that replaces members."""
-    rolling = (n for n, command in enumerate(commands, 1) if '"template":' in command or " set resources " in command)
+    rolling = (n for n, command in enumerate(commands, 1) if changes_template(command))
     return commands[: next(rolling, len(commands))]
 
 

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
+from zktui.core.command_hints import format_zktui
+from zktui.core.zookeeper.standalone import describe_separate_data
+from zktui.maintenance.gates.data_loss import format_data_loss_code
+from zktui.maintenance.gates.restart_checks import DATA_LOSS_COST, RESTART_CODES, describe_restart_cost
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import (
     Chapter,
@@ -15,12 +19,13 @@ from zktui.operations.checks.model import (
     CheckResult,
     CheckRule,
     SkippedCheck,
+    changes_template,
     take_next_commands,
 )
 from zktui.operations.checks.rules.configuration import check_configuration
 from zktui.operations.checks.rules.deploy import check_deployment
 from zktui.operations.checks.rules.discovery import check_discovery
-from zktui.operations.checks.rules.fixes import filter_needed_commands
+from zktui.operations.checks.rules.fixes import describe_reverts, filter_needed_commands
 from zktui.operations.checks.rules.identity import check_identity
 from zktui.operations.checks.rules.logging import check_logging
 from zktui.operations.checks.rules.maintenance import check_maintenance
@@ -30,8 +35,15 @@ from zktui.operations.checks.rules.process_failure import check_process_failure
 from zktui.operations.checks.rules.sanity import check_sanity, list_skipped_write_checks
 from zktui.operations.checks.rules.storage import check_storage
 from zktui.operations.checks.tutorial_commands import adapt_command
+from zktui.util.text import to_sentence
 
 STEPWISE_FIX_ADVICE = " Each command restarts members. Wait for them to rejoin before you run the next."
+UNCHECKED_FIX_ADVICE = " The fix restarts members without quorum checks."
+JVM_DNS_TTL = "30s"
+"""How long a JVM caches an address by default.
+
+If a member wins an election sooner after its restart, a follower can try its old address until `initLimit` expires.
+"""
 RULES: tuple[CheckRule, ...] = (
     check_deployment,
     check_identity,
@@ -57,7 +69,10 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
     checks = [_drop_unfounded_advice(check) for check in checks]
     checks.sort(key=lambda check: check.chapter)
     requested = [check for check in checks if not chapters or check.chapter in chapters]
-    applicable = tuple(_adapt_commands(check, inventory) for check in requested if not check.inapplicable_reason)
+    cost = _describe_restart_cost(inventory, checks)
+    has_long_cache = any(check.code == "discovery.dns-cache" and check.result is CheckResult.WARN for check in checks)
+    flags = ("--dwell", JVM_DNS_TTL) if has_long_cache else ()
+    applicable = tuple(_adapt_commands(c, inventory, cost, flags) for c in requested if not c.inapplicable_reason)
     skipped = [
         SkippedCheck(c.code, c.chapter, c.title, f"Not applicable: {c.inapplicable_reason}.", applies=False)
         for c in requested
@@ -75,13 +90,41 @@ def _drop_unfounded_advice(check: Check) -> Check:
     return replace(check, advice=check.unknown_advice, fix_commands=())
 
 
-def _adapt_commands(check: Check, inventory: Inventory) -> Check:
-    """Return the check with its fix and manual commands adapted to this ensemble and its controllers."""
-    commands = filter_needed_commands(inventory, check)
-    caution = STEPWISE_FIX_ADVICE if take_next_commands(commands) != commands else ""
+def _describe_restart_cost(inventory: Inventory, checks: Iterable[Check]) -> str:
+    """Return what it costs now to restart the members without checks. The review has only run for its chapter."""
+    ensemble, preview = inventory.ensemble, inventory.drain_preview.value
+    is_volatile = any(check.code == "storage.claims" and check.result is CheckResult.FAIL for check in checks)
+    if (is_volatile and len(inventory.pods) == 1) or describe_separate_data(inventory.members):
+        return DATA_LOSS_COST
+    findings = list(inventory.container_findings)
+    if preview is not None:
+        plan, losses = preview.combined, {format_data_loss_code(pod) for pod in inventory.pods}
+        is_alone, name = len(plan.ensembles) == 1, f"{ensemble.namespace}/{ensemble.name}"
+        findings += (
+            f for f in plan.stops if f.code in losses or (f.code in RESTART_CODES and (is_alone or name in f.text))
+        )
+    return describe_restart_cost(inventory.members, inventory.config.value, findings)
+
+
+def _adapt_commands(check: Check, inventory: Inventory, cost: str, resume_flags: Sequence[str]) -> Check:
+    """Return the check with its commands adapted to this ensemble, its controllers and the cost of a restart."""
+    ensemble, commands = inventory.ensemble, filter_needed_commands(inventory, check)
+    advice, guard = check.advice, None
+    if any(map(changes_template, commands)):
+        advice += f" {to_sentence(cost)}" if cost else ""
+        if ensemble.is_statefulset:
+            guard = (
+                format_zktui("rollout", "pause", ensemble.name, namespace=ensemble.namespace),
+                format_zktui("rollout", "resume", ensemble.name, *resume_flags, namespace=ensemble.namespace),
+            )
+        else:
+            advice += STEPWISE_FIX_ADVICE if take_next_commands(commands) != commands else UNCHECKED_FIX_ADVICE
+    is_patch = any(" patch " in command or changes_template(command) for command in commands)
     return replace(
         check,
         fix_commands=commands,
-        advice=check.advice + caution,
-        manual_command=adapt_command(check.manual_command, inventory),
+        advice=advice,
+        manual_command=adapt_command(check.manual_command, inventory, can_restart=not cost),
+        guard_commands=guard,
+        revert_note=describe_reverts(inventory) if is_patch else "",
     )

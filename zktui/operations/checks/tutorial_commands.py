@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 from zktui.core import command_hints
 from zktui.core.kube.unstructured import get_text
@@ -10,18 +11,22 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.member_paths import MemberPaths
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.inventory.peer_dns import list_peer_services, list_server_hosts
-from zktui.operations.checks.rules.fixes import find_common_selector
+from zktui.operations.checks.rules.fixes import find_common_selector, is_operator_managed
 
 TUTORIAL_NAME, TUTORIAL_SERVICE, TUTORIAL_SELECTOR, TUTORIAL_ORDINALS = "zk", "zk-hs", "app=zk", "0 1 2"
 TUTORIAL_CONFIG_FILE, TUTORIAL_VOLUME_PATH = "/opt/zookeeper/conf/zoo.cfg", "/var/lib/zookeeper"
 """The values in the tutorial's manifest, which its commands assume."""
 _NAME_PREFIX_PATTERN = re.compile(r"\bzk-(?:(?P<ordinal>\d+)|(?=\$i|pdb\b|cs\b))")
+_EXPERIMENT_PATTERN = re.compile(r"kubectl (delete|drain) | -- rm ")
+"""Matches the tutorial's experiments that take members down."""
 _KUBECTL_PATTERN = re.compile(r"\bkubectl(?= )")
 _STATEFULSET_PATTERN = re.compile(r"(?P<kind>\b(?:sts|statefulset)[ /])zk\b")
 
 
-def adapt_command(command: str, inventory: Inventory) -> str:
-    """Return the command with this ensemble's names and paths, or "" if it has no equivalent here."""
+def adapt_command(command: str, inventory: Inventory, *, can_restart: bool = True) -> str:
+    """Return the command with this ensemble's names and paths, or "" if it has no safe equivalent here."""
+    if _EXPERIMENT_PATTERN.search(command) and (not can_restart or is_operator_managed(inventory)):
+        return ""
     ensemble = inventory.ensemble
     adapted = (
         adapt_for_statefulset(command, ensemble)
@@ -29,8 +34,10 @@ def adapt_command(command: str, inventory: Inventory) -> str:
         else _adapt_for_other_owners(command, inventory)
     )
     paths = next((inventory.get_inspection(pod.name).paths for pod in inventory.pods), MemberPaths())
-    if paths.config_file:
-        adapted = adapted.replace(TUTORIAL_CONFIG_FILE, paths.config_file)
+    files = {TUTORIAL_CONFIG_FILE: paths.config_file, f"{TUTORIAL_CONFIG_FILE}.dynamic": paths.dynamic_config_file}
+    adapted = re.sub(
+        rf"{re.escape(TUTORIAL_CONFIG_FILE)}(\.dynamic)?", lambda m: shlex.quote(files[m[0]] or m[0]), adapted
+    )
     if paths.data_dir and not paths.data_dir.startswith(TUTORIAL_VOLUME_PATH):
         adapted = adapted.replace(f"{TUTORIAL_VOLUME_PATH}/data", paths.data_dir)
         adapted = adapted.replace(TUTORIAL_VOLUME_PATH, paths.data_dir)

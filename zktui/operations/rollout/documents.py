@@ -164,7 +164,7 @@ def _summarize_update(plan: UpdatePlan) -> str:
         case UpdateAction.RESUME:
             return f"Resumes the rollout of {name}. Outdated members restart one at a time."
         case UpdateAction.PAUSE:
-            return f"Pauses rollouts of {name}. No member is updated until you resume."
+            return f"Pauses rollouts of {name}." + ("" if plan.manager else " No member is updated until you resume.")
         case UpdateAction.SET_RESOURCES:
             return f"Changes the resources of {name}. Members restart one at a time."
         case UpdateAction.UNDO:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
+from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
 from zktui.core.kube.unstructured import Document
-from zktui.core.zookeeper.types import parse_ordinal
-from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts
+from zktui.core.zookeeper.types import Ensemble, parse_ordinal
+from zktui.maintenance.engine.monitor import create_monitor
+from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts, describe_restart_cost
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.dependencies import Restart
@@ -42,15 +44,28 @@ async def review_replacements(
     cluster_snapshot, ensemble = snapshot.cluster_snapshot, snapshot.ensemble
     if template:
         cluster_snapshot = _assume_required(snapshot, [r for r in iter_required_objects(template) if r not in applied])
+    findings = await _review_restarts(clients, cluster_snapshot, ensemble, replaced)
+    return tuple(Finding(FindingLevel.WARN, f.text, code=f.code) if f.code in repairs else f for f in findings)
+
+
+async def read_restart_cost(clients: RolloutClients, ensemble: Ensemble) -> str:
+    """Return what it costs now to restart the members of any kind of workload without checks, or ""."""
+    snapshot = await create_monitor(clients, ensemble).poll()
+    findings = await _review_restarts(clients, snapshot, ensemble, snapshot.get_member_pods(ensemble))
+    return describe_restart_cost(snapshot.list_members(ensemble), snapshot.get_config(ensemble), findings)
+
+
+async def _review_restarts(
+    clients: RolloutClients, snapshot: ClusterSnapshot, ensemble: Ensemble, pods: Sequence[Pod]
+) -> tuple[Finding, ...]:
     inspection = InspectionClients(
         clients.cluster, clients.members, clients.clock, clients.executor, clients.logs, clients.objects
     )
-    facts = await read_restart_facts(inspection, cluster_snapshot, ensemble)
-    findings = (
-        *check_restarts(facts.add_to(cluster_snapshot), ensemble, reversed(replaced)),
-        *check_restart_facts(cluster_snapshot, ensemble, facts, replaced, Restart.UPDATE),
+    facts = await read_restart_facts(inspection, snapshot, ensemble)
+    return (
+        *check_restarts(facts.add_to(snapshot), ensemble, reversed(pods)),
+        *check_restart_facts(snapshot, ensemble, facts, pods, Restart.UPDATE),
     )
-    return tuple(Finding(FindingLevel.WARN, f.text, code=f.code) if f.code in repairs else f for f in findings)
 
 
 def _assume_required(snapshot: RolloutSnapshot, required: Collection[RequiredObject]) -> ClusterSnapshot:

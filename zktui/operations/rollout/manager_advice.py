@@ -1,62 +1,58 @@
-"""The warning about an operator or GitOps controller that can take over a rollout, with its own way to restart."""
+"""The warning about a manager that can take over a rollout, with its own way to make the change."""
 
 from __future__ import annotations
 
 from zktui.core import command_hints
-from zktui.core.kube.managers import STRIMZI_ROLL_ANNOTATION, Manager, Tool, find_manager
-from zktui.core.kube.unstructured import Document, dump_json, get_text
+from zktui.core.kube.manager_profiles import Setting, build_patch_arguments
+from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
+from zktui.core.kube.unstructured import Document, get_text
+from zktui.maintenance.gates.restart_checks import describe_restart_cost
 from zktui.maintenance.model.plan import Finding, FindingLevel
-from zktui.util.text import format_rfc3339
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan
 
 MANAGED_CODE = "managed"
-_GITOPS_ADVICE = {
-    Tool.ARGO_CD: "To keep the checks, turn off its automated sync until the rollout ends. "
-    "To restart through Argo CD, run its restart action on the StatefulSet",
-    Tool.FLUX: "To keep the checks, suspend it until the rollout ends. "
-    "To restart through Flux, change an annotation of the pod template in Git",
-}
+HELM_CODE = "helm"
 
 
-def check_manager(statefulset: Document, timestamp: float) -> tuple[Finding, ...]:
-    """Return the warning about the StatefulSet's manager, if it has one. It is never a stop."""
-    manager = find_manager(statefulset)
+def check_manager(statefulset: Document, timestamp: float, plan: UpdatePlan | None = None) -> tuple[Finding, ...]:
+    """Return the warning about the StatefulSet's manager or Helm release. It is never a stop. A deploy has no plan."""
+    manager, action = find_manager(statefulset), plan.request.action if plan is not None else None
     if manager is None:
-        return ()
-    name, namespace = get_text(statefulset, "metadata", "name"), get_text(statefulset, "metadata", "namespace")
-    is_on_delete = get_text(statefulset, "spec", "updateStrategy", "type") == "OnDelete"
-    risk = (
-        "revert the change and restart the members without zktui's checks"
-        if is_on_delete
-        else "revert the change or reset the partition. Kubernetes then restarts the members without zktui's checks"
-    )
-    is_gitops = manager.tool in _GITOPS_ADVICE
-    subject = "Its operator" if manager.name and not is_gitops else "It"
-    source = "Git" if is_gitops else manager if manager.name else "its configuration"
-    text = f"StatefulSet {name} is managed by {manager}. {subject} may {risk}. Make lasting changes in {source}"
-    if arguments := _build_restart_arguments(manager, name, timestamp):
-        command = command_hints.format_kubectl(*arguments, namespace=namespace)
-        remedy = f"To restart the operator's way, without zktui's checks: {command}"
-        return (Finding(FindingLevel.WARN, text, remedy, MANAGED_CODE, command=command),)
-    fallback = "To restart through it, use its restart setting, or change a pod annotation there"
-    advice = _GITOPS_ADVICE.get(manager.tool, fallback) if manager.tool else fallback
-    return (Finding(FindingLevel.WARN, f"{text}. {advice}", code=MANAGED_CODE),)
+        is_lasting = action in (None, UpdateAction.SET_RESOURCES, UpdateAction.UNDO)
+        text = describe_helm_upgrade(statefulset) if is_lasting else ""
+        return (Finding(FindingLevel.WARN, text, code=HELM_CODE),) if text else ()
+    name, profile = get_text(statefulset, "metadata", "name"), manager.profile
+    risk = "revert the change or reset the partition. Kubernetes then restarts the members without zktui's checks"
+    if action is UpdateAction.PAUSE:
+        risk = "reset the partition, which ends the pause"
+    elif get_text(statefulset, "spec", "updateStrategy", "type") == "OnDelete":
+        risk = "revert the change and restart the members without zktui's checks"
+    subject = "Its operator" if manager.name and not profile.is_gitops else "It"
+    sentences = [f"StatefulSet {name} is managed by {manager}", f"{subject} may {risk}"]
+    if action not in (UpdateAction.PAUSE, UpdateAction.RESTART, UpdateAction.RESUME):
+        source = "Git" if profile.is_gitops else manager if manager.name else "its configuration"
+        field = profile.fields.get(Setting.RESOURCES) if action is UpdateAction.SET_RESOURCES else None
+        sentences.append(f"Make lasting changes in {source}" + (f" ({field})" if field else ""))
+    advice, arguments = _suggest_change(manager, plan, timestamp) if plan is not None else ("", ())
+    text = ". ".join(filter(None, (*sentences, profile.suspend_advice, advice)))
+    if not arguments:
+        return (Finding(FindingLevel.WARN, text, code=MANAGED_CODE),)
+    command = command_hints.format_kubectl(*arguments, namespace=get_text(statefulset, "metadata", "namespace"))
+    remedy = f"To do this through the operator, whose restarts have none of zktui's checks: {command}"
+    return (Finding(FindingLevel.WARN, text, remedy, MANAGED_CODE, command=command),)
 
 
-def _build_restart_arguments(manager: Manager, statefulset: str, timestamp: float) -> tuple[str, ...]:
-    """Return the kubectl arguments of the restart that the operator provides or documents, if it is known."""
-
-    def patch(resource: str, spec: Document) -> tuple[str, ...]:
-        return "patch", f"{resource}/{manager.name}", "--type=merge", "-p", dump_json({"spec": spec})
-
-    match manager.tool:
-        case Tool.PRAVEGA:
-            return patch("zookeeperclusters.zookeeper.pravega.io", {"triggerRollingRestart": True})
-        case Tool.SOLR:
-            policy = {"annotations": {"manualRestart": format_rfc3339(timestamp)}}
-            return patch("solrclouds.solr.apache.org", {"zookeeperRef": {"provided": {"zookeeperPodPolicy": policy}}})
-        case Tool.STRIMZI:
-            return "annotate", f"statefulset/{statefulset}", STRIMZI_ROLL_ANNOTATION, "--overwrite"
-        case Tool.STACKABLE | Tool.CONFLUENT:
-            return "rollout", "restart", f"statefulset/{statefulset}"
-        case _:
-            return ()
+def _suggest_change(manager: Manager, plan: UpdatePlan, timestamp: float) -> tuple[str, tuple[str, ...]]:
+    """Return a sentence and the arguments of kubectl for the requested change. Either may be empty."""
+    profile, request = manager.profile, plan.request
+    if plan.snapshot is None or request.action not in (UpdateAction.RESTART, UpdateAction.SET_RESOURCES):
+        return "", ()
+    cost = describe_restart_cost(plan.snapshot.members, plan.snapshot.config, plan.findings)
+    if request.action is UpdateAction.RESTART and not (cost or plan.obstacles):
+        arguments = manager.build_restart_arguments(plan.ensemble.owner_names[0], timestamp)
+        return "" if arguments else profile.restart_advice, arguments
+    is_server = request.container in ("", plan.ensemble.container)
+    if request.action is UpdateAction.SET_RESOURCES and is_server and profile.resource:
+        field = profile.fields[Setting.RESOURCES]
+        return cost, build_patch_arguments(profile.resource, manager.name, field, request.resources.to_document())
+    return cost, ()

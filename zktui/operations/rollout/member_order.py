@@ -33,7 +33,7 @@ def plan_order(
             return tuple(names), order
         if names[-1] == leader:
             return tuple(names), f"{order} The leader is last, so there is only one election."
-        return tuple(names), f"{order} The leader is not last, which can cause extra elections. OnDelete avoids that."
+        return tuple(names), f"{order} The leader is not last, which can cause extra elections."
     broken = [m.pod.name for m in outdated if not snapshot.is_healthy(m)]
     names = [*broken, *(n for n in names if n not in broken and n != leader)]
     names += [leader] if leader in {m.pod.name for m in outdated} and leader not in names else []

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from msgspec import Struct
 
 from zktui.core import command_hints
+from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.interfaces import NoResponse, Rejection, failure_reason
 from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
@@ -116,7 +117,9 @@ def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bo
             f"{'Quorum unknown' if quorum.health is QuorumHealth.UNKNOWN else 'No quorum'}: {quorum.reason}",
         )
     elif quorum.serving < quorum.voters:
-        yield Obstacle(ObstacleCode.MEMBERS, f"Only {quorum.serving}/{quorum.voters} voters are up")
+        leftovers = find_leftover_voters(snapshot.ensemble, snapshot.members, snapshot.config)
+        hint = f"First {describe_removal(snapshot.ensemble, leftovers)[0]}" if leftovers else ""
+        yield Obstacle(ObstacleCode.MEMBERS, f"Only {quorum.serving}/{quorum.voters} voters are up", hint)
     for member in snapshot.members:
         if not snapshot.is_serving(member):
             reason = member.report.error or member.role.label

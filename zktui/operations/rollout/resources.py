@@ -26,6 +26,10 @@ class ResourceRequirements(Struct, frozen=True):
     def __bool__(self) -> bool:
         return bool(self.requests or self.limits)
 
+    def to_document(self) -> Document:
+        """Return a container's `resources` with only these values."""
+        return {key: dict(part) for key, part in (("requests", self.requests), ("limits", self.limits)) if part}
+
 
 def parse_resources(argument: str) -> dict[str, str]:
     """Parse `cpu=300m,memory=1Gi`, as in kubectl set resources, into canonical form. Raises `InvalidQuantityError`."""
@@ -43,9 +47,8 @@ def parse_resources(argument: str) -> dict[str, str]:
 
 def build_resources_patch(container: str, requirements: ResourceRequirements) -> Document:
     """Return a strategic merge patch for the StatefulSet."""
-    parts = (("requests", requirements.requests), ("limits", requirements.limits))
-    resources = {key: dict(part) for key, part in parts if part}
-    return {"spec": {"template": {"spec": {"containers": [{"name": container, "resources": resources}]}}}}
+    change = {"name": container, "resources": requirements.to_document()}
+    return {"spec": {"template": {"spec": {"containers": [change]}}}}
 
 
 def find_template_container(statefulset: Document, name: str) -> Document | None:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
-from zktui.core.kube.unstructured import get_mapping
+from zktui.core.kube.unstructured import Document, get_mapping
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.restart_checks import RESTART_CODES, require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
@@ -19,7 +20,7 @@ from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.manager_advice import check_manager
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.rollout.partition import get_original_partition, is_paused
+from zktui.operations.rollout.partition import build_forget_patch, get_original_partition, get_partition, is_paused
 from zktui.operations.rollout.preconditions import (
     NO_WAIVERS,
     Waivers,
@@ -38,7 +39,13 @@ from zktui.operations.rollout.rolling_update import (
     RolloutResult,
     RolloutStatus,
 )
-from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_snapshot, read_stable_snapshot
+from zktui.operations.rollout.snapshot import (
+    POLL_INTERVAL,
+    RolloutClients,
+    RolloutSnapshot,
+    read_snapshot,
+    read_stable_snapshot,
+)
 from zktui.operations.rollout.update_plan import (
     UpdateAction,
     UpdatePlan,
@@ -48,6 +55,10 @@ from zktui.operations.rollout.update_plan import (
     is_update_open,
 )
 from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.util.text import format_duration
+
+PAUSE_WATCH_SECONDS = 10.0
+"""How long a pause must last under a manager. Pravega's operator ends it within 2s."""
 
 
 class RolloutOverview(Struct, frozen=True):
@@ -99,15 +110,22 @@ class RolloutService:
             return plan
         if self.read_only:
             return replace(plan, obstacles=(self._read_only_obstacle,))
-        plan = replace(plan, findings=check_manager(reply.value, self.clients.clock.timestamp()))
-        if snapshot is None or action is UpdateAction.PAUSE:
-            return plan  # A pause only keeps members from being stopped.
+        if snapshot is not None:  # A pause only keeps members from being stopped.
+            plan = await self._review(plan, reply.value, snapshot, on_progress)
+        warnings = check_manager(reply.value, self.clients.clock.timestamp(), plan)
+        return replace(plan, findings=(*warnings, *plan.findings))
+
+    async def _review(
+        self, plan: UpdatePlan, statefulset: Document, snapshot: RolloutSnapshot, on_progress: Callable[[str], object]
+    ) -> UpdatePlan:
+        action = plan.request.action
+        ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
         obstacles = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
-        if pause := find_foreign_pause(reply.value, snapshot):
+        if pause := find_foreign_pause(statefulset, snapshot):
             obstacles = tuple(
                 replace(o, hint=pause.hint) if o.code is ObstacleCode.UPDATE_IN_PROGRESS else o for o in obstacles
             )
-        if is_paused(reply.value) and not ends_update and not is_update_open(snapshot):
+        if is_paused(statefulset) and not ends_update and not is_update_open(snapshot):
             held = Obstacle(
                 ObstacleCode.HELD, "Rollouts are paused", f"Resume first: {format_resume_command(snapshot)}"
             )
@@ -115,12 +133,12 @@ class RolloutService:
         findings = await review_replacements(
             self.clients,
             snapshot,
-            get_original_partition(reply.value),
+            get_original_partition(statefulset),
             plan.revision,
             template=get_mapping(plan.patch, "spec", "template") if action is UpdateAction.UNDO else None,
             repairs=RESTART_CODES if plan.rollback else (),  # The template that it removes may be the greater danger.
         )
-        return replace(plan, obstacles=obstacles, findings=(*plan.findings, *findings))
+        return replace(plan, obstacles=obstacles, findings=findings)
 
     async def execute_update(
         self,
@@ -142,7 +160,7 @@ class RolloutService:
         require_acknowledged(plan.findings, waivers.acknowledged)
         if plan.request.action is UpdateAction.PAUSE:
             # Never cancel a change that is in flight.
-            return await asyncio.shield(self._pause(plan))
+            return await asyncio.shield(self._pause(plan, should_stop))
         rollout = RollingUpdate(
             plan.ensemble,
             self.clients,
@@ -155,13 +173,16 @@ class RolloutService:
         )
         return await rollout.run(plan.patch)
 
-    async def _pause(self, plan: UpdatePlan) -> RolloutResult:
+    async def _pause(self, plan: UpdatePlan, should_stop: Callable[[], bool]) -> RolloutResult:
         ensemble, started_at = plan.ensemble, self.clients.clock.now()
         change = plan.patch or {}
         reply = await self.clients.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, change)
         seconds = self.clients.clock.now() - started_at
         if isinstance(reply, Success):
-            message = f"Rollouts of {ensemble.name} are paused (partition {plan.replicas})."
+            if plan.manager and (failure := await self._verify_pause(plan, should_stop)) is not None:
+                return failure
+            condition = f", unless {plan.manager} resets it later" if plan.manager else ""
+            message = f"Rollouts of {ensemble.name} are paused (partition {plan.replicas}){condition}."
             waivers = Waivers(overridden=list_resume_obstacles(await read_snapshot(ensemble, self.clients)))
             return RolloutResult(RolloutStatus.DONE, message, seconds, waivers=waivers)
         if isinstance(reply, Rejection):
@@ -169,6 +190,31 @@ class RolloutService:
             return RolloutResult(RolloutStatus.FAILED, message, seconds, forbidden=reply.is_forbidden, cause=cause)
         message = f"The rollout may or may not be paused: {failure_reason(reply)}"
         return RolloutResult(RolloutStatus.FAILED, message, seconds, cause=AbortCause.OUTCOME_UNKNOWN)
+
+    async def _verify_pause(self, plan: UpdatePlan, should_stop: Callable[[], bool]) -> RolloutResult | None:
+        """Watch the partition for `PAUSE_WATCH_SECONDS`. Return None if the last read shows that it held."""
+        clock, objects, ensemble = self.clients.clock, self.clients.objects, plan.ensemble
+        started_at = clock.now()
+        while True:
+            await clock.sleep(POLL_INTERVAL)
+            reply = await objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+            seconds = clock.now() - started_at
+            if isinstance(reply, Success) and get_partition(reply.value) < plan.replicas:
+                await objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, build_forget_patch(reply.value))
+                message = (
+                    f"Rollouts of {ensemble.name} are not paused: the partition was reset within "
+                    f"{format_duration(math.ceil(seconds))}. A change of the pod template restarts the members at once"
+                )
+                cause = AbortCause.PARTITION_CHANGED
+                return RolloutResult(RolloutStatus.BLOCKED, message, seconds, cause=cause, manager=plan.manager)
+            is_over = seconds >= PAUSE_WATCH_SECONDS
+            if is_over and isinstance(reply, Success):
+                return None
+            if is_over or should_stop():
+                status = RolloutStatus.BLOCKED if is_over else RolloutStatus.STOPPED
+                reason = failure_reason(reply) if is_over else "the check was interrupted"
+                message = f"The partition was set, but whether {plan.manager} has reset it is unknown: {reason}"
+                return RolloutResult(status, message, seconds, cause=AbortCause.OUTCOME_UNKNOWN, manager=plan.manager)
 
     async def plan_deploy(
         self,

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.managers import find_manager
 from zktui.core.kube.unstructured import Document, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding
@@ -76,6 +77,8 @@ class UpdatePlan(Struct, frozen=True):
     """Whether the update restores an earlier template."""
     findings: tuple[Finding, ...] = ()
     """Warnings, and the stops that have to be acknowledged by their codes."""
+    manager: str = ""
+    """For PAUSE, the operator or GitOps controller that may end the pause."""
 
     @property
     def fatal_obstacle(self) -> Obstacle | None:
@@ -175,7 +178,8 @@ def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Document) 
     elif get_partition(document) >= get_replicas(document):
         no_change_reason = f"Rollouts are already paused (partition {get_partition(document)})"
     obstacles = (Obstacle(ObstacleCode.NO_CHANGE, no_change_reason),) if no_change_reason else ()
-    return UpdatePlan(ensemble, request, (), build_hold_patch(document), obstacles, replicas=get_replicas(document))
+    patch, manager = build_hold_patch(document), str(find_manager(document) or "")
+    return UpdatePlan(ensemble, request, (), patch, obstacles, replicas=get_replicas(document), manager=manager)
 
 
 def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:

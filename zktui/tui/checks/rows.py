@@ -149,5 +149,7 @@ def format_for_clipboard(check: Check) -> str:
 
     Each command is on one line, with no hidden characters.
     """
+    if check.guard_commands is not None:
+        return " && ".join(map(sanitize, check.fix_steps))
     commands = take_next_commands(check.fix_commands) or ([check.manual_command] if check.manual_command else [])
     return "\n".join(sanitize(command) for command in commands)

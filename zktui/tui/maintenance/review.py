@@ -165,7 +165,8 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
 
     def _build_command_section(self) -> Section:
         if not has_command_line(self._node_names, self._options):
-            return build_section("Command line", Paragraph("None: --hold leave supports only one node."))
+            text = "None: --hold leave supports only one node. To empty a node pool, cordon its nodes first."
+            return build_section("Command line", Paragraph(text))
         command = Command(self._format_command_line(redact_command))
         return build_section("Command line", command, Hint("copy it", COPY_KEY))
 

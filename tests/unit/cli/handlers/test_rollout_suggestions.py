@@ -14,6 +14,7 @@ from zktui.cli.handlers import rollout
 from zktui.cli.handlers.rollout_common import describe_unsupported_owner
 from zktui.cli.parser import build_parser
 from zktui.core.interfaces import Rejection, Success
+from zktui.core.kube.objects import OwnerReference
 from zktui.maintenance.gates.rollout_in_progress import format_continue_command
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.service import RolloutService
@@ -118,6 +119,17 @@ async def test_undo_that_check_suggests_for_a_stuck_rollout(run):
     ],
 )
 def test_other_workload_gets_only_the_command_that_was_asked_for(owner, verb, command):
-    ensemble = Mock(owner_names=(owner,), namespace="ns")
+    ensemble = Mock(
+        owner_names=(owner,), namespace="ns", parts=[Mock(controller=OwnerReference("StrimziPodSet", "zoo", ""))]
+    )
     ensemble.name = "zoo"
     assert describe_unsupported_owner(ensemble, verb)[1].partition("kubectl -n ns ")[2] == command
+    assert "kubectl" not in describe_unsupported_owner(ensemble, "restart", "COST")[1]
+
+
+def test_undo_of_another_workload_states_the_cost_before_the_command():
+    ensemble = Mock(owner_names=("deployment/zoo",), namespace="ns")
+    ensemble.name = "zoo"
+    assert describe_unsupported_owner(ensemble, "undo", "COST")[1].endswith(
+        "COST. Use kubectl -n ns rollout undo deployment/zoo"
+    )

@@ -13,12 +13,13 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
+from tests.unit.core.builders import make_config, make_statefulset
 from zktui.cli.handlers.status import is_synced, run_status
 from zktui.core.cache.view import ClusterView
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
 from zktui.core.interfaces import Reply, Success
 from zktui.core.kube.overrides import parse_override_annotations
-from zktui.core.zookeeper.types import MemberReport, ServerMode, VoterView
+from zktui.core.zookeeper.types import MemberReport, Server, ServerMode, VoterView
 
 
 class RestrictedWorld(FakeWorld):
@@ -87,6 +88,28 @@ async def test_missing_pdb_is_reported(tmp_path: Path, capsys: pytest.CaptureFix
     code, out, _, document = await capture_status(world, tmp_path, capsys)
     assert code == 0 and "No PDB" in out
     assert document["ensembles"][0]["budgets"] == []
+
+
+@pytest.mark.parametrize(
+    ("voters", "warning"),
+    [(5, "zk-3 and zk-4 are voters without a pod"), (2, "zk-2 runs, but is not in the voter list")],
+)
+async def test_voter_list_that_differs_from_the_pods_is_explained(tmp_path, capsys, voters, warning):
+    world = FakeWorld()
+    world.set_ensemble()
+    config = replace(make_config(voters), servers=tuple(Server(n + 1, f"zk-{n}") for n in range(voters)))
+    world.store.apply((ConfigUpdate(world.key, config, "", world.clock.now()),))
+    _, out, _, document = await capture_status(world, tmp_path, capsys)
+    assert warning in out and warning in document["ensembles"][0]["warnings"][0]
+    assert ("remove zk-3 and zk-4" in out) is (voters == 5)
+
+
+async def test_clickhouse_keeper_is_named_as_unsupported(tmp_path, capsys):
+    world = FakeWorld()
+    world.set_ensemble()
+    world.upsert(SourceKind.STATEFULSETS, make_statefulset("keeper", "clickhouse/clickhouse-keeper:24.8"))
+    code, _, err, _ = await capture_status(world, tmp_path, capsys)
+    assert (code, err) == (0, "ClickHouse Keeper is not supported: default/keeper.\n")
 
 
 async def test_sync_waits_for_voter_view_of_serving_member() -> None:

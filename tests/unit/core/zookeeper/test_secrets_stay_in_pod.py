@@ -16,7 +16,7 @@ from zktui.core.zookeeper.processes import filter_server_processes, parse_proces
 from zktui.operations.checks.inventory.containers import ContainerInspector
 from zktui.operations.checks.rules.configuration import parse_settings
 
-TOOLS = ("sh", "cat", "df", "grep", "head", "id", "ls", "readlink", "sed", "stat", "tr")
+TOOLS = ("sh", "cat", "df", "grep", "head", "hostname", "id", "ls", "readlink", "sed", "stat", "tr")
 MAIN_CLASS = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 PUBLIC_OPTIONS = (
     *("-Xmx1g", "-XX:MaxRAMPercentage=50.0", "-Dzookeeper.root.logger=INFO, CONSOLE", "-Dzookeeper.log.dir=/logs"),
@@ -134,9 +134,9 @@ async def test_secrets_of_hbase_site_stay_in_the_pod(container):
 @pytest.mark.parametrize("tool", ["sh", "head", "sed", "tr", "grep"])
 async def test_missing_tool_makes_the_configuration_unknown(container, tool):
     (container.folder / "bin" / tool).unlink()
-    spec = {"name": make_ensemble().container, "livenessProbe": {"exec": {"command": ["id"]}}}
+    spec = {"name": make_ensemble().container, "livenessProbe": {"exec": {"command": ["hostname"]}}}
     inspection = await container.inspect({"spec": {"containers": [spec]}})
     assert inspection.get_output("config").value is None
-    assert "executable file not found" not in inspection.get_output("try id").reason, "the probe is not at fault"
+    assert "executable file not found" not in inspection.commands["try hostname"].reason, "the probe is not at fault"
     processes = inspection.get_output("processes").value
     assert processes is None or filter_server_processes(parse_processes(processes))

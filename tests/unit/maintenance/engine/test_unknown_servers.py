@@ -18,7 +18,7 @@ from tests.unit.maintenance.sim.custom_workloads import (
 )
 from tests.unit.maintenance.sim.fakes import Harness
 from tests.unit.maintenance.sim.journals import find_events
-from zktui.core.kube.objects import OwnerReference
+from zktui.core.kube.objects import Container, OwnerReference, PodSpec
 from zktui.core.kube.overrides import parse_override_annotations
 from zktui.maintenance.model.plan import FindingLevel, GateName, GateStatus
 from zktui.maintenance.model.run import CommandKind, PodStep, Run, RunCommand, RunStatus
@@ -62,6 +62,16 @@ async def test_each_unknown_server_blocks_plan_until_acknowledged_despite_force(
     partly_acknowledged = replace(options, acknowledged=frozenset({"unknown-zookeeper:podset/my-zk-0"}))
     plan = await harness.run_until_complete(harness.service.review(("node-4",), partly_acknowledged))
     assert [stop.code for stop in plan.stops] == ["unknown-zookeeper:podset/my-zk-1"]
+
+
+async def test_clickhouse_keeper_pod_warns(tmp_path: Path) -> None:
+    harness, workload = make_workload_harness(tmp_path)
+    add_podset(workload)
+    spec = PodSpec(containers=(Container("keeper", "clickhouse/clickhouse-keeper:24.8"),))
+    workload.pods = {uid: replace(pod, spec=spec) for uid, pod in workload.pods.items()}
+    plan = await harness.run_until_complete(harness.service.review(("node-4",), FORCE_OPTIONS))
+    assert [f.level for f in plan.list_findings() if f.code == "clickhouse-keeper"] == [FindingLevel.WARN] * 2
+    assert plan.can_start
 
 
 async def test_pod_annotated_as_not_zookeeper_only_warns(tmp_path: Path) -> None:

@@ -258,6 +258,7 @@ def test_already_cordoned_node_is_recorded_and_warns() -> None:
     cluster.nodes["node-4"].unschedulable = True
     plan = make_drain_plan(cluster, ("node-4",))
     assert plan.nodes[0].was_cordoned and "was-cordoned" in get_finding_codes(plan, FindingLevel.WARN)
+    assert not [finding for finding in plan.list_findings() if "uncordon" in finding.text + finding.remedy]
 
 
 # The pod filters of kubectl drain

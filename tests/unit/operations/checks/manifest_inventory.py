@@ -206,7 +206,7 @@ def _resolve_hosts(config: EnsembleConfig, pods: Sequence[Pod], services: Sequen
             if first == name and selected:
                 addresses[host] = selected[0].ip if headless else service["spec"]["clusterIP"]
             elif headless and rest.partition(".")[0] == name:
-                addresses |= {host: next(pod.ip for pod in selected if pod.name == first)}
+                addresses.update((host, pod.ip) for pod in selected if pod.name == first)
     return addresses
 
 

@@ -7,6 +7,7 @@ import shlex
 
 import pytest
 
+from tests.unit.core.builders import make_storage
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator
 from tests.unit.operations.rollout.test_service import (
     DEPLOY_SPEC,
@@ -15,13 +16,18 @@ from tests.unit.operations.rollout.test_service import (
     make_service_with_client,
 )
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.rollout_common import check_findings
+from zktui.cli.handlers.rollout_common import check_findings, get_exit_code
 from zktui.core.command_hints import ConnectionFlags, use_cluster
-from zktui.core.kube.managers import Manager, Tool, find_manager
+from zktui.core.kube import manager_profiles as profiles
+from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
 from zktui.operations.rollout.documents import build_update_preview
-from zktui.operations.rollout.manager_advice import MANAGED_CODE, check_manager
+from zktui.operations.rollout.manager_advice import HELM_CODE, MANAGED_CODE, check_manager
+from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
+from zktui.operations.rollout.rolling_update import AbortCause
+from zktui.operations.rollout.service import PAUSE_WATCH_SECONDS
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
+from zktui.util.errors import EXIT_BLOCKED
 
 FLUX = "kustomize.toolkit.fluxcd.io/"
 FLUX_LABELS = {f"{FLUX}name": "apps", f"{FLUX}namespace": "flux-system"}
@@ -44,23 +50,37 @@ def make_document(metadata, pod_labels=None):
 PRAVEGA = owned_by("zookeeper.pravega.io/v1beta1")
 
 
+def make_simulator(metadata=PRAVEGA, **fields):
+    return RolloutSimulator(metadata=metadata, template={"spec": {"containers": [{"name": "zookeeper"}]}}, **fields)
+
+
+async def plan_update(sim, action):
+    request = UpdateRequest(action, resources=ResourceRequirements({"cpu": "1"}))
+    return await make_service(sim).plan_update(sim.make_ensemble(), request)
+
+
+def get_warning(plan):
+    (finding,) = (finding for finding in plan.findings if finding.code == MANAGED_CODE)
+    return finding
+
+
 @pytest.mark.parametrize(
     ("metadata", "manager"),
     [
-        (PRAVEGA | {"labels": FLUX_LABELS}, Manager("ZookeeperCluster", "z", Tool.PRAVEGA)),
+        (PRAVEGA | {"labels": FLUX_LABELS}, Manager("ZookeeperCluster", "z", profiles.PRAVEGA)),
         (owned_by("example.org/v1", "Zoo"), Manager("Zoo", "z")),
         (
             {"annotations": {"argocd.argoproj.io/tracking-id": "app:apps/StatefulSet:ns/zk"}},
-            Manager("Argo CD application", "app", Tool.ARGO_CD),
+            Manager("Argo CD application", "app", profiles.ARGO_CD),
         ),
-        ({"labels": {"argocd.argoproj.io/instance": "app"}}, Manager("Argo CD application", "app", Tool.ARGO_CD)),
+        ({"labels": {"argocd.argoproj.io/instance": "app"}}, Manager("Argo CD application", "app", profiles.ARGO_CD)),
         (
             written_by("argocd-controller") | {"labels": HELM_LABELS},
-            Manager("Argo CD application", "release", Tool.ARGO_CD),
+            Manager("Argo CD application", "release", profiles.ARGO_CD),
         ),
-        (written_by("argocd-application-controller"), Manager("Argo CD", "", Tool.ARGO_CD)),
-        ({"labels": FLUX_LABELS}, Manager("Flux Kustomization", "flux-system/apps", Tool.FLUX)),
-        (written_by("helm-controller"), Manager("Flux HelmRelease", "", Tool.FLUX)),
+        (written_by("argocd-application-controller"), Manager("Argo CD", "", profiles.ARGO_CD)),
+        ({"labels": FLUX_LABELS}, Manager("Flux Kustomization", "flux-system/apps", profiles.FLUX_KUSTOMIZE)),
+        (written_by("helm-controller"), Manager("Flux HelmRelease", "", profiles.FLUX_HELM)),
         (written_by("helm", "fleetagent"), Manager("field manager fleetagent", "")),
         (owned_by("example.org/v1", controller=False), None),
         (written_by("helm", "kubectl", "kubectl-client-side-apply", "zktui") | {"labels": HELM_LABELS}, None),
@@ -74,7 +94,8 @@ PRAVEGA = owned_by("zookeeper.pravega.io/v1beta1")
 def test_manager_is_found(metadata, manager):
     document = make_document(metadata)
     assert find_manager(document) == manager
-    assert [str(manager) in finding.text for finding in check_manager(document, 0.0)] == [True] * bool(manager)
+    warnings = [finding for finding in check_manager(document, 0.0) if finding.code == MANAGED_CODE]
+    assert [str(manager) in finding.text for finding in warnings] == [True] * bool(manager)
 
 
 @pytest.mark.parametrize(
@@ -87,9 +108,10 @@ def test_manager_is_found(metadata, manager):
         (owned_by("platform.confluent.io/v1beta1", "Zookeeper"), {}, "rollout restart", ""),
     ],
 )
-def test_restart_command_targets_the_operator_in_this_cluster(metadata, pod_labels, start, setting):
+async def test_restart_command_targets_the_operator_in_this_cluster(metadata, pod_labels, start, setting):
+    plan = await plan_update(make_simulator(), UpdateAction.RESTART)
     with use_cluster(ConnectionFlags("prod", "/my config")):
-        (finding,) = check_manager(make_document(metadata, pod_labels), 0.0)
+        (finding,) = check_manager(make_document(metadata, pod_labels), 0.0, plan)
     words = shlex.split(finding.command)
     assert words[:9] == ["kubectl", "--kubeconfig", "/my config", "--context", "prod", "-n", "ns", *start.split()]
     assert not setting or setting in json.loads(words[-1])["spec"]
@@ -97,16 +119,86 @@ def test_restart_command_targets_the_operator_in_this_cluster(metadata, pod_labe
 
 @pytest.mark.parametrize("action", UpdateAction)
 async def test_every_update_warns_and_can_start(action, capsys):
-    sim = RolloutSimulator(metadata=PRAVEGA, template={"spec": {"containers": [{"name": "zookeeper"}]}})
+    sim = make_simulator()
     if action is UpdateAction.RESUME:
         sim.update_revision = NEW_REVISION
-    request = UpdateRequest(action, resources=ResourceRequirements({"cpu": "1"}))
-    preview = build_update_preview(await make_service(sim).plan_update(sim.make_ensemble(), request))
-    (finding,) = (finding for finding in preview.findings if finding.code == MANAGED_CODE)
+    preview = build_update_preview(await plan_update(sim, action))
+    command = get_warning(preview).command
     assert (preview.can_start, preview.confirmation, preview.stops, sim.patches) == (True, "", (), [])
-    assert f"$ {finding.command}\n" in format_document(preview.document)
-    check_findings(preview.findings, frozenset())  # as with JSON output, which has no preview
-    assert f"{finding.command}\n" in capsys.readouterr().err
+    assert ("triggerRollingRestart" in command) is (action is UpdateAction.RESTART)
+    assert bool(command) is (action in (UpdateAction.RESTART, UpdateAction.SET_RESOURCES))
+    if command:
+        assert f"$ {command}\n" in format_document(preview.document)
+        check_findings(preview.findings, frozenset())  # as with JSON output, which has no preview
+        assert f"{command}\n" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("metadata", [PRAVEGA, {"labels": FLUX_LABELS}])
+@pytest.mark.parametrize("fault", ["member down", "no disk space"])
+async def test_restart_that_can_lose_quorum_is_not_offered(metadata, fault):
+    sim = make_simulator(metadata)
+    if fault == "member down":
+        sim.servers["zk-0"].broken = True
+    else:
+        sim.storage = dict.fromkeys(sim.servers, make_storage(0))
+    warning = get_warning(await plan_update(sim, UpdateAction.RESTART))
+    assert (warning.command, "To restart" in warning.text, "can lose quorum" in warning.text) == ("", False, True)
+
+
+async def test_resources_are_changed_in_the_custom_resource_after_the_cost_is_stated():
+    sim = make_simulator()
+    sim.servers["zk-0"].broken = True
+    warning = get_warning(await plan_update(sim, UpdateAction.SET_RESOURCES))
+    assert json.loads(shlex.split(warning.command)[-1]) == {"spec": {"pod": {"resources": {"requests": {"cpu": "1"}}}}}
+    assert warning.text.endswith("can lose quorum")
+
+
+async def test_unknown_operator_gets_no_command():
+    for action in UpdateAction.RESTART, UpdateAction.SET_RESOURCES:
+        assert get_warning(await plan_update(make_simulator(owned_by("example.org/v1")), action)).command == ""
+
+
+async def pause(sim, should_stop=lambda: False):
+    plan = await plan_update(sim, UpdateAction.PAUSE)
+    assert "until you resume" not in build_update_preview(plan).summary
+    return await make_service(sim).execute_update(plan, "", lambda _: None, should_stop)
+
+
+@pytest.mark.parametrize("delay", [0, 2, PAUSE_WATCH_SECONDS - 1])
+async def test_pause_that_the_manager_resets_is_blocked(delay):
+    sim = make_simulator()
+    reset_at = sim.time + delay
+    sim.hooks.append(lambda sim: sim.time >= reset_at and setattr(sim, "partition", None))
+    assert get_exit_code(await pause(sim)) == EXIT_BLOCKED
+    assert HELD_ANNOTATION not in sim.annotations
+
+
+async def test_pause_that_holds_is_done_after_the_watch():
+    sim = make_simulator()
+    started_at = sim.time
+    assert (get_exit_code(await pause(sim)), sim.partition, sim.time - started_at) == (0, 3, PAUSE_WATCH_SECONDS)
+
+
+async def test_interrupted_watch_leaves_the_pause_unverified():
+    assert (await pause(make_simulator(), lambda: True)).cause is AbortCause.OUTCOME_UNKNOWN
+
+
+@pytest.mark.parametrize(
+    "metadata",
+    [
+        {"annotations": {"meta.helm.sh/release-name": "release"}},
+        {"labels": HELM_LABELS},
+        {"labels": {"heritage": "Tiller", "release": "release"}},
+    ],
+)
+async def test_helm_release_is_named_only_for_a_lasting_change(metadata):
+    for action, count in ((UpdateAction.SET_RESOURCES, 1), (UpdateAction.RESTART, 0), (UpdateAction.PAUSE, 0)):
+        findings = (await plan_update(make_simulator(metadata), action)).findings
+        assert ["Helm release release " in f.text for f in findings if f.code == HELM_CODE] == [True] * count
+
+
+def test_instance_label_alone_names_no_helm_release():
+    assert describe_helm_upgrade(make_document({"labels": {"app.kubernetes.io/instance": "release"}})) == ""
 
 
 async def test_deploy_that_replaces_members_warns():

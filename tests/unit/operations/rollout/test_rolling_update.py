@@ -285,13 +285,13 @@ async def test_unqueried_members_are_not_reported_as_outage(monkeypatch, mode, m
     assert not result.min_serving_uncertain
 
 
-@pytest.mark.parametrize(("leader", "suggests_on_delete"), [("zk-0", False), ("zk-1", True)])
-async def test_plan_order_puts_leader_last_only_under_on_delete(leader: str, suggests_on_delete: bool) -> None:
+@pytest.mark.parametrize(("leader", "warns"), [("zk-0", False), ("zk-1", True)])
+async def test_plan_order_puts_leader_last_only_under_on_delete(leader: str, warns: bool) -> None:
     sim = RolloutSimulator(leader=leader)
     snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
     names, reason = plan_order(snapshot, tuple(reversed(snapshot.members)), on_delete=False)
     assert names == ("zk-2", "zk-1", "zk-0")
-    assert ("OnDelete" in reason) is suggests_on_delete
+    assert ("extra elections" in reason) is warns
     names, reason = plan_order(snapshot, tuple(reversed(snapshot.members)), on_delete=True)
     assert names[-1] == leader
 

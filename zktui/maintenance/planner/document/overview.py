@@ -93,7 +93,7 @@ def _describe_clients(plan: Plan) -> Iterator[Block]:
         return
     yield Paragraph(impact.describe())
     if all(finding.code != SESSION_TIMEOUT_CODE for finding in plan.findings):  # That finding has the same remedy.
-        yield Paragraph("To see how to make them linger:")
+        yield Paragraph("To see whether they can linger, and how:")
         namespaces = sorted({member.pod.namespace for node in plan.nodes for member in node.members})
         yield from (Command(command_hints.format_zktui("check", "process-failure", namespace=n), 1) for n in namespaces)
 

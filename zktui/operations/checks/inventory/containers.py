@@ -2,6 +2,7 @@
 
 Three follow each other, because each finds the paths for the next: the processes, the configuration, the data. The
 fourth runs what can hang, which is DNS lookups, probes and election paths, so that it takes no other results with it.
+It starts after the first, which reads the probes' scripts.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from zktui.core.kube.unstructured import Document, get_objects, get_strings, get
 from zktui.core.member_storage import read_storage
 from zktui.core.peer_connections import try_paths
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
-from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, iter_paths, list_up_voters
+from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PeerPath, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, Member
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE, PRINT_SITE_SCRIPT, to_zoo_cfg
@@ -30,7 +31,7 @@ from zktui.operations.checks.inventory.log_discovery import (
 )
 from zktui.operations.checks.inventory.member_paths import MemberPaths, find_member_paths
 from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup, to_lookup
-from zktui.operations.checks.inventory.probes import find_script_path
+from zktui.operations.checks.inventory.probes import build_print_command, find_script_path, is_safe_to_run
 from zktui.operations.checks.inventory.run_as_user import find_server_process
 
 READ_TIMEOUT = 8.0
@@ -55,8 +56,10 @@ class ContainerInspector:
         name = self._ensemble.get_owner_group(pod).container
         containers = {get_text(c, "name"): c for c in get_objects(document, "spec", "containers")}
         spec = containers.get(name, {})
+        initial = await self._run(self.reads, pod, _build_initial_commands(spec))
+        trial_commands = _build_trial_commands(spec, ContainerInspection(initial), hosts)
         inspection, trials = await asyncio.gather(
-            self._read(pod, spec, conf), self._run(self._trials, pod, _build_trial_commands(spec, hosts), TRIAL_TIMEOUT)
+            self._read(pod, initial, conf), self._run(self._trials, pod, trial_commands, TRIAL_TIMEOUT)
         )
         return replace(inspection, commands={**inspection.commands, **trials})
 
@@ -64,16 +67,16 @@ class ContainerInspector:
         """Try the election paths together with `inspect`. Those without a result are left to an exec of their own."""
         voters = list_up_voters(members, config)
         paths = list(iter_paths(voters, config)) if config is not None else []
-        trials = (
-            try_paths(self._trials, pod.key, container, [path for path in paths if path.source.pod == pod.key])
-            for pod, container in ((v.pod, self._ensemble.get_owner_group(v.pod).container) for v in voters)
-        )
+        trials = (self._try_paths(v.pod, [path for path in paths if path.source.pod == v.pod.key]) for v in voters)
         results = (item for by_path in await asyncio.gather(*trials) for item in by_path.items())
         return {path: replace(r, at=self._clock.now()) for path, r in results if r.status is not PathStatus.UNVERIFIED}
 
-    async def _read(self, pod: Pod, spec: Document, conf: str) -> ContainerInspection:
+    async def _try_paths(self, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        await self._run(self.reads, pod, {"first exec": ("true",)})  # This ends when the other trials start.
+        return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, paths)
+
+    async def _read(self, pod: Pod, results: CommandResults, conf: str) -> ContainerInspection:
         group = self._ensemble.get_owner_group(pod)
-        results = await self._run(self.reads, pod, _build_initial_commands(spec))
         processes = ContainerInspection(results).get_output("processes").value or ""
 
         paths = find_member_paths(group, conf, processes)
@@ -111,7 +114,7 @@ def _build_initial_commands(container: Document) -> Commands:
         "hostname": ("hostname",),
         "id": ("id",),
         "processes": PROCESSES_COMMAND,
-        **{f"probe {path}": ("cat", path) for path in sorted(scripts) if path},
+        **{f"probe {path}": build_print_command(path) for path in sorted(scripts) if path},
     }
 
 
@@ -150,14 +153,18 @@ def _build_file_commands(paths: MemberPaths) -> Commands:
     return commands
 
 
-def _build_trial_commands(container: Document, hosts: Sequence[str]) -> Commands:
+def _build_trial_commands(container: Document, initial: ContainerInspection, hosts: Sequence[str]) -> Commands:
     """Return commands that resolve names, as the server would without its DNS cache, and that run two of the probes.
 
-    The readiness and liveness probes are safe to run, because the kubelet already runs them repeatedly.
+    A probe can change the ensemble, as one that promotes an observer does. It runs only if it is known not to.
     """
-    probes = {get_strings(container, field, "exec", "command") for field in ("readinessProbe", "livenessProbe")}
+    probes = {
+        get_strings(container, field, "exec", "command")
+        for field in ("readinessProbe", "livenessProbe")
+        if is_safe_to_run(container, field, initial.get_output(f"probe {find_script_path(container, field)}"))
+    }
     return {
         "fqdn": ("hostname", "-f"),
         **{f"resolve {host}": ("getent", "hosts", host) for host in hosts},
-        **{f"try {' '.join(command)}": command for command in sorted(probes) if command},
+        **{f"try {' '.join(command)}": command for command in sorted(probes)},
     }

@@ -6,18 +6,21 @@ docs/guides/deploy.md on making a PDB count serving members.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
 from zktui.core import command_hints
+from zktui.core.diagnosis.voter_list import UNLISTED_STATE, find_unlisted_members, get_pod_name
 from zktui.core.discovery.client_ports import infer_listen_ports
 from zktui.core.kube.labels import Requirement, Selector
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.quorum_verifier import compute_margin, format_voters, majority_size
 from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.standalone import describe_separate_servers
-from zktui.core.zookeeper.types import Member, VoterView
+from zktui.core.zookeeper.types import Ensemble, Member, VoterView
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.inventory.peer_dns import (
     find_route_error,
@@ -30,13 +33,17 @@ from zktui.operations.checks.inventory.peer_dns import (
 )
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import (
-    describe_how_to_change,
+    build_patch_command,
+    can_patch,
+    describe_fix,
     find_common_selector,
     format_owners,
     is_operator_managed,
+    is_ordered,
     list_groups_by_kind,
+    list_patchable_groups,
 )
-from zktui.operations.checks.rules.missing_voters import find_missing_voters, get_pod_name
+from zktui.operations.checks.rules.missing_voters import advise_on_leftovers, find_missing_voters
 from zktui.util.text import format_count, join_names
 
 
@@ -77,14 +84,23 @@ def _check_members(inventory: Inventory) -> Check:
         yield from _report_missing_voters(inventory)
         for member in inventory.members:
             yield _evaluate_member(member)
+        yield from (CheckEvidence(member.pod.name, CheckResult.WARN, UNLISTED_STATE) for member in unlisted)
 
+    unlisted = find_unlisted_members(inventory.members, inventory.config.value)
+    advice, commands = advise_on_leftovers(inventory)
+    if unlisted:
+        advice += (
+            " A PDB counts a Ready pod even if it is no voter. Add its server to the voter list, or scale it away."
+        )
     return Check(
         "deploy.members",
         Chapter.DEPLOY,
         "Members and voters",
         tuple(iter_evidence()),
-        "Each member that is down reduces the number of failures that the ensemble tolerates. Keep an odd number of "
-        "voters, all of them up.",
+        advice.lstrip()
+        or "Each member that is down reduces the number of failures that the ensemble tolerates. Keep an odd number "
+        "of voters, all of them up.",
+        fix_commands=commands,
         manual_command="kubectl get pods -w -l app=zk",
     )
 
@@ -243,21 +259,32 @@ def _check_budget(inventory: Inventory) -> Check:
         else:
             yield CheckEvidence("", *_evaluate_budget_limit(next(iter(budgets.values())), inventory))
 
-    missing = all_budgets is not None and not any(budgets_by_pod.values())
+    evidence = tuple(iter_evidence())
+    covering = {tuple(get_text(b, "metadata", "name") for b in budgets) for budgets in budgets_by_pod.values()}
+    remedy = describe_fix(inventory, Setting.BUDGET, "Cover all members with exactly one that allows one disruption.")
+    if all(covering) and _count_tolerance(inventory)[1] < 1:
+        remedy = "No limit both allows a drain and protects quorum until the ensemble tolerates a failure."
+    needs_fix = evidence[0].result in (CheckResult.WARN, CheckResult.FAIL) and len(covering) == 1
     return Check(
         "deploy.budget",
         Chapter.DEPLOY,
         "PodDisruptionBudget",
-        tuple(iter_evidence()),
-        "Cover all members with exactly one PDB that allows one disruption. Without a PDB, drains can evict all "
-        "members at once." + describe_how_to_change(inventory, "budget"),
-        fix_commands=_build_create_budget_command(inventory) if missing and not is_operator_managed(inventory) else (),
+        evidence,
+        f"Other tools' drains obey only the PDB. {remedy}",
+        fix_commands=_build_budget_commands(inventory, covering.pop()) if needs_fix else (),
         manual_command="kubectl get pdb zk-pdb",
     )
 
 
-def _build_create_budget_command(inventory: Inventory) -> tuple[str, ...]:
-    """Return the command that creates one PDB for all members, or none if no selector matches just them."""
+def _build_budget_commands(inventory: Inventory, budgets: Sequence[str]) -> tuple[str, ...]:
+    """Return the command that sets the limit of the members' only PDB, or that creates one for all of them."""
+    if budgets:
+        is_safe = inventory.ensemble.is_statefulset and _count_tolerance(inventory)[1] > 0
+        change = {"spec": {"maxUnavailable": 1, "minAvailable": None}}
+        patch = build_patch_command(inventory.ensemble.namespace, "pdb", budgets[0], change)
+        return (patch,) if is_safe and len(budgets) == 1 and can_patch(inventory, Setting.BUDGET) else ()
+    if is_operator_managed(inventory):
+        return ()  # The operator may create one, and two PDBs block every eviction.
     name, selector = inventory.ensemble.name, str(find_common_selector(inventory) or "")
     argv = ("create", "pdb", f"{name}-pdb", "--max-unavailable=1", f"--selector={selector}")
     return (command_hints.format_kubectl(*argv, namespace=inventory.ensemble.namespace),) if selector else ()
@@ -277,14 +304,19 @@ def _covers(budget: Document, labels: dict[str, str]) -> bool:
     return Selector(tuple(requirements)).matches(labels)
 
 
+def _count_tolerance(inventory: Inventory) -> tuple[int, int]:
+    """Return the number of voters that are not scaled away, and how many of them can be down."""
+    replicas, config = inventory.ensemble.statefulset.replicas, inventory.config.value
+    if config is None or not config.voters:
+        return replicas, replicas - majority_size(replicas)
+    present = config.voter_ids - {server.myid for server in find_missing_voters(inventory).scaled_away}
+    return len(present), compute_margin(VoterView(config.servers), present)
+
+
 def _evaluate_budget_limit(budget: Document, inventory: Inventory) -> tuple[CheckResult, str]:
     """Evaluate whether the allowed disruptions leave a quorum, assuming that they all hit voters."""
-    replicas = inventory.ensemble.statefulset.replicas
-    voter_count, tolerance = replicas, replicas - majority_size(replicas)
-    if (config := inventory.config.value) is not None and config.voters:
-        voter_view = VoterView(config.servers)
-        present = voter_view.voters - {server.myid for server in find_missing_voters(inventory).scaled_away}
-        voter_count, tolerance = len(present), compute_margin(voter_view, present)
+    replicas, config = inventory.ensemble.statefulset.replicas, inventory.config.value
+    voter_count, tolerance = _count_tolerance(inventory)
     name, version = get_text(budget, "metadata", "name"), get_text(budget, "apiVersion")
     max_unavailable = get_text(budget, "spec", "maxUnavailable")
     min_available = get_text(budget, "spec", "minAvailable")
@@ -333,6 +365,13 @@ def _check_pod_management(inventory: Inventory) -> Check:
             result = CheckResult.PASS if policy == "Parallel" else CheckResult.WARN
             yield CheckEvidence("", result, f"{prefix}{policy}: {message}")
 
+    ordered = [g for g in list_patchable_groups(inventory) if g in groups and is_ordered(inventory, g)]
+    commands = tuple(map(_build_parallel_command, ordered))
+    remedy = "Set podManagementPolicy: Parallel" + (
+        " in your manifest too. The field is immutable, so the fix recreates the StatefulSet. Its pods keep running."
+        if commands
+        else "."
+    )
     inapplicable_reason = f"the pods of {format_owners(inventory.ensemble.parts)} start independently"
     return Check(
         "deploy.management",
@@ -340,16 +379,20 @@ def _check_pod_management(inventory: Inventory) -> Check:
         "Pod management policy",
         tuple(iter_evidence()),
         "With OrderedReady, one broken member blocks the start of all higher ordinals, and the readiness probe "
-        "cannot require quorum."
-        + (
-            f" {_OPERATOR_ADVICE}"
-            if is_operator_managed(inventory)
-            else " The field is immutable. Delete the StatefulSet with --cascade=orphan, then apply it again with "
-            "podManagementPolicy: Parallel."
-        ),
+        f"cannot require quorum. {describe_fix(inventory, Setting.POD_MANAGEMENT, remedy)}",
+        fix_commands=commands,
         manual_command="kubectl get sts zk -o yaml",
         inapplicable_reason="" if groups else inapplicable_reason,
     )
 
 
-_OPERATOR_ADVICE = "The operator controls this field, and recreates the StatefulSet if you delete it."
+def _build_parallel_command(group: Ensemble) -> str:
+    """Return the command that recreates the StatefulSet from a file, which remains if the creation fails."""
+    file = f"{group.name}-parallel.yaml"
+    patch = build_patch_command(
+        group.namespace, "statefulset", group.name, {"spec": {"podManagementPolicy": "Parallel"}}
+    )
+    recreate = command_hints.format_kubectl(
+        "replace", "--force", "--cascade=orphan", "-f", file, namespace=group.namespace
+    )
+    return f"{patch} --dry-run=client -o yaml > {shlex.quote(file)} && {recreate}"

@@ -11,6 +11,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core import command_hints
+from zktui.core.diagnosis.voter_list import get_pod_name
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.server_address import is_ip_address, is_wildcard_host
@@ -31,8 +33,14 @@ from zktui.operations.checks.inventory.peer_dns import (
 )
 from zktui.operations.checks.inventory.run_as_user import find_server_process
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
-from zktui.operations.checks.rules.fixes import build_patch_command, build_template_patches, describe_how_to_change
-from zktui.operations.checks.rules.missing_voters import get_pod_name, is_member_host
+from zktui.operations.checks.rules.fixes import (
+    build_patch_command,
+    build_template_patches,
+    can_patch,
+    describe_fix,
+    ruled_out_reason,
+)
+from zktui.operations.checks.rules.missing_voters import is_member_host
 from zktui.util.text import format_count
 
 _SERVER_LINE_PATTERN = re.compile(r"^\s*server\.(?P<id>\d+)\s*=\s*(?P<peers>[^;\s]+)", re.MULTILINE)
@@ -106,7 +114,7 @@ def _check_server_lines(inventory: Inventory) -> Check:
         Chapter.DISCOVERY,
         "Server list",
         tuple(iter_evidence()),
-        advice + describe_how_to_change(inventory, "config"),
+        describe_fix(inventory, Setting.SERVER_LIST, advice),
         manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
     )
 
@@ -315,6 +323,10 @@ def _describe_wrong_addresses(expected: Sequence[str], host: str, resolved: Sequ
 
 
 def _check_publish_not_ready(inventory: Inventory) -> Check:
+    """Check that the peer Services publish members that are not Ready, unless an operator forbids that."""
+    conflict = ruled_out_reason(inventory, Setting.PUBLISH_NOT_READY)
+    if_set, if_unset = (CheckResult.WARN, CheckResult.PASS) if conflict else (CheckResult.PASS, CheckResult.WARN)
+
     def iter_evidence() -> Iterator[CheckEvidence]:
         services = _list_all_peer_services(inventory)
         if inventory.services.value is None:
@@ -334,13 +346,14 @@ def _check_publish_not_ready(inventory: Inventory) -> Check:
                     "", CheckResult.FAIL, f"Service {name} is not headless, so members have no DNS names"
                 )
             elif get_bool(service, "spec", "publishNotReadyAddresses"):
-                yield CheckEvidence("", CheckResult.PASS, f"Service {name} sets publishNotReadyAddresses")
+                yield CheckEvidence("", if_set, f"Service {name} sets publishNotReadyAddresses")
             else:
-                yield CheckEvidence("", CheckResult.WARN, f"Service {name} omits members until they are Ready")
+                yield CheckEvidence("", if_unset, f"Service {name} omits members until they are Ready")
 
-    advice = (
+    advice = conflict or (
         "Peers cannot resolve a restarted member until it is Ready, which delays its rejoin (measured after a "
-        "drain: 30-40s instead of 5-8s). Set publishNotReadyAddresses on the headless Service."
+        "drain: 30-40s instead of 5-8s). "
+        + describe_fix(inventory, Setting.PUBLISH_NOT_READY, "Set publishNotReadyAddresses on the headless Service.")
     )
     evidence = tuple(iter_evidence())
     return Check(
@@ -354,11 +367,15 @@ def _check_publish_not_ready(inventory: Inventory) -> Check:
 
 
 def build_publish_commands(inventory: Inventory) -> tuple[str, ...]:
-    """Return the commands that make each peer Service publish members before they are Ready."""
-    change = {"spec": {"publishNotReadyAddresses": True}}
+    """Return the commands that give each peer Service the right value of publishNotReadyAddresses."""
+    value, ready_only = not ruled_out_reason(inventory, Setting.PUBLISH_NOT_READY), list_ready_only_services(inventory)
+    existing = (name for name in _list_all_peer_services(inventory) if find_service(inventory, name) is not None)
     return tuple(
-        build_patch_command(inventory.ensemble.namespace, "service", name, change)
-        for name in list_ready_only_services(inventory)
+        build_patch_command(
+            inventory.ensemble.namespace, "service", name, {"spec": {"publishNotReadyAddresses": value}}
+        )
+        for name in existing
+        if (name in ready_only) == value and can_patch(inventory, Setting.PUBLISH_NOT_READY)
     )
 
 
@@ -397,14 +414,12 @@ def _check_dns_cache(inventory: Inventory) -> Check:
     )
     evidence = tuple(iter_evidence())
     fix_commands = _build_dns_cache_commands(inventory) if any(e.result is CheckResult.WARN for e in evidence) else ()
-    variable = _get_jvm_flags_variable(inventory)
-    fix_note = f" The fix sets both through {variable} and restarts the members."
     return Check(
         "discovery.dns-cache",
         Chapter.DISCOVERY,
         "JVM DNS cache",
         evidence,
-        f"{advice}{fix_note * bool(fix_commands)}{describe_how_to_change(inventory, 'jvm')}",
+        describe_fix(inventory, Setting.DNS_CACHE, advice),
         fix_commands=fix_commands,
     )
 

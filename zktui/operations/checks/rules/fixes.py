@@ -12,13 +12,14 @@ from collections.abc import Callable, Iterable
 from zktui.core import command_hints
 from zktui.core.kube import managers
 from zktui.core.kube.labels import Labels, Requirement, Selector
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.owners import BARE_POD_KIND
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Document, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Check, CheckResult
-from zktui.util.text import join_names
+from zktui.util.text import join_names, to_sentence
 
 
 def build_patch_command(namespace: str, kind: str, name: str, change: Document) -> str:
@@ -42,30 +43,7 @@ A Rollout is not among them: it is a custom resource, so a patch would replace i
 RANDOM_NAME_KINDS = ("Deployment", "ReplicaSet", "Rollout", "DaemonSet", "Job")
 """The kinds whose pods get a new name each time they are created."""
 
-OPERATOR_FIELDS: dict[managers.Tool | None, dict[str, str]] = {
-    managers.Tool.STRIMZI: {
-        "budget": "spec.zookeeper.template.podDisruptionBudget",
-        "config": "spec.zookeeper.config",
-        "jvm": "spec.zookeeper.jvmOptions",
-        "logging": "spec.zookeeper.logging",
-        "placement": "spec.zookeeper.template.pod.affinity",
-        "resources": "spec.zookeeper.resources",
-        "storage": "spec.zookeeper.storage",
-        "user": "spec.zookeeper.template.pod.securityContext",
-    },
-    managers.Tool.STACKABLE: {
-        "budget": "spec.servers.roleConfig.podDisruptionBudget",
-        "config": "spec.servers.configOverrides",
-        "jvm": "spec.servers.configOverrides, security.properties",
-        "logging": "spec.servers.config.logging",
-        "placement": "spec.servers.config.affinity",
-        "probes": "spec.servers.podOverrides",
-        "resources": "spec.servers.config.resources",
-        "storage": "spec.servers.config.resources.storage",
-        "user": "spec.servers.podOverrides",
-    },
-}
-"""The field for each subject in Strimzi's and Stackable's custom resources."""
+_OUTSIDE_POD = (Setting.BUDGET, Setting.PUBLISH_NOT_READY, Setting.RETENTION, Setting.UPDATE_STRATEGY)
 
 
 def find_operator(inventory: Inventory, group: Ensemble) -> managers.Manager | None:
@@ -82,9 +60,25 @@ def _get_pod_labels(inventory: Inventory, group: Ensemble) -> Labels:
     return next((pod.labels for pod in inventory.pods if group.owns(pod)), group.statefulset.template_labels)
 
 
+def _list_operators(inventory: Inventory) -> list[managers.Manager]:
+    operators = {find_operator(inventory, group) for group in inventory.ensemble.parts}
+    return sorted(filter(None, operators), key=str)
+
+
 def is_operator_managed(inventory: Inventory) -> bool:
     """Return whether an operator manages any of the ensemble's pods."""
-    return any(find_operator(inventory, group) is not None for group in inventory.ensemble.parts)
+    return bool(_list_operators(inventory))
+
+
+def can_patch(inventory: Inventory, setting: Setting) -> bool:
+    """Return whether a direct patch of the setting is known to last."""
+    return all(setting in operator.profile.direct for operator in _list_operators(inventory))
+
+
+def ruled_out_reason(inventory: Inventory, setting: Setting) -> str:
+    """Return the sentences on why an operator lacks or forbids the setting, or "" if none does."""
+    reasons = ((o, o.profile.ruled_out.get(setting)) for o in _list_operators(inventory))
+    return " ".join(f"The operator of {operator} {reason}." for operator, reason in reasons if reason)
 
 
 def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble], Document]) -> tuple[str, ...]:
@@ -92,35 +86,43 @@ def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble]
     return tuple(build_template_patch_command(group, build_spec(group)) for group in list_patchable_groups(inventory))
 
 
-def list_patchable_groups(inventory: Inventory) -> tuple[Ensemble, ...]:
-    """Return the owner groups whose controller kubectl can patch and no operator would revert."""
+def list_patchable_groups(inventory: Inventory, setting: Setting | None = None) -> tuple[Ensemble, ...]:
+    """Return the owner groups whose controller kubectl can patch, and whose operator leaves `setting` alone."""
     return tuple(
         group
         for group in inventory.ensemble.parts
         if (group.controller is None or group.controller.kind in PATCHABLE_KINDS)
-        and find_operator(inventory, group) is None
+        and ((operator := find_operator(inventory, group)) is None or setting in operator.profile.direct)
     )
 
 
-def describe_how_to_change(inventory: Inventory, subject: str) -> str:
-    """Return sentences to append to advice on where `subject` is changed, or "" without operators and bare pods."""
+def describe_fix(inventory: Inventory, setting: Setting, remedy: str) -> str:
+    """Return `remedy` and where to apply it, or else why an operator rules it out."""
+    if reason := ruled_out_reason(inventory, setting):
+        return reason
     sentences: list[str] = []
-    operators = {find_operator(inventory, group) for group in inventory.ensemble.parts} - {None}
-    for operator in sorted((o for o in operators if o is not None), key=str):
-        fields = OPERATOR_FIELDS.get(operator.tool, {})
-        field = fields.get(subject, "")
-        if fields and not field:
-            sentences.append(f"The operator of {operator} controls this setting and has no field for it")
-        elif operator.name:
-            instruction = f"Change the setting in {operator}" + (f" ({field})" if field else "")
-            sentences.append(f"The operator reverts direct patches. {instruction}")
+    for operator in _list_operators(inventory):
+        if setting in operator.profile.direct:
+            continue
+        if field := operator.profile.fields.get(setting):
+            sentences.append(f"The operator reverts direct patches. Change it in {operator} ({field}).")
         else:
-            sentences.append(f"This setting is controlled by {operator}, which reverts direct patches")
-    if any(
-        group.controller is not None and group.controller.kind == BARE_POD_KIND for group in inventory.ensemble.parts
-    ):
-        sentences.append("Bare pods cannot be patched. Recreate them with the new setting")
-    return "".join(f" {sentence}." for sentence in sentences)
+            sentences.append(f"The operator may revert a direct patch. See whether {operator} has a setting for it.")
+    if setting not in _OUTSIDE_POD and list_groups_by_kind(inventory, BARE_POD_KIND):
+        sentences.append("Bare pods cannot be patched. Recreate them with the new setting.")
+    return " ".join((remedy, *sentences))
+
+
+def describe_reverts(inventory: Inventory) -> str:
+    """Return a sentence on the GitOps controller or the Helm release that can undo a patch, or ""."""
+    for group in list_patchable_groups(inventory):
+        workload = inventory.get_controller(group).value or {}
+        if (manager := managers.find_manager(workload)) is not None:
+            source = "Git" if manager.profile.is_gitops else "its configuration"
+            return to_sentence(f"{manager} can undo a patch, so make the change in {source} too")
+        if text := managers.describe_helm_upgrade(workload):
+            return to_sentence(text)
+    return ""
 
 
 def filter_needed_commands(inventory: Inventory, check: Check) -> tuple[str, ...]:
@@ -142,6 +144,12 @@ def filter_needed_commands(inventory: Inventory, check: Check) -> tuple[str, ...
 def has_stable_pod_names(group: Ensemble) -> bool:
     """Return whether the group's pods keep their names when they are recreated."""
     return group.controller is None or group.controller.kind not in RANDOM_NAME_KINDS
+
+
+def is_ordered(inventory: Inventory, group: Ensemble) -> bool:
+    """Return whether the group's StatefulSet is known to start its pods in order."""
+    statefulset = inventory.get_controller(group).value
+    return statefulset is not None and get_text(statefulset, "spec", "podManagementPolicy") != "Parallel"
 
 
 def format_owners(groups: Iterable[Ensemble]) -> str:

@@ -8,10 +8,12 @@ output, by default with containerLogMaxSize 10Mi and containerLogMaxFiles 5.
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.operations.checks.inventory.log_config import (
     LogConfig,
@@ -22,10 +24,15 @@ from zktui.operations.checks.inventory.log_config import (
     parse_log4j2,
     strip_package,
 )
-from zktui.operations.checks.inventory.log_discovery import LOG4J2_CONFIG_FILES, LOG_CONFIG_FILES
+from zktui.operations.checks.inventory.log_discovery import (
+    LOG4J2_CONFIG_FILES,
+    LOG_CONFIG_FILES,
+    build_log_config_commands,
+)
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.inventory.run_as_user import find_server_process
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.fixes import describe_fix
 
 RECOMMENDED_LEVELS = ("INFO", "WARN")
 VERBOSE_LEVELS = ("DEBUG", "TRACE", "ALL")
@@ -142,8 +149,8 @@ def parse_log4j(text: str, system: Mapping[str, str]) -> LogConfig:
 
 def check_logging(inventory: Inventory) -> Iterable[Check]:
     configs = {pod.name: find_log_config(inventory, pod) for pod in inventory.pods}
-    yield _check_levels(configs, _build_manual_command(inventory, configs))
-    yield _check_destinations(configs)
+    yield _check_levels(inventory, configs, _build_manual_command(inventory, configs))
+    yield _check_destinations(inventory, configs)
 
 
 def find_log_config(inventory: Inventory, pod: Pod) -> Lookup[LogConfig]:
@@ -219,11 +226,14 @@ def _build_manual_command(inventory: Inventory, configs: Mapping[str, Lookup[Log
             path = (
                 paths.log_config_file if paths.log_config_file.endswith(".xml") else f"{paths.config_dir}/logback.xml"
             )
-            return f"kubectl exec zk-0 -- cat {path}"
+            return f"kubectl exec zk-0 -- cat {shlex.quote(path)}"
+        command = build_log_config_commands(paths).get("log4j.properties")
+        if command and inventory.get_inspection(member).get_output("log4j.properties").value is not None:
+            return f"kubectl exec zk-0 -- {shlex.join(command)}"
     return TUTORIAL_COMMAND
 
 
-def _check_levels(configs: Mapping[str, Lookup[LogConfig]], manual_command: str) -> Check:
+def _check_levels(inventory: Inventory, configs: Mapping[str, Lookup[LogConfig]], manual_command: str) -> Check:
     def iter_evidence() -> Iterator[CheckEvidence]:
         for member, lookup in configs.items():
             config = lookup.value
@@ -253,8 +263,8 @@ def _check_levels(configs: Mapping[str, Lookup[LogConfig]], manual_command: str)
         Chapter.LOGGING,
         "Log level",
         tuple(iter_evidence()),
-        "Set the level to INFO or WARN. DEBUG and TRACE slow a busy server, and levels above WARN hide leader "
-        "elections.",
+        "DEBUG and TRACE slow a busy server, and levels above WARN hide leader elections. "
+        + describe_fix(inventory, Setting.LOGGING, "Set the level to INFO or WARN."),
         manual_command=manual_command,
     )
 
@@ -266,7 +276,7 @@ def _describe_appenders(config: LogConfig) -> str:
     return ", ".join(f"{name} ({file})" if file else name for name, file in appenders)
 
 
-def _check_destinations(configs: Mapping[str, Lookup[LogConfig]]) -> Check:
+def _check_destinations(inventory: Inventory, configs: Mapping[str, Lookup[LogConfig]]) -> Check:
     def iter_evidence() -> Iterator[CheckEvidence]:
         for member, lookup in configs.items():
             config = lookup.value
@@ -291,6 +301,8 @@ def _check_destinations(configs: Mapping[str, Lookup[LogConfig]]) -> Check:
         "Log destination and rotation",
         tuple(iter_evidence()),
         "Log files in the container are not collected by Kubernetes, and can fill the disk or be lost on restart. "
-        "Use a ConsoleAppender in the root logger; the kubelet rotates stdout.",
+        + describe_fix(
+            inventory, Setting.LOGGING, "Use a ConsoleAppender in the root logger; the kubelet rotates stdout."
+        ),
         manual_command="kubectl logs zk-0 --tail 20",
     )

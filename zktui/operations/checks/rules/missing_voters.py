@@ -1,16 +1,18 @@
-"""Find the configured voters that have no pod: members that were scaled away, and external servers."""
+"""The configured voters that have no pod, and how to remove those that were scaled away."""
 
 from __future__ import annotations
 
-import re
-
 from msgspec import Struct
 
+from zktui.core import command_hints
+from zktui.core.diagnosis.voter_list import find_leftover_voters, get_pod_name, is_group_host
 from zktui.core.zookeeper.quorum import assemble_members, find_voters_without_pod
-from zktui.core.zookeeper.types import Ensemble, Server
+from zktui.core.zookeeper.types import Ensemble, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.inventory.peer_dns import is_service_without_endpoints
+from zktui.operations.checks.rules.configuration import parse_settings
 from zktui.operations.checks.rules.fixes import has_stable_pod_names
+from zktui.util.text import join_names
 
 
 class MissingVoters(Struct, frozen=True):
@@ -36,16 +38,30 @@ def find_missing_voters(inventory: Inventory) -> MissingVoters:
 
 def is_member_host(ensemble: Ensemble, host: str) -> bool:
     """Return whether a StatefulSet or other set of this ensemble would give a pod this name, even if none exists."""
-    return any(_is_group_host(group, host) for group in ensemble.parts if has_stable_pod_names(group))
+    return any(is_group_host(group, host) for group in ensemble.parts if has_stable_pod_names(group))
 
 
-def _is_group_host(group: Ensemble, host: str) -> bool:
-    sts = group.statefulset
-    labels = host.split(".")
-    name_matches = re.fullmatch(rf"{re.escape(group.owner_names[0].partition('/')[2])}-\d+", labels[0]) is not None
-    service_matches = len(labels) < 2 or labels[1] == sts.service or group.controller is not None
-    return name_matches and service_matches and (len(labels) < 3 or labels[2] == sts.namespace)
-
-
-def get_pod_name(host: str) -> str:
-    return host.partition(".")[0]
+def advise_on_leftovers(inventory: Inventory) -> tuple[str, tuple[str, ...]]:
+    """Return the advice and the commands that remove the voters beyond the StatefulSet's replicas, if there are any."""
+    config = inventory.config.value
+    leftovers = find_leftover_voters(inventory.ensemble, inventory.members, config) if inventory.pods else ()
+    if config is None or not leftovers:
+        return "", ()
+    names, ids = join_names(get_pod_name(s.host) for s in leftovers), ",".join(str(s.myid) for s in leftovers)
+    advice = f"The StatefulSet will not create {names}."
+    leader = next((member for member in inventory.members if member.role is ServerMode.LEADER), None)
+    if leader is None:
+        return f"{advice} Scale it up again to restore quorum, and remove each voter before its pod.", ()
+    zoo_cfg = inventory.get_inspection(leader.pod.name).get_output("config").value
+    settings = parse_settings(zoo_cfg or "")
+    # A membership gets a version only with reconfigEnabled, but keeps it afterwards.
+    is_dynamic = settings.get("reconfigEnabled", "").lower() == "true" if zoo_cfg else config.version_number > 0
+    if not is_dynamic:
+        return f"{advice} Remove the server lines for {names} from every member, which takes a restart.", ()
+    if settings.get("skipACL") != "yes" or config.is_hierarchical or leader.report.tls_only:
+        return f"{advice} As ZooKeeper's super user, remove {names} with a reconfig.", ()
+    group = inventory.ensemble.get_owner_group(leader.pod)
+    client = ("zkCli.sh", "-server", f"localhost:{group.client_port}", "reconfig", "-remove", ids)
+    arguments = ("exec", leader.pod.name, "-c", group.container, "--", *client)
+    command = command_hints.format_kubectl(*arguments, namespace=group.namespace)
+    return f"{advice} Remove {names} from the voter list, which restarts no member.", (command,)

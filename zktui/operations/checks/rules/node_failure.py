@@ -9,14 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from zktui.core.diagnosis.voter_list import get_pod_name
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Pod, Taint
 from zktui.core.kube.unstructured import Document, get_bool, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
 from zktui.core.zookeeper.types import Ensemble, ServerMode, VoterView
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
-from zktui.operations.checks.rules.fixes import build_template_patches, describe_how_to_change, find_common_selector
-from zktui.operations.checks.rules.missing_voters import find_missing_voters, get_pod_name
+from zktui.operations.checks.rules.fixes import build_template_patches, describe_fix, find_common_selector
+from zktui.operations.checks.rules.missing_voters import find_missing_voters
 from zktui.util.text import join_names, summarize_names
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
@@ -181,8 +183,11 @@ def _check_anti_affinity(inventory: Inventory) -> Check:
         Chapter.NODE_FAILURE,
         "Pod anti-affinity",
         (evidence,),
-        "Add a required anti-affinity rule whose selector matches the members' labels. The change starts a rolling "
-        "update, which ignores the PDB." + describe_how_to_change(inventory, "placement"),
+        describe_fix(
+            inventory,
+            Setting.PLACEMENT,
+            "Add a required anti-affinity rule whose selector matches the members' labels.",
+        ),
         fix_commands=_build_anti_affinity_commands(inventory) if needs_fix else (),
         manual_command="kubectl get sts zk -o jsonpath='{.spec.template.spec.affinity}'",
     )

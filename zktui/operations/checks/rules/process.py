@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from decimal import Decimal
 
 from zktui.core import command_hints
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.quantity import parse_quantity
 from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_objects, get_strings, get_text
@@ -28,8 +29,7 @@ from zktui.operations.checks.inventory.run_as_user import (
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import (
     build_template_patches,
-    describe_how_to_change,
-    is_operator_managed,
+    describe_fix,
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.update_strategy import check_revisions, check_update_strategy
@@ -91,9 +91,12 @@ def _check_user(inventory: Inventory) -> Check:
         Chapter.PROCESS,
         "Server user",
         evidence,
-        "A compromised server that runs as root puts its node at risk. Set runAsUser, runAsNonRoot and fsGroup in "
-        "the pod's securityContext. That user must own the files on the data volume."
-        + describe_how_to_change(inventory, "user"),
+        describe_fix(
+            inventory,
+            Setting.USER,
+            "A compromised server that runs as root puts its node at risk. Set runAsUser, runAsNonRoot and fsGroup in "
+            "the pod's securityContext. That user must own the files on the data volume.",
+        ),
         fix_commands=build_template_patches(inventory, lambda _: patch) if needs_fix else (),
         manual_command="kubectl exec zk-0 -- ps -elf",
     )
@@ -171,19 +174,14 @@ def _check_resources(inventory: Inventory) -> Check:
         argv = ("set", "resources", kind, name, "-c", group.container, f"--requests={suggested}")
         return command_hints.format_kubectl(*argv, namespace=group.namespace)
 
-    fix_note = ""
-    if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
-        argv = ("set-resources", inventory.ensemble.name, "--requests", suggested)
-        command = command_hints.format_zktui(*argv, namespace=inventory.ensemble.namespace)
-        fix_note = f" To change requests with quorum checks, run `{command}`."
+    risk = "A member without requests can be starved of CPU, and is killed first when its node runs out of memory."
     needs_fix = any(e.result is CheckResult.WARN for e in evidence)
     return Check(
         "process.resources",
         Chapter.PROCESS,
         "CPU and memory requests",
         evidence,
-        "A member without requests can be starved of CPU, and is killed first when its node runs out of "
-        f"memory.{fix_note}{describe_how_to_change(inventory, 'resources')}",
+        describe_fix(inventory, Setting.RESOURCES, risk),
         fix_commands=tuple(map(build_command, list_patchable_groups(inventory))) if needs_fix else (),
         manual_command="kubectl get sts zk -o yaml",
     )
@@ -214,14 +212,14 @@ def _check_heap(inventory: Inventory) -> Check:
             heap, percent = find_max_heap(argv, variables), find_max_ram_percentage(argv, variables)
             yield CheckEvidence(pod.name, *_evaluate_heap(heap, percent, resources))
 
-    operator_note = describe_how_to_change(inventory, "resources") if is_operator_managed(inventory) else ""
+    remedy = "Set -Xmx to at most 75% of the limit, or of the request if there is no limit."
     return Check(
         "process.heap",
         Chapter.PROCESS,
         "JVM heap size",
         tuple(iter_evidence()),
         "A JVM uses more memory than its heap. Above the limit it is OOMKilled, and above the request it is evicted "
-        "early. Set -Xmx to at most 75% of the limit, or of the request if there is no limit." + operator_note,
+        f"early. {describe_fix(inventory, Setting.HEAP, remedy)}",
         manual_command="kubectl exec zk-0 -- ps -elf",
     )
 

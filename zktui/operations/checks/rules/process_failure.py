@@ -9,14 +9,15 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ExecResult
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, Lookup, find_server_container
 from zktui.operations.checks.inventory.peer_dns import list_peer_services
@@ -26,16 +27,17 @@ from zktui.operations.checks.inventory.probes import (
     ProbeTarget,
     accepts_serving_argument,
     find_script_path,
+    is_safe_to_run,
     parse_probe,
 )
-from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult, changes_template
 from zktui.operations.checks.rules.discovery import build_publish_commands, list_ready_only_services
 from zktui.operations.checks.rules.exit_status import evaluate_last_exit
 from zktui.operations.checks.rules.fixes import (
     build_template_patch_command,
     build_template_patches,
-    describe_how_to_change,
-    is_operator_managed,
+    describe_fix,
+    is_ordered,
     list_group_pods,
     list_groups_by_kind,
     list_patchable_groups,
@@ -44,6 +46,8 @@ from zktui.operations.checks.rules.shutdown import check_linger, check_process_t
 
 PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
 SERVING_GREP_PATTERN = "'^Mode: (leader|follower|observer|standalone)'"
+MIN_STARTUP_SECONDS = 120
+"""The time to start that makes a startup probe unnecessary. It is what the one in zktui's manifest allows."""
 _CANNOT_RUN_EXIT_CODES = (126, 127)
 """A shell's exit codes for a program that is not executable or not found."""
 _CANNOT_RUN_MESSAGES = ("executable file not found", "no such file or directory", "permission denied: unknown")
@@ -53,9 +57,11 @@ _CANNOT_RUN_MESSAGES = ("executable file not found", "no such file or directory"
 def check_process_failure(inventory: Inventory) -> Iterable[Check]:
     yield _check_restart_policy(inventory)
     yield _check_liveness(inventory)
-    yield _check_readiness(inventory)
+    yield (readiness := _check_readiness(inventory))
     yield _check_startup(inventory)
-    yield _check_echo_probes(inventory)
+    # Whichever fix runs last, the probe must stay the one that tests for serving.
+    is_replaced = any(map(changes_template, readiness.fix_commands))
+    yield _check_echo_probes(inventory, [f for f in PROBE_FIELDS if not (is_replaced and f == "readinessProbe")])
     yield _check_exits(inventory)
     yield check_process_tree(inventory)
     yield check_linger(inventory)
@@ -94,10 +100,29 @@ def _check_restart_policy(inventory: Inventory) -> Check:
     )
 
 
-def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerProbe:
+def _get_script(inventory: Inventory, pod: Pod, probe_field: str) -> tuple[Document, str, Lookup[str]]:
+    """Return the server's container, with the path and the text of the probe's script."""
     container = find_server_container(inventory, pod) or {}
     path = find_script_path(container, probe_field)
-    script = inventory.get_inspection(pod.name).get_output(f"probe {path}") if path else Lookup[str]()
+    return container, path, inventory.get_inspection(pod.name).get_output(f"probe {path}") if path else Lookup[str]()
+
+
+def _is_withheld(inventory: Inventory, pod: Pod, probe_field: str) -> bool:
+    """Return whether the probe has a command that zktui neither runs nor suggests, because it may change something."""
+    container, _, script = _get_script(inventory, pod, probe_field)
+    return bool(get_strings(container, probe_field, "exec", "command")) and not is_safe_to_run(
+        container, probe_field, script
+    )
+
+
+def _get_container_status(inventory: Inventory, pod: Pod) -> Document | None:
+    statuses = get_objects(inventory.pod_documents.get(pod.name), "status", "containerStatuses")
+    name = inventory.ensemble.get_owner_group(pod).container
+    return next((status for status in statuses if get_text(status, "name") == name), None)
+
+
+def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerProbe:
+    container, path, script = _get_script(inventory, pod, probe_field)
     probe = parse_probe(container, probe_field, {path: script.value} if script.value else {})
     # Only the script tells what a probe does, even one that has the name of the tutorial's.
     return replace(probe, target=ProbeTarget.UNKNOWN, uses_echo=False) if script.unanswered else probe
@@ -147,46 +172,55 @@ def _check_liveness(inventory: Inventory) -> Check:
             result, trial_note = CheckResult.UNKNOWN, f"; {reason}"
         return CheckEvidence(pod.name, result, _describe_probe(probe) + trial_note)
 
-    operator_note = describe_how_to_change(inventory, "probes") if is_operator_managed(inventory) else ""
+    remedy = "Use one that accepts any reply to ruok or srvr. If its script was deleted, a new pod has it again."
     return Check(
         "process-failure.liveness",
         Chapter.PROCESS_FAILURE,
         "Liveness probe",
         _evaluate_pods(inventory, evaluate),
-        "Use a liveness probe that accepts any reply to ruok or srvr. Without one, a hung server is never "
-        "restarted. A probe that requires quorum restarts members during an election. If the probe's script was "
-        "deleted, delete the pod to restore it." + operator_note,
+        "Without a liveness probe, a hung server is never restarted. One that requires quorum restarts members "
+        f"during an election. {describe_fix(inventory, Setting.PROBES, remedy)}",
         manual_command=_build_liveness_manual_command(inventory),
     )
 
 
 def _format_probe_command(inventory: Inventory, probe_field: str) -> str:
-    """Return the probe's command quoted for a shell, or the tutorial's command if there is none."""
+    """Return the probe's command quoted for a shell, or "" if there is none."""
     commands = (
         get_strings(find_server_container(inventory, pod), probe_field, "exec", "command") for pod in inventory.pods
     )
-    return next((shlex.join(command) for command in commands if command), "zookeeper-ready 2181")
+    return next((shlex.join(command) for command in commands if command), "")
 
 
 def _build_liveness_manual_command(inventory: Inventory) -> str:
     """Return the tutorial's experiment, which deletes its image's probe script and watches the restart.
 
-    A script that is named by path, as from a ConfigMap, is run instead of deleted.
+    Any other probe is run instead.
     """
-    paths = {find_script_path(find_server_container(inventory, pod) or {}, "livenessProbe") for pod in inventory.pods}
-    command = _format_probe_command(inventory, "livenessProbe") if any(paths) else "rm /usr/bin/zookeeper-ready"
-    return f"kubectl exec zk-0 -- {command}; kubectl get pod -w -l app=zk"
+    if _format_probe_command(inventory, "livenessProbe").startswith(("zookeeper-ready ", "sh -c 'zookeeper-ready ")):
+        return "kubectl exec zk-0 -- rm /usr/bin/zookeeper-ready; kubectl get pod -w -l app=zk"
+    return f"{_build_trial_command(inventory, 'livenessProbe')}; kubectl get pod -w -l app=zk"
+
+
+def _build_trial_command(inventory: Inventory, probe_field: str) -> str:
+    """Return the command that runs the probe if that is safe, or else shows the kubelet's results."""
+    command = _format_probe_command(inventory, probe_field)
+    if not command or any(_is_withheld(inventory, pod, probe_field) for pod in inventory.pods):
+        return "kubectl describe pod zk-0"
+    return f"kubectl exec zk-0 -- {command}"
 
 
 def _check_readiness(inventory: Inventory) -> Check:
     groups = list_groups_by_kind(inventory, "StatefulSet")
-    ordered = [group for group in groups if _is_ordered(inventory.get_controller(group).value)]
+    ordered = [group for group in groups if is_ordered(inventory, group)]
     is_policy_unknown = any(inventory.get_controller(group).value is None for group in groups)
     ready_only_services = list_ready_only_services(inventory)
 
     def evaluate(pod: Pod, _: Document) -> CheckEvidence:
         probe = _get_probe(inventory, pod, "readinessProbe")
         is_broken, trial_note = _evaluate_trial_run(inventory, pod, probe)
+        if _is_withheld(inventory, pod, "readinessProbe") and (status := _get_container_status(inventory, pod)):
+            trial_note = f"; {'passes' if get_bool(status, 'ready') else 'fails'} for the kubelet"
         message = _describe_probe(probe) + trial_note
         if is_broken:
             return CheckEvidence(pod.name, CheckResult.FAIL, message)
@@ -210,31 +244,24 @@ def _check_readiness(inventory: Inventory) -> Check:
     evidence = _evaluate_pods(inventory, evaluate)
     has_weak_probe = any(e.result is CheckResult.WARN for e in evidence)
     is_parallel = not ordered and not is_policy_unknown
-    can_patch_probe = is_parallel and not ready_only_services
     needs_publish = bool(ready_only_services) and is_parallel and any(e.result is CheckResult.FAIL for e in evidence)
-    parallel_note = ""
-    if ordered or is_policy_unknown:
-        parallel_note = " It also needs podManagementPolicy: Parallel, which is immutable"
-        parallel_note += (
-            "."
-            if is_operator_managed(inventory)
-            else " (delete the StatefulSet with --cascade=orphan and apply it again)."
-        )
-    if has_weak_probe and can_patch_probe:
+    needs = [] if is_parallel else ["podManagementPolicy: Parallel (deploy.management)"]
+    needs += ["publishNotReadyAddresses (discovery.publish-not-ready)"] if ready_only_services else []
+    remedy = "Use a probe that checks the Mode line of srvr."
+    remedy += f" It needs {' and '.join(needs)}. Fix that first, and run this check again." if needs else ""
+    if has_weak_probe and not needs:
         fix_commands = _build_readiness_commands(inventory)
     else:
         fix_commands = build_publish_commands(inventory) if needs_publish else ()
-    probe_command = _format_probe_command(inventory, "readinessProbe")
     return Check(
         "process-failure.readiness",
         Chapter.PROCESS_FAILURE,
         "Readiness probe",
         evidence,
-        "If a pod is Ready before its server has rejoined, the PDB allows the next eviction too early. Use a probe "
-        "that checks the Mode line of srvr. That probe needs publishNotReadyAddresses on the headless "
-        f"Service.{parallel_note}{describe_how_to_change(inventory, 'probes')}",
+        "If a pod is Ready before its server has rejoined, the PDB allows the next eviction too early. "
+        + describe_fix(inventory, Setting.PROBES, remedy),
         fix_commands=fix_commands,
-        manual_command=f"kubectl get sts zk -o yaml; kubectl exec zk-0 -- {probe_command}",
+        manual_command=f"kubectl get sts zk -o yaml; {_build_trial_command(inventory, 'readinessProbe')}",
     )
 
 
@@ -250,10 +277,6 @@ def _build_readiness_commands(inventory: Inventory) -> tuple[str, ...]:
         return _to_pod_spec_patch(group, {"readinessProbe": probe})
 
     return build_template_patches(inventory, build_patch)
-
-
-def _is_ordered(statefulset: Document | None) -> bool:
-    return statefulset is not None and get_text(statefulset, "spec", "podManagementPolicy") != "Parallel"
 
 
 def _to_pod_spec_patch(group: Ensemble, change: Document) -> Document:
@@ -287,11 +310,11 @@ def _check_startup(inventory: Inventory) -> Check:
             )
         if liveness.target is ProbeTarget.NOTHING:
             return CheckEvidence(pod.name, CheckResult.PASS, "not needed: no liveness probe")
-        return CheckEvidence(
-            pod.name,
-            CheckResult.WARN,
-            f"no startup probe; the liveness probe allows only {liveness.seconds_until_failure}s to start",
-        )
+        seconds = liveness.seconds_until_failure
+        if seconds >= MIN_STARTUP_SECONDS:
+            return CheckEvidence(pod.name, CheckResult.PASS, f"the liveness probe allows {seconds}s to start")
+        message = f"no startup probe; the liveness probe allows only {seconds}s to start, not {MIN_STARTUP_SECONDS}s"
+        return CheckEvidence(pod.name, CheckResult.WARN, message)
 
     return Check(
         "process-failure.startup",
@@ -299,11 +322,12 @@ def _check_startup(inventory: Inventory) -> Check:
         "Startup probe",
         _evaluate_pods(inventory, evaluate),
         "A server loads its whole snapshot before it responds. If the liveness probe fails first, the server "
-        "restarts in a loop. Add a startupProbe with a large failureThreshold.",
+        "restarts in a loop. "
+        + describe_fix(inventory, Setting.STARTUP_PROBE, "Add a startupProbe with a large failureThreshold."),
     )
 
 
-def _check_echo_probes(inventory: Inventory) -> Check:
+def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Check:
     """Check that no probe uses `echo WORD | nc`, which can lose the reply. See `probes._ECHO_TO_NC_PATTERN`."""
 
     def evaluate(pod: Pod, _: Document) -> CheckEvidence:
@@ -318,40 +342,35 @@ def _check_echo_probes(inventory: Inventory) -> Check:
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{', '.join(unrecognized)}: {ProbeTarget.UNKNOWN}")
         return CheckEvidence(pod.name, CheckResult.PASS, "no probe pipes echo to nc")
 
-    name, namespace = inventory.ensemble.name, inventory.ensemble.namespace
-    rollout_note = ""
-    if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
-        pause, resume = (
-            command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("pause", "resume")
-        )
-        rollout_note = f" The fix restarts every member. Run `{pause}` before it, and `{resume}` after it."
+    remedy = "Use printf instead (measured under load: echo lost 27 of 400 replies, printf none)."
     return Check(
         "process-failure.question",
         Chapter.PROCESS_FAILURE,
         "Probe reliability",
         _evaluate_pods(inventory, evaluate),
-        "The newline from echo makes ZooKeeper reset the connection, so a healthy server can fail its probe. Use "
-        "printf instead (measured under load: echo lost 27 of 400 replies, printf "
-        f"none).{rollout_note}{describe_how_to_change(inventory, 'probes')}",
-        fix_commands=_build_printf_commands(inventory),
-        manual_command=f"kubectl exec zk-0 -- {_build_show_probe_command(inventory)}",
+        "The newline from echo makes ZooKeeper reset the connection, so a healthy server can fail its probe. "
+        + describe_fix(inventory, Setting.PROBES, remedy),
+        fix_commands=_build_printf_commands(inventory, fields_to_fix),
+        manual_command=_build_show_probe_command(inventory),
     )
 
 
 def _build_show_probe_command(inventory: Inventory) -> str:
-    """Return a command that prints the liveness probe's script, or the probe's own command if it uses no script."""
-    command = _format_probe_command(inventory, PROBE_FIELDS[0])
-    paths = (find_script_path(find_server_container(inventory, pod) or {}, PROBE_FIELDS[0]) for pod in inventory.pods)
-    path = next(filter(None, paths), "")
-    return f"cat {path or '/usr/bin/zookeeper-ready'}" if path or "zookeeper-ready" in command else command
+    """Return a command that prints the liveness probe's script, or that tries the probe if it uses no script."""
+    paths = (_get_script(inventory, pod, "livenessProbe")[1] for pod in inventory.pods)
+    if not (path := next(filter(None, paths), "")):
+        return _build_trial_command(inventory, "livenessProbe")
+    path = "/usr/bin/zookeeper-ready" if path == "zookeeper-ready" else path
+    command = ("cat", path) if "/" in path else ("sh", "-c", f'cat "$(command -v {path})"')
+    return f"kubectl exec zk-0 -- {shlex.join(command)}"
 
 
-def _build_printf_commands(inventory: Inventory) -> tuple[str, ...]:
+def _build_printf_commands(inventory: Inventory, fields: Sequence[str]) -> tuple[str, ...]:
     """Return commands that switch each probe from echo to printf, by editing its command or replacing its script."""
     commands: list[str] = []
     for group in list_patchable_groups(inventory):
         for pod in list_group_pods(inventory, group):
-            probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in PROBE_FIELDS}
+            probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in fields}
             changed = {
                 probe_field: _build_printf_probe(inventory, pod, probe_field)
                 for probe_field, probe in probes.items()
@@ -376,10 +395,8 @@ def _build_printf_probe(inventory: Inventory, pod: Pod, probe_field: str) -> lis
 
 
 def _check_exits(inventory: Inventory) -> Check:
-    def evaluate(pod: Pod, document: Document) -> CheckEvidence:
-        statuses = get_objects(document, "status", "containerStatuses")
-        name = inventory.ensemble.get_owner_group(pod).container
-        status = next((s for s in statuses if get_text(s, "name") == name), None)
+    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+        status = _get_container_status(inventory, pod)
         if status is None:
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, "no container status yet")
         return evaluate_last_exit(pod.name, status, inventory.timestamp)

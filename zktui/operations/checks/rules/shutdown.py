@@ -1,7 +1,6 @@
 """Part of chapter 9: check that SIGTERM reaches the server, and that its pod then lingers.
 
-Source: pid_namespaces(7) on the signals of PID 1. The kubelet runs a preStop hook before it sends SIGTERM, and the
-zookeeperTeardown.sh of Pravega's zookeeper-operator ends by killing the server.
+Source: pid_namespaces(7) on the signals of PID 1. The kubelet runs a preStop hook before it sends SIGTERM.
 """
 
 from __future__ import annotations
@@ -12,8 +11,9 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from zktui.core import command_hints
+from zktui.core.kube.manager_profiles import OPERATORS, Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_strings
+from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.linger import LINGER_SECONDS, LINGER_VARIABLE, get_linger_seconds, no_linger_reason
 from zktui.core.zookeeper.processes import (
     INIT_PROGRAMS,
@@ -27,7 +27,7 @@ from zktui.operations.checks.inventory.model import Inventory, find_server_conta
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import (
     build_template_patch_command,
-    is_operator_managed,
+    describe_fix,
     list_group_pods,
     list_patchable_groups,
 )
@@ -36,7 +36,7 @@ LINGER_COMMAND = ("sh", "-c", f"trap 'sleep ${LINGER_VARIABLE}; exit 0' TERM; sl
 """The command of a second container, which makes a pod linger whatever its server's image and scripts are."""
 _MANIFEST_SCRIPT = "/opt/scripts/start-zookeeper"
 _DEFAULT_GRACE_SECONDS = 30
-_STOPPING_HOOK_PATTERN = re.compile(r"\bzookeeperTeardown\.sh\b|\bzkServer\.sh\s+stop\b|\b(pkill|killall)\b.*\bjava\b")
+_STOPPING_HOOK_PATTERN = re.compile(r"\bzkServer\.sh\s+stop\b|\b(pkill|killall)\b.*\bjava\b")
 _SLEEPING_HOOK_PATTERN = re.compile(r"(?:\S*sh -c )?\S*sleep \S+")
 
 
@@ -59,7 +59,7 @@ def _evaluate_stop(inventory: Inventory, pod: Pod) -> CheckEvidence:
         return tree
     hook = get_mapping(find_server_container(inventory, pod), "lifecycle", "preStop")
     command = " ".join(get_strings(hook, "exec", "command"))
-    if _STOPPING_HOOK_PATTERN.search(command):
+    if _STOPPING_HOOK_PATTERN.search(command) or any(p.stop_hook and p.stop_hook in command for p in OPERATORS):
         return CheckEvidence(pod.name, CheckResult.PASS, f"{tree.text}, but the preStop hook stops the server")
     if hook and "sleep" not in hook and not _SLEEPING_HOOK_PATTERN.fullmatch(command):
         return replace(tree, text=f"{tree.text}; whether the preStop hook stops the server is unknown")
@@ -110,11 +110,8 @@ def _has_forwarding_parent(ancestry: Sequence[Process]) -> bool:
 def check_linger(inventory: Inventory) -> Check:
     """Check that each pod lingers. A pod that does not is only a warning."""
     evidence = tuple(_evaluate_linger(inventory, pod) for pod in inventory.pods)
-    advice = (
-        "A deleted pod's IP address drops packets, so clients wait for a timeout and can lose their sessions. If "
-        f"the pod lingers for {LINGER_SECONDS}s after its server stops, clients fail over immediately. "
-    )
-    if any(_runs_manifest_script(pod) for pod in inventory.pods):
+    advice = f"If the pod lingers for {LINGER_SECONDS}s after its server stops, clients fail over immediately. "
+    if any(_can_redeploy(inventory, pod) for pod in inventory.pods):
         ensemble = inventory.ensemble
         deploy = command_hints.format_zktui("deploy", "--diff", "--name", ensemble.name, namespace=ensemble.namespace)
         advice += (
@@ -122,18 +119,19 @@ def check_linger(inventory: Inventory) -> Check:
             f"Preview the upgrade with `{deploy}` and your original options, then run it without --diff."
         )
     else:
-        place = "the operator's custom resource" if is_operator_managed(inventory) else "the pod template"
         advice += (
-            f"In {place}, add a container with the server's image, {LINGER_VARIABLE}={LINGER_SECONDS} and the command "
+            f"Add a container with the server's image, {LINGER_VARIABLE}={LINGER_SECONDS} and the command "
             f'sh -c "{LINGER_COMMAND[2]}".'
         )
+    advice += f" The server must receive SIGTERM, and terminationGracePeriodSeconds must exceed {LINGER_VARIABLE}."
     patches = (_build_linger_patch(inventory, group) for group in list_patchable_groups(inventory))
     return Check(
         "process-failure.linger",
         Chapter.PROCESS_FAILURE,
         "Shutdown delay for client failover",
         evidence,
-        f"{advice} The server must receive SIGTERM, and terminationGracePeriodSeconds must exceed {LINGER_VARIABLE}.",
+        "A deleted pod's IP address drops packets, so clients wait for a timeout and can lose their sessions. "
+        + describe_fix(inventory, Setting.LINGER, advice),
         fix_commands=tuple(filter(None, patches)),
         manual_command="kubectl get sts zk -o yaml",
     )
@@ -159,7 +157,11 @@ def _evaluate_linger(inventory: Inventory, pod: Pod) -> CheckEvidence:
     return CheckEvidence(pod.name, CheckResult.PASS, f"{setting}, grace period {pod.spec.grace_period}s")
 
 
-def _runs_manifest_script(pod: Pod) -> bool:
+def _can_redeploy(inventory: Inventory, pod: Pod) -> bool:
+    """Return whether the pod is from zktui's manifest, and kubectl owns no field with which a deploy may conflict."""
+    writers = get_objects(inventory.statefulset.value, "metadata", "managedFields")
+    if any(get_text(w, "manager").startswith("kubectl") and get_nested(w, "fieldsV1", "f:spec") for w in writers):
+        return False
     return any(_MANIFEST_SCRIPT in word for container in pod.spec.containers for word in container.command)
 
 
@@ -173,7 +175,7 @@ def _build_linger_patch(inventory: Inventory, group: Ensemble) -> str:
     """Return the command that adds the second container to the group, or "" if that is not the fix."""
     pods = list_group_pods(inventory, group)
     pod = next((p for p in pods if _evaluate_linger(inventory, p).result is CheckResult.WARN), None)
-    if pod is None or _runs_manifest_script(pod) or _has_lingering_companion(group, pod):
+    if pod is None or _can_redeploy(inventory, pod) or _has_lingering_companion(group, pod):
         return ""
     grace_patch = {"terminationGracePeriodSeconds": _DEFAULT_GRACE_SECONDS}
     if no_linger_reason(pod) and not no_linger_reason(pod, _DEFAULT_GRACE_SECONDS):

@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core.discovery.data_volumes import DataVolume, VolumeKind, find_storage
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
 from zktui.core.member_storage import NO_EXEC_REASON, find_data_size, find_possible_shortage, find_shortage
@@ -20,7 +21,7 @@ from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckRe
 from zktui.operations.checks.rules.configuration import parse_settings
 from zktui.operations.checks.rules.fixes import (
     build_patch_command,
-    describe_how_to_change,
+    describe_fix,
     is_operator_managed,
     list_groups_by_kind,
     list_patchable_groups,
@@ -100,8 +101,8 @@ def _check_claims(inventory: Inventory) -> Check:
         "Persistent volume claims",
         tuple(iter_evidence()),
         "A member without persistent storage restarts empty and needs a full sync. If a quorum of members restarts "
-        "empty, committed data is lost. Mount a PVC for dataDir and dataLogDir."
-        + describe_how_to_change(inventory, "storage"),
+        "empty, committed data is lost. "
+        + describe_fix(inventory, Setting.STORAGE, "Mount a PVC for dataDir and dataLogDir."),
         manual_command="kubectl get pvc -l app=zk",
     )
 
@@ -195,12 +196,13 @@ def _check_retention(inventory: Inventory) -> Check:
     deleting = [
         group
         for group in groups
-        if _deletes_claims(inventory.get_controller(group).value) and group in list_patchable_groups(inventory)
+        if _deletes_claims(inventory.get_controller(group).value)
+        and group in list_patchable_groups(inventory, Setting.RETENTION)
     ]
     if any(e.result is CheckResult.FAIL for e in evidence):
         advice = _NO_CLAIM_ADVICE
     else:
-        advice = _RETENTION_ADVICE + describe_how_to_change(inventory, "storage") * is_operator_managed(inventory)
+        advice = describe_fix(inventory, Setting.RETENTION, _RETENTION_ADVICE)
     return Check(
         "storage.kept",
         Chapter.STORAGE,
@@ -375,11 +377,7 @@ def _check_autopurge(inventory: Inventory) -> Check:
         tuple(iter_evidence()),
         "Without purging, snapshots and transaction logs grow until the disk is full. Set autopurge.purgeInterval "
         "(in hours)"
-        + (
-            f".{describe_how_to_change(inventory, 'config')}"
-            if is_operator_managed(inventory)
-            else _PURGE_ADVICE_SUFFIX
-        ),
+        + (describe_fix(inventory, Setting.CONFIG, ".") if is_operator_managed(inventory) else _PURGE_ADVICE_SUFFIX),
         manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
     )
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_bool, get_int, get_text
 from zktui.core.zookeeper.types import Ensemble, ServerMode, parse_ordinal
@@ -16,7 +17,7 @@ from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import (
     build_patch_command,
-    describe_how_to_change,
+    describe_fix,
     format_owners,
     is_operator_managed,
     list_group_pods,
@@ -118,17 +119,17 @@ def check_update_strategy(inventory: Inventory) -> Check:
             yield CheckEvidence("", CheckResult.WARN, f"{format_owners(groups)} {message}")
 
     recreate = {"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}}
-    zktui_note = " Keep maxUnavailable at 1. An update through zktui checks quorum before it restarts each member."
+    is_guarded = inventory.ensemble.is_statefulset and not is_operator_managed(inventory)
+    remedy = "Keep maxUnavailable at 1." + " An update through zktui checks quorum before each restart." * is_guarded
+    if not inventory.ensemble.is_statefulset:
+        remedy = "Update one controller at a time, and let it stop each server before it starts the next."
     owners = format_owners(inventory.ensemble.parts)
     return Check(
         "process.strategy",
         Chapter.PROCESS,
         "Update strategy",
         tuple(iter_evidence()),
-        "A rolling update ignores the PDB and quorum."
-        + zktui_note * inventory.ensemble.is_statefulset
-        + " Update one controller at a time, and wait for its members to rejoin." * (len(groups) > 1)
-        + describe_how_to_change(inventory, "update") * is_operator_managed(inventory),
+        f"A rolling update ignores the PDB and quorum. {describe_fix(inventory, Setting.UPDATE_STRATEGY, remedy)}",
         fix_commands=tuple(
             build_patch_command(group.namespace, "deployment", group.owner_names[0].partition("/")[2], recreate)
             for group in surging

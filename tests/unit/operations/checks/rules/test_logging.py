@@ -174,7 +174,7 @@ def test_manual_command_names_active_log_config() -> None:
         with_command_result(make_healthy_inventory(), "log4j.properties", make_exec_result(LOG4J_34)), "3.4.14"
     )
     check = run_logging_check(old, "level")
-    assert check.manual_command == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
+    assert check.manual_command == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/log4j.properties"
 
 
 ROLLING_LOGBACK = """<configuration><property name="dir" value="/logs"/>

@@ -314,7 +314,7 @@ def test_missing_startup_probe_warns_only_with_liveness_probe() -> None:
 
     check = run_failure_check(make_inventory_with_pod(remove_startup_probe), "startup")
     assert get_member_results(check) == ONE_WARNS
-    assert list_numbers(check.evidence[1].text) == [60]
+    assert list_numbers(check.evidence[1].text) == [60, 120]
     assert run_failure_check(make_inventory_with_pod(remove_both_probes), "startup").result is CheckResult.PASS
 
 
