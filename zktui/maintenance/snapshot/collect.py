@@ -16,7 +16,7 @@ from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
 from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
-from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports
+from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports, ServerMode
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_all_pods, read_capacity
 from zktui.maintenance.snapshot.check_objects import read_check_objects
@@ -121,11 +121,21 @@ async def _refresh_facts(
 
 
 def _find_delaying_members(snapshot: ClusterSnapshot, now: float) -> dict[str, MemberReport]:
-    """Return the reports of the members that did not respond, if the snapshot was slow and another member did."""
+    """Return the reports of the members that did not respond, if the snapshot was slow and another member did.
+
+    A server that is still starting counts too while another one serves, because its first replies take seconds.
+    """
     if now - snapshot.at <= MAX_DELAY or not any(map(has_responded, snapshot.reports.values())):
         return {}
-    running = {pod.uid for pods in snapshot.pods.values() for pod in pods.value or () if pod.phase == "Running"}
-    return {uid: report for uid, report in snapshot.reports.items() if uid in running and not has_responded(report)}
+    running = {pod.uid: pod for pods in snapshot.pods.values() for pod in pods.value or () if pod.phase == "Running"}
+    any_serves = any(report.mode.is_serving for report in snapshot.reports.values())
+
+    def may_delay(pod: Pod, report: MemberReport) -> bool:
+        return not has_responded(report) or (any_serves and report.mode is ServerMode.LOOKING and not pod.ready)
+
+    return {
+        uid: report for uid, report in snapshot.reports.items() if uid in running and may_delay(running[uid], report)
+    }
 
 
 async def _read_all(

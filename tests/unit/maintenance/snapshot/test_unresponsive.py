@@ -101,3 +101,19 @@ async def test_snapshot_keeps_slow_report_and_refreshes_other_reads(tmp_path):
         snapshot.nodes,
     )
     assert all(observation.is_fresh(now) for observation in observations)
+
+
+async def test_starting_member_does_not_age_the_reports_of_those_that_serve(tmp_path):
+    harness, pod = await break_follower(tmp_path, 3, "crash-looping")
+    poll = harness.members.poll
+
+    async def poll_starting_member(ensemble, queried, timeout=1.5, *, detail=True):
+        if queried.uid == pod.uid:
+            return MemberReport(queried.key, harness.clock.now(), ServerMode.LOOKING)
+        return await poll(ensemble, queried, timeout, detail=detail)
+
+    harness.members.poll = poll_starting_member
+    scope = SnapshotScope((harness.world.get_ensemble(),), (pod.node,), for_gates=True)
+    snapshot = await harness.run_until_complete(read_snapshot(harness.cluster, harness.members, harness.clock, scope))
+    assert snapshot.reports[pod.uid].mode is ServerMode.LOOKING
+    assert sum(report.is_serving(harness.clock.now()) for report in snapshot.reports.values()) == 2
