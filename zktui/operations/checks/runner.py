@@ -39,8 +39,8 @@ from zktui.util.text import to_sentence
 
 STEPWISE_FIX_ADVICE = " Each command restarts members. Wait for them to rejoin before you run the next."
 UNCHECKED_FIX_ADVICE = " The fix restarts members without quorum checks."
-JVM_DNS_TTL = "30s"
-"""How long a JVM caches an address by default.
+JVM_DNS_TTL = 30
+"""The seconds for which a JVM caches an address by default.
 
 If a member wins an election sooner after its restart, a follower can try its old address until `initLimit` expires.
 """
@@ -71,7 +71,8 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
     requested = [check for check in checks if not chapters or check.chapter in chapters]
     cost = _describe_restart_cost(inventory, checks)
     has_long_cache = any(check.code == "discovery.dns-cache" and check.result is CheckResult.WARN for check in checks)
-    flags = ("--dwell", JVM_DNS_TTL) if has_long_cache else ()
+    period = inventory.ensemble.with_timing(inventory.config.value).stabilization_period
+    flags = ("--dwell", f"{JVM_DNS_TTL}s") if has_long_cache and period < JVM_DNS_TTL else ()
     applicable = tuple(_adapt_commands(c, inventory, cost, flags) for c in requested if not c.inapplicable_reason)
     skipped = [
         SkippedCheck(c.code, c.chapter, c.title, f"Not applicable: {c.inapplicable_reason}.", applies=False)

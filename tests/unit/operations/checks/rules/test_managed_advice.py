@@ -90,11 +90,14 @@ def test_template_patch_is_guarded_and_follows_its_cost(voters, has_cost):
     assert any(" delete " in check.manual_command for check in checks) is not has_cost
 
 
-@pytest.mark.parametrize(("ttl", "waits"), [(1, False), (30, True)])
-def test_guarded_fix_outlasts_a_long_dns_cache(ttl, waits):
+@pytest.mark.parametrize(("ttl", "sync_limit", "waits"), [(1, 5, False), (30, 5, True), (30, 20, False)])
+def test_guarded_fix_outlasts_a_long_dns_cache_and_never_shortens_the_period(ttl, sync_limit, waits):
     processes = make_exec_result(PS_OUTPUT.replace("inetaddr.ttl=1 ", f"inetaddr.ttl={ttl} "))
     inventory = with_command_result(make(), "processes", processes)
     inventory = with_command_result(inventory, "security", make_exec_result("networkaddress.cache.negative.ttl=0\n"))
+    config = replace(inventory.config, value=replace(inventory.config.value, timing=None))
+    ensemble = replace(inventory.ensemble, tick_time=2000, sync_limit=sync_limit)
+    inventory = replace(inventory, config=config, ensemble=ensemble)
     resumes = [command for command in list_commands(inventory) if " rollout resume " in command]
     assert {command.endswith(" --dwell 30s") for command in resumes} == {waits}
 
