@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from collections.abc import Callable
+from pathlib import Path
 
 from tests.bench import tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
+from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 from zktui.demo import fault_client
 
@@ -23,19 +26,23 @@ def find_row(screen: str, pod: str) -> str:
 
 
 def test_member_failure_latency(
-    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage
+    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, sources: dict[str, Path], page: ResultsPage
 ) -> None:
     """Kill a follower's process, which its kubelet restarts, and then freeze the leader."""
     env = tools.build_env(small_cluster)
     # At the default width, the long status of a crashed member hides the RST column.
-    ours = TerminalProgram(tools.ZKTUI_COMMAND, env, columns=160)
+    programs = {
+        version: TerminalProgram(tools.ZKTUI_COMMAND, {**env, **build_import_env(source)}, columns=160)
+        for version, source in sources.items()
+    }
+    ours = programs["checkout"]
     theirs = None if isinstance(other_tools.k9s, str) else TerminalProgram([str(other_tools.k9s)], env)
     ours.wait("roles", tools.shows_roles)
     if theirs is not None:
         theirs.wait("pods", tools.shows_pods)
-    kill_latencies, k9s_kill_latencies, freeze_latencies = list[float](), list[float](), list[float]()
+    killed, frozen = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
     for number in range(1 + page.get_rounds(ROUNDS)):
-        wait_for_stable_quorum(ours)
+        wait_for_stable_quorum(*programs.values())
         # Alternate the followers, because the kubelet doubles its back-off for each restart of one container.
         followers = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in find_row(ours.read_screen(), pod)]
         follower = followers[number % 2]
@@ -50,15 +57,16 @@ def test_member_failure_latency(
                 "● follower" not in row or _parse_restart_count(screen, pod) != before
             )
 
-        kill_latencies.append(ours.wait("the killed follower", shows_failure) - start)
+        for version, program in programs.items():
+            killed[version].append(program.wait("the killed follower", shows_failure, since=start) - start)
         if theirs is not None:
 
             def shows_restart(screen: str, pod: str = follower, before: str = k9s_status) -> bool:
                 return _parse_k9s_status(screen, pod) not in ("", before)
 
-            k9s_kill_latencies.append(theirs.wait("the restart in k9s", shows_restart) - start)
-    for _ in range(1 + page.get_rounds(ROUNDS // 2)):
-        wait_for_stable_quorum(ours)
+            killed["k9s"].append(theirs.wait("the restart in k9s", shows_restart) - start)
+    for _ in range(1 + page.get_rounds(2 * ROUNDS)):
+        wait_for_stable_quorum(*programs.values())
         leader = next(pod for pod in ("zk-0", "zk-1", "zk-2") if "★ leader" in find_row(ours.read_screen(), pod))
         start = time.monotonic()
         fault_client.call_fault_api(small_cluster.kubeconfig, {"break": "freeze-member", "target": leader})
@@ -66,25 +74,26 @@ def test_member_failure_latency(
         def shows_leader_lost(screen: str, pod: str = leader) -> bool:
             return bool(row := find_row(screen, pod)) and "★ leader" not in row
 
-        freeze_latencies.append(ours.wait("the frozen leader", shows_leader_lost) - start)
+        for version, program in programs.items():
+            frozen[version].append(program.wait("the frozen leader", shows_leader_lost, since=start) - start)
         fault_client.call_fault_api(small_cluster.kubeconfig, {"mend": True})
-    ours.close("q")
+    for program in programs.values():
+        program.close("q")
     if theirs is not None:
         theirs.close(tools.CTRL_C)
-    baselines: dict[str, list[float] | str] = {
-        "k9s": str(other_tools.k9s) if theirs is None else k9s_kill_latencies[1:]
-    }
-    page.add(SECTION, "Killed member shown", "s", kill_latencies[1:], baselines)
-    page.add(SECTION, "Frozen leader shown", "s", freeze_latencies[1:])
+    baselines = {"k9s": killed["k9s"][1:] or str(other_tools.k9s), RELEASE: killed[RELEASE][1:]}
+    page.add(SECTION, "Killed member shown", "s", killed["checkout"][1:], baselines)
+    page.add(SECTION, "Frozen leader shown", "s", frozen["checkout"][1:], {RELEASE: frozen[RELEASE][1:]})
 
 
-def wait_for_stable_quorum(program: TerminalProgram) -> None:
+def wait_for_stable_quorum(*programs: TerminalProgram) -> None:
     """Wait until all members are shown as serving in five consecutive polls."""
     deadline = time.monotonic() + 90
     steady = 0
     while steady < 5:
-        steady = steady + 1 if tools.shows_roles(program.read_screen()) else 0
-        assert time.monotonic() < deadline, program.read_screen()
+        screens = [program.read_screen() for program in programs]
+        steady = steady + 1 if all(map(tools.shows_roles, screens)) else 0
+        assert time.monotonic() < deadline, screens
         time.sleep(0.5)
 
 

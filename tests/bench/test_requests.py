@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
+from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.fault_proxy import FaultProxy
 from zktui.demo.apiserver.request_info import parse_request
@@ -35,14 +36,20 @@ def parse_verb(line: str) -> str:
 
 
 def test_maintenance_requests(
-    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage, tmp_path: Path
+    small_cluster: ScenarioCluster,
+    other_tools: tools.OtherTools,
+    sources: dict[str, Path],
+    page: ResultsPage,
+    tmp_path: Path,
 ) -> None:
-    ours, theirs = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
+    ours, released, theirs = (defaultdict[str, list[float]](list) for _ in range(3))
 
-    def measure(samples: dict[str, list[float]], *commands: Callable[[str, str], Sequence[str]]) -> None:
+    def measure(
+        samples: dict[str, list[float]], *commands: Callable[[str, str], Sequence[str]], version: str = "checkout"
+    ) -> None:
         member = small_cluster.find_member("follower")
         with FaultProxy(small_cluster.kubeconfig, tmp_path / "proxy") as proxy:
-            env: Mapping[str, str] = tools.build_env(small_cluster, proxy.kubeconfig)
+            env = {**tools.build_env(small_cluster, proxy.kubeconfig), **build_import_env(sources[version])}
             durations = [
                 resource_usage.measure_command(command(member["node"], member["pod"]), env).wall for command in commands
             ]
@@ -53,7 +60,9 @@ def test_maintenance_requests(
         small_cluster.wait_for_quorum()
 
     kubectl = str(other_tools.kubectl)
-    measure(ours, lambda node, _: [*tools.ZKTUI_COMMAND, "maintain", node, "--yes", "--hold", "0s", "--dwell", DWELL])
+    maintain = [*tools.ZKTUI_COMMAND, "maintain", "--yes", "--hold", "0s", "--dwell", DWELL]
+    measure(ours, lambda node, _: [*maintain, node])
+    measure(released, lambda node, _: [*maintain, node], version=RELEASE)
     if not isinstance(other_tools.kubectl, str):
         measure(
             theirs,
@@ -63,4 +72,5 @@ def test_maintenance_requests(
         )
     for name in ("Time", *VERB_GROUPS):
         unit = "s" if name == "Time" else ""
-        page.add(SECTION, name, unit, ours[name], {"kubectl drain, uncordon, wait": theirs[name] or kubectl})
+        baselines = {"kubectl drain, uncordon, wait": theirs[name] or kubectl, RELEASE: released[name]}
+        page.add(SECTION, name, unit, ours[name], baselines)

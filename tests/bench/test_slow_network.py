@@ -11,18 +11,24 @@ from pathlib import Path
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
+from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.latency_proxy import LatencyProxy, SimulatedLink
 
 DELAY_SECONDS, BITS_PER_SECOND = 0.1, 1e6
 ROUNDS = 2
-IDLE_SECONDS = 5.0
+IDLE_SECONDS = 60.0
+"""The longest cycle of the UI's polls, that of `mntr`."""
 SERVER_SECTION = "Slow link to the API server (100 ms and 1 Mbit/s each way)"
 TERMINAL_SECTION = "Slow link to the terminal (100 ms and 1 Mbit/s each way)"
 
 
 def test_slow_link_to_api_server(
-    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage, tmp_path: Path
+    small_cluster: ScenarioCluster,
+    other_tools: tools.OtherTools,
+    sources: dict[str, Path],
+    page: ResultsPage,
+    tmp_path: Path,
 ) -> None:
     """Start, and then open a znode's children in zktui or a pod's description in k9s."""
     samples = defaultdict[str, list[float]](list)
@@ -37,7 +43,7 @@ def test_slow_link_to_api_server(
             samples[f"{name} start"].append(program.wait("the members", is_ready) - program.started_at)
             samples[f"{name} sent"].append(proxy.uplink.bytes_carried / 1000)
             samples[f"{name} received"].append(proxy.downlink.bytes_carried / 1000)
-            if name == "zktui":
+            if name in sources:
                 program.wait("the root's children", lambda screen: "▸ zookeeper" in screen)
                 start = program.press("3")
                 program.wait("the tree's key hints", lambda screen: "go to" in screen, since=start)
@@ -54,10 +60,12 @@ def test_slow_link_to_api_server(
             samples[f"{name} idle"].append(
                 (proxy.uplink.bytes_carried + proxy.downlink.bytes_carried - bytes_before) / 1000 / IDLE_SECONDS
             )
-            program.close("q" if name == "zktui" else tools.CTRL_C)
+            program.close("q" if name in sources else tools.CTRL_C)
 
     for _ in range(page.get_rounds(ROUNDS)):
-        measure("zktui", lambda env: tools.start_zktui(env=env), tools.shows_roles)
+        for version, source in sources.items():
+            extra = build_import_env(source)
+            measure(version, lambda env, extra=extra: tools.start_zktui(env={**env, **extra}), tools.shows_roles)
         if not isinstance(other_tools.k9s, str):
             measure("k9s", lambda env: TerminalProgram([str(other_tools.k9s)], env), tools.shows_pods)
     for label, key, unit in (
@@ -67,9 +75,8 @@ def test_slow_link_to_api_server(
         ("List a znode's children (k9s: describe a pod)", "browse", "s"),
         ("Idle traffic, both directions", "idle", "kB/s"),
     ):
-        page.add(
-            SERVER_SECTION, label, unit, samples[f"zktui {key}"], {"k9s": samples[f"k9s {key}"] or str(other_tools.k9s)}
-        )
+        baselines = {"k9s": samples[f"k9s {key}"] or str(other_tools.k9s), RELEASE: samples[f"{RELEASE} {key}"]}
+        page.add(SERVER_SECTION, label, unit, samples[f"checkout {key}"], baselines)
 
 
 def test_drain_over_slow_link(

@@ -196,7 +196,7 @@ class _ProxyConnection:
                 if not self._handle_request(head, body):
                     return
             if self.upgraded:
-                if b"srvr" in _unmask_frame(buffer):
+                if b"srvr" in _unmask_frames(buffer):
                     self.proxy.srvr_queries.append((len(self.proxy.requests), self.request_line))
                 self.upstream.sendall(buffer)
                 buffer = b""
@@ -288,9 +288,14 @@ def _split_request(buffer: bytes) -> tuple[bytes, bytes, bytes] | None:
     return (head + separator, rest[:size], rest[size:]) if separator and len(rest) >= size else None
 
 
-def _unmask_frame(frame: bytes) -> bytes:
-    """Return the first 16 payload bytes of a client's short WebSocket frame, unmasked."""
-    return bytes(byte ^ frame[2 + i % 4] for i, byte in enumerate(frame[6:22]))
+def _unmask_frames(data: bytes) -> bytes:
+    """Return the payloads of a client's WebSocket frames of up to 64 kB, unmasked."""
+    payloads = b""
+    while len(data) >= 6:
+        start, size = (8, int.from_bytes(data[2:4])) if data[1] & 0x7F == 126 else (6, data[1] & 0x7F)
+        payloads += bytes(byte ^ data[start - 4 + i % 4] for i, byte in enumerate(data[start : start + size]))
+        data = data[start + size :]
+    return payloads
 
 
 def _shut_down(sock: socket.socket) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 DATA, SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY, HEADERS = 0, 1, 2, 3, 6, 7, 8
-_FIN = 1
+_FIN, _CANCEL = 1, 5
 _MAX_HEADER_BYTES = 65536
 _CONTROL_PREFIX = 0x8003
 """The first two bytes of a control frame: the control bit and version 3."""
@@ -133,6 +133,11 @@ class Framer:
 
 def encode_data(stream: int, payload: bytes, *, fin: bool = False) -> bytes:
     return struct.pack(">II", stream, (_FIN if fin else 0) << 24 | len(payload)) + payload
+
+
+def encode_reset(stream: int) -> bytes:
+    """Return the frame that ends a stream in both directions."""
+    return _encode_control(RST_STREAM, struct.pack(">II", stream, _CANCEL))
 
 
 def encode_ping(ping_id: int) -> bytes:

@@ -41,6 +41,28 @@ class Dialer(Protocol):
         ...
 
 
+class SharedTunnel(Protocol):
+    """A tunnel to one port of a pod that carries many queries."""
+
+    expires_at: float
+    """When (`time.monotonic`) the tunnel ends. That is in the past once it is retired."""
+
+    def open_stream(self) -> object:
+        """Return a stand-in for a socket, for one write and its reply. The server sees nothing before the write."""
+        ...
+
+    def retire(self) -> None:
+        """Close the tunnel. Its queries end with `TunnelLostError`."""
+        ...
+
+
+@runtime_checkable
+class SharingDialer(Protocol):
+    def open_tunnel(self, pod: PodKey, port: int, timeout: float) -> SharedTunnel:
+        """Return a new tunnel, which closes itself when it is old or unused. Raises as `Dialer.dial` does."""
+        ...
+
+
 class MemberClient(Protocol):
     """Queries ZooKeeper servers through a `Dialer`."""
 

@@ -22,6 +22,7 @@ from zktui.clients.kube.api.resources import PODS
 from zktui.clients.kube.net.socket_pump import CHUNK_SIZE, HIGH_WATER_MARK, SocketPump
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.clients.kube.streaming.channels import ChannelCodec, WebSocketChannels
+from zktui.clients.kube.streaming.shared_forward import SharedForward
 from zktui.clients.kube.streaming.upgrade import UpgradeProtocol, Upgrader
 from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import DialError
@@ -102,16 +103,16 @@ class ForwardedSocket(socket.socket):
 
 
 class PortForwardDialer:
-    """The implementation of `Dialer` over port-forward."""
+    """The implementation of `Dialer` and `SharingDialer` over port-forward."""
 
     def __init__(self, endpoint: ApiEndpoint) -> None:
         self._upgrader = Upgrader(endpoint, "portforward", PROTOCOLS)
+        self._spdy_upgrader = Upgrader(endpoint, "shared portforward", PROTOCOLS[1:])
         self._pump = SocketPump("zktui-portforward")
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> ForwardedSocket:
         """Open a tunnel to the pod's port. If nothing listens there, that only shows later, when `recv` raises."""
-        path = f"{PODS.build_path(pod.namespace, pod.name)}/portforward?ports={port}"
-        remote, buffered, protocol = self._upgrader.open(path, timeout)
+        remote, buffered, protocol = self._upgrader.open(_build_path(pod, port), timeout)
         caller_end, relay_end = socket.socketpair()
         state = _ForwardState()
         remote.setblocking(False)
@@ -125,9 +126,23 @@ class PortForwardDialer:
         sock.state = state
         return sock
 
+    def open_tunnel(self, pod: PodKey, port: int, timeout: float) -> SharedForward:
+        started_at = time.monotonic()
+        remote, buffered, protocol = self._spdy_upgrader.open(_build_path(pod, port), timeout)
+        remote.setblocking(False)
+        dial_time = time.monotonic() - started_at
+        forward = SharedForward(remote, port, in_websocket=protocol is TUNNELED_SPDY, dial_time=dial_time)
+        forward.feed(buffered)
+        self._pump.add(forward)
+        return forward
+
     def close(self) -> None:
         """Close all connections and stop the pump."""
         self._pump.close()
+
+
+def _build_path(pod: PodKey, port: int) -> str:
+    return f"{PODS.build_path(pod.namespace, pod.name)}/portforward?ports={port}"
 
 
 def _create_codec(protocol: UpgradeProtocol, port: int) -> ChannelCodec:

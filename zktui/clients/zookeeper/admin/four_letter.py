@@ -12,6 +12,7 @@ from collections.abc import Callable
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
 from zktui.clients.zookeeper.connection.counted_socket import is_reset
+from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
 from zktui.core.kube.objects import PodKey
@@ -21,6 +22,8 @@ MAX_REPLY_BYTES = 4 * 1024 * 1024
 RETRY_DELAY = 0.1
 """Seconds to wait for a probe that may hold the server's last free connection."""
 
+_REPEATABLE_WORDS = frozenset({"srvr", "mntr", "conf", "cons", "dump"})
+"""The words that may go through a shared tunnel, because sending one twice costs a server little."""
 _REFUSED_PATTERN = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
 _COMPLETE_PATTERNS = {
     "srvr": re.compile(rb"\nNode count: \d+\r?\n"),
@@ -67,16 +70,18 @@ def send_word(
     A server at its connection limit closes without a reply, so the word is sent once more in that case.
     """
 
-    def send() -> str:
+    def send(stream: socket.socket | None, seconds: float) -> str:
         with log_query(word, pod, port) as record:
-            text = exchange(dialer.dial(pod, port, timeout), word, timeout, is_enough)
+            text = exchange(stream or dialer.dial(pod, port, seconds), word, seconds, is_enough)
             record.outcome = describe_word_reply(text)
         return text
 
     with contextlib.suppress(ClosedWithoutReplyError):
-        return send()
+        if isinstance(dialer, PredialPool) and word in _REPEATABLE_WORDS:
+            return dialer.query(pod, port, timeout, send)
+        return send(None, timeout)
     time.sleep(RETRY_DELAY)
-    return send()
+    return send(None, timeout)
 
 
 def exchange(

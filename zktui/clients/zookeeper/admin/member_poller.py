@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import socket
 import threading
+from functools import partial
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -30,7 +32,7 @@ from zktui.clients.zookeeper.admin.parsers import (
 )
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
-from zktui.clients.zookeeper.connection.predial import PredialPool
+from zktui.clients.zookeeper.connection.predial import PooledConnection, PredialPool
 from zktui.core.interfaces import Clock, DialError
 from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
@@ -106,9 +108,10 @@ class MemberPoller:
             return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
         try:
             try:
-                text, sent_at = self._send_srvr(port, pod, timeout or DEFAULT_TIMEOUT, wait_for_dial=timeout is None)
+                send = partial(self._send_srvr, port, pod, wait_for_dial=timeout is None)
+                text, sent_at = self._pool.query(pod, port, timeout or DEFAULT_TIMEOUT, send)
             except _StaleConnectionError:
-                text, sent_at = self._send_srvr(port, pod, timeout or DEFAULT_TIMEOUT, fresh=True)
+                text, sent_at = self._send_srvr(port, pod, None, timeout or DEFAULT_TIMEOUT, fresh=True)
         except DialError as error:
             reached = error.errno in _POD_SIDE_ERRNOS
             mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
@@ -248,11 +251,21 @@ class MemberPoller:
         return self._build_report(pod, sent_at, adminserver.parse_stats(reply), adminserver.SOURCE)
 
     def _send_srvr(
-        self, port: int, pod: PodKey, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
+        self,
+        port: int,
+        pod: PodKey,
+        stream: socket.socket | None,
+        timeout: float,
+        *,
+        wait_for_dial: bool = False,
+        fresh: bool = False,
     ) -> tuple[str, float]:
         """Return the reply to `srvr`, and the time at which the request was sent."""
         with log_query("srvr", pod, port) as record:
-            connection = self._pool.acquire(pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
+            if stream is not None:
+                connection = PooledConnection(stream, predialed=False)
+            else:
+                connection = self._pool.acquire(pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
             sent_at = self._clock.now()
             # Only a tunnel known to be slow gets extra time, because the other members' replies age meanwhile.
             max_wait = EVIDENCE_MAX_AGE if self._pool.get_dial_time(pod, port) >= _SLOW_DIAL_SECONDS else timeout

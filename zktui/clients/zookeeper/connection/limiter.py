@@ -13,6 +13,7 @@ from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT, Counte
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlotError, Slot, SlotPurpose
 from zktui.core.interfaces import Dialer, ExecResult, NoResponse, PodExecutor, Reply
+from zktui.core.interfaces.zookeeper import SharedTunnel
 from zktui.core.kube.objects import PodKey
 
 _RECORD_TTL = 600.0
@@ -77,6 +78,14 @@ class ConnectionLimiter:
         counted = wrap_socket(sock, slots, slot)
         if slot.purpose is not SlotPurpose.USER:
             slot.evict = counted.abort
+        return cast("socket.socket", counted)
+
+    def open_stream(self, tunnel: SharedTunnel, pod: PodKey, port: int, timeout: float) -> socket.socket:
+        """Wait for a slot as `dial` does, and return a stream of the tunnel."""
+        slots, slot = self.get_slots(pod), Slot(port, SlotPurpose.BRIEF)
+        slots.acquire(slot, timeout)
+        counted = wrap_socket(cast("socket.socket", tunnel.open_stream()), slots, slot)
+        slot.is_delivered = lambda: False  # Silence in a shared tunnel is no evidence about the server.
         return cast("socket.socket", counted)
 
     def _get_record(self, pod: PodKey) -> _PodRecord:

@@ -4,7 +4,7 @@ A port-forward takes three to four round trips to the API server before the firs
 connection after each four-letter word. If dialing is slow, the next connection is opened while the previous one is in
 use. A request then costs one round trip, and its reply dates from the moment the request was sent.
 
-Nothing is pre-dialed while a member's connection limit is unknown or too low.
+Nothing is pre-dialed for a port that has a shared tunnel, or while a member's connection limit is unknown or too low.
 """
 
 from __future__ import annotations
@@ -14,11 +14,13 @@ import select
 import socket
 import threading
 from collections import deque
+from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
+from zktui.clients.zookeeper.connection.shared_tunnels import SharedTunnels
 from zktui.clients.zookeeper.connection.slots import Slot, SlotPurpose
 from zktui.core.interfaces import Clock, Dialer, DialError
 from zktui.core.kube.objects import PodKey
@@ -53,6 +55,8 @@ _LEAD_TIME = 0.2
 _RECHECK_INTERVAL = 0.3
 """Seconds between checks of whether a dial is so slow that the next request needs one started too."""
 _PORT_STATE_TTL = 60.0
+
+T = TypeVar("T")
 
 
 class PooledConnection(NamedTuple):
@@ -122,11 +126,14 @@ class _PortState:
 class PredialPool:
     """A `Dialer` wrapper that opens connections in advance. Thread-safe. `close` closes the unused connections."""
 
-    def __init__(self, dialer: Dialer, clock: Clock, max_spares: int = MAX_SPARES) -> None:
+    def __init__(
+        self, dialer: Dialer, clock: Clock, max_spares: int = MAX_SPARES, tunnels: SharedTunnels | None = None
+    ) -> None:
         """With `max_spares=0` nothing is pre-dialed, and only the timeout adapts to the dial time."""
         self._dialer = dialer
         self._limiter = dialer if isinstance(dialer, ConnectionLimiter) else None
         self._max_spares = max_spares
+        self._tunnels = tunnels
         self._now = clock.now
         self._states: dict[tuple[PodKey, int], _PortState] = {}
         self._changed = threading.Condition()
@@ -134,6 +141,17 @@ class PredialPool:
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
         return self.acquire(pod, port, timeout, wait_for_dial=True).sock
+
+    def query(self, pod: PodKey, port: int, timeout: float, send: Callable[[socket.socket | None, float], T]) -> T:
+        """Call `send` as `SharedTunnels.query` does, if the limit has room for a failed query beside its repetition."""
+        if self._tunnels is None or self._count_spare_capacity(pod, port) <= 0:
+            return send(None, timeout)
+        with self._changed:
+            if self._tunnels.is_open(pod, port):
+                spares = self._record_request(pod, port, self._now()).spares
+                while spares:
+                    spares.pop().sock.close()
+        return self._tunnels.query(pod, port, timeout, send)
 
     def acquire(
         self, pod: PodKey, port: int, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
@@ -161,6 +179,8 @@ class PredialPool:
 
     def estimate_wait(self, pod: PodKey, port: int) -> float:
         """Return the expected seconds until a connection is available, based on recent dials."""
+        if self._tunnels is not None and self._tunnels.is_open(pod, port):
+            return 0.0
         with self._changed:
             state = self._states.get((pod, port))
             return 0.0 if state is None or state.spares or not state.has_dialed else state.dial_time
@@ -266,9 +286,9 @@ class PredialPool:
     def _start_dials(self, pod: PodKey, port: int, state: _PortState) -> None:
         """Start as many dials as are missing."""
         now = self._now()
-        for _ in range(
-            state.count_dials_needed(now, max(0, min(self._max_spares, self._count_spare_capacity(pod, port))))
-        ):
+        is_shared = self._tunnels is not None and self._tunnels.is_open(pod, port, or_opening=True)
+        max_spares = 0 if is_shared else max(0, min(self._max_spares, self._count_spare_capacity(pod, port)))
+        for _ in range(state.count_dials_needed(now, max_spares)):
             thread = threading.Thread(
                 target=self._dial_spare, args=(pod, port, state, state.last_dial_number + 1), name=f"zk-dial-{pod.name}"
             )

@@ -31,6 +31,7 @@ from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, SessionDialer
 from zktui.clients.zookeeper.connection.limiter import BackgroundDialer, ConnectionLimiter, CountedExecutor
 from zktui.clients.zookeeper.connection.predial import MAX_DIAL_WAIT, PredialPool
+from zktui.clients.zookeeper.connection.shared_tunnels import SharedTunnels
 from zktui.clients.zookeeper.membership.from_logs import LoggedRoleCache
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.membership.timing import TimingReader
@@ -40,6 +41,7 @@ from zktui.clients.zookeeper.protocol.types import RequestRejectedError, Session
 from zktui.clients.zookeeper.status.leader_check import LeaderLivenessCheck
 from zktui.clients.zookeeper.status.role_poller import MIN_REPLY_TIMEOUT, STATS_MAX_AGE, RolePoller
 from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, PodExecutor, Rejection, Reply, Success
+from zktui.core.interfaces.zookeeper import SharingDialer
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.own_sessions import is_own_session
 from zktui.core.zookeeper.types import (
@@ -135,7 +137,8 @@ class PodMemberClient:
         """`executor` allows reading zoo.cfg, and `logs` the log, of servers that do not report their membership."""
         self.limiter = ConnectionLimiter(dialer)
         """The dialer that every connection to a client port must use."""
-        self._dialer = PredialPool(self.limiter, clock)
+        tunnels = SharedTunnels(self.limiter, dialer) if isinstance(dialer, SharingDialer) else None
+        self._dialer = PredialPool(self.limiter, clock, tunnels=tunnels)
         self._clock = clock
         self._threads = DaemonThreadPool("zk-query", threads)
         self._queue_threads = DaemonThreadPool("zk-queue", _QUEUE_THREADS)
@@ -209,20 +212,18 @@ class PodMemberClient:
         """Poll a member for display, and also return whether it was reached. This is meant for repeated polling.
 
         A member with unchanged statistics is mostly queried only for its role, over a persistent connection (see
-        `RolePoller`). If that gets no reply or the role has changed, a full `poll` follows at once.
+        `RolePoller`). If that gets no reply, the role has changed or `detail` is set, a full `poll` follows at once.
         """
-        if not not_running_reason(pod):
+        if not detail and not not_running_reason(pod):
             started_at = self._clock.now()
             self.limits.track(ensemble, pod).polled_at = time.monotonic()
             if (cached_report := await self._role_poller.confirm(pod.key)) is not None:
                 leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
                 return await self._add_leader_evidence(ensemble, pod, PollOutcome(cached_report, reached=True), leader)
             if timeout is None and (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
-                timeout = DEFAULT_TIMEOUT - elapsed  # Detect an unresponsive server as early as a direct poll would.
-        # Full polls of a member that is mostly polled for its role are rare enough to include the details.
-        detail = detail or self._role_poller.is_polling(pod.key)
+                timeout = round(DEFAULT_TIMEOUT - elapsed, 1)  # Detect a hung server as early as a direct poll would.
         outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
-        self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod), detail=detail)
+        self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod))
         if self._role_poller.is_polling(pod.key):  # Mark every report, so that the display does not alternate.
             outcome = outcome._replace(report=replace(outcome.report, metrics_age=STATS_MAX_AGE))
         return outcome

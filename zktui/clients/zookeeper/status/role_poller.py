@@ -1,8 +1,8 @@
 """Checks over persistent connections whether members still have the roles that they last reported.
 
-A server logs each four-letter word and then closes the connection, so each poll costs a new port-forward and a log line
-that every log consumer has to process. The AdminServer keeps its connections open, and its `leader` command (ZooKeeper
-3.6 and later) has a 140-byte reply and is not logged. Like `srvr`, it succeeds only while the server is serving.
+A server logs each four-letter word and then closes the connection, so each poll costs a log line that every log
+consumer has to process. The AdminServer keeps its connections open, and its `leader` command (ZooKeeper 3.6 and later)
+has a 140-byte reply and is not logged. Like `srvr`, it succeeds only while the server is serving.
 """
 
 from __future__ import annotations
@@ -122,7 +122,7 @@ class _MemberState:
     """The role poller's state for one member."""
 
     report: MemberReport
-    """The last reply to `srvr`, with the details of the last reply to `mntr`."""
+    """The last reply to `srvr`."""
     idle: bool = False
     """Whether two consecutive polls had the same statistics, so that they need not be read every second."""
     connection: AdminConnection | None = None
@@ -148,11 +148,9 @@ class RolePoller:
         self._threads = threads
         self._members: dict[str, _MemberState] = {}
 
-    def record_report(self, pod: PodKey, report: MemberReport, endpoint: Endpoint, *, detail: bool) -> None:
-        """Record a member's reply to `srvr`, which includes `mntr` if `detail` is set."""
+    def record_report(self, pod: PodKey, report: MemberReport, endpoint: Endpoint) -> None:
+        """Record a member's reply to `srvr`."""
         member = self._members.get(pod.uid)
-        if not detail and member is not None and member.report.mode is report.mode:
-            report = replace(report, detail=member.report.detail)
         if member is None:
             self._prune()
             self._members[pod.uid] = _MemberState(report)

@@ -32,8 +32,9 @@ ListEnsembles = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
 POLL_INTERVAL = 1.0
 CONFIG_INTERVAL = 15.0
 CONFIG_RETRY_INTERVAL = 3.0
-DETAIL_INTERVAL = 5.0
-"""Seconds between `mntr` requests. A reply is 17 to 19 kB and needs a second connection."""
+DETAIL_INTERVAL = 60.0
+"""Seconds between `mntr` requests. A reply is 17 to 19 kB, and the display uses only its number of voters."""
+DETAIL_RETRY_INTERVAL = 10.0
 _SCAN_INTERVAL = 0.25
 """The minimum seconds between scans of the ensembles, unless a reply arrives or a poll is due."""
 _BATCH_WINDOW = 0.02
@@ -238,7 +239,7 @@ class MemberWatcher:
             reason = report_handled_error(error, f"asking {pod.name}")
             report, reached = MemberReport(pod.key, self._clock.now(), error=reason), True
         if detail and report.mode.is_serving:
-            member.detail_due = report.at + DETAIL_INTERVAL
+            member.detail_due = report.at + (DETAIL_RETRY_INTERVAL if report.detail is None else DETAIL_INTERVAL)
             member.detail = report.detail
         elif report.mode is not member.mode:
             member.detail, member.detail_due = None, 0.0  # A different role has different details.
@@ -267,6 +268,9 @@ class MemberWatcher:
         match reply:
             case Success(config):
                 update = ConfigUpdate(ensemble.key, config, "", reply.at)
+                for member in (state.members[pod.uid] for pod in pods if pod.uid in state.members):
+                    if member.detail is not None and member.detail.quorum_size not in (None, len(config.voters)):
+                        member.detail_due = 0.0  # It may predate a reconfiguration.
                 if config.has_pending_views:
                     schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
             case Rejection(message=reason) | NoResponse(error=reason):

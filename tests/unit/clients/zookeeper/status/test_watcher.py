@@ -77,6 +77,7 @@ class FakeMemberClient:
         self.error = "the API server is slow"
         self.config_reads: list[tuple[float, tuple[str, ...]]] = []
         self.config_reply: EnsembleConfig | None = CONFIG
+        self.detail = MemberDetail(watches=7)
 
     async def poll_for_display(
         self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True
@@ -92,7 +93,7 @@ class FakeMemberClient:
         if pod.name in self.unreachable:
             return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNREACHABLE, error=self.error), reached=False)
         mode = ServerMode.LEADER if pod.name == "zk-2" else ServerMode.FOLLOWER
-        member_detail = MemberDetail(watches=7) if detail else None
+        member_detail = self.detail if detail else None
         duration = self.clock.now() - sent_at
         return PollOutcome(
             MemberReport(pod.key, sent_at, mode, source="srvr", duration=duration, detail=member_detail), reached=True
@@ -173,14 +174,24 @@ async def test_interval_can_be_changed_while_running() -> None:
     assert len(late) in (5, 6)
 
 
-async def test_detail_is_polled_every_five_seconds_and_carried_forward() -> None:
+async def test_detail_is_polled_every_minute_and_carried_forward() -> None:
     async with run_watcher() as harness:
-        await harness.clock.advance(9.5)
+        await harness.clock.advance(100.0)
     detailed = [round(at) for at, name, detail in harness.members.polls if name == "zk-0" and detail]
-    assert detailed == [0, 5]
+    assert detailed == [0, 60]
     for delta in harness.get_deltas(PollResult):
         assert isinstance(delta, PollResult)
         assert all(report.detail == MemberDetail(watches=7) for report in delta.reports)
+
+
+async def test_detail_is_polled_again_when_its_voter_count_differs_from_the_config() -> None:
+    async with run_watcher() as harness:
+        harness.members.detail = MemberDetail(quorum_size=5)
+        await harness.clock.advance(65.0)
+        harness.members.detail = MemberDetail(quorum_size=3)
+        await harness.clock.advance(50.0)
+    detailed = [round(at) for at, name, detail in harness.members.polls if name == "zk-0" and detail]
+    assert [at for at in detailed if at > 65] == [76]
 
 
 async def test_config_is_read_every_15_seconds_and_when_pod_is_replaced() -> None:

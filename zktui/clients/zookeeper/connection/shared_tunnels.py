@@ -1,0 +1,101 @@
+"""Decides whether a query goes through a member's shared tunnel or through a connection of its own.
+
+A failure in a shared tunnel is no evidence about the server, so the query is repeated on a new connection.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import socket
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TypeVar
+
+from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
+from zktui.core.interfaces.zookeeper import SharedTunnel, SharingDialer
+from zktui.core.kube.objects import PodKey
+
+MIN_CONFIRM_TIMEOUT = 0.5
+"""The fewest seconds that a server has to reply on the new connection."""
+_RENEWAL_LEAD = 30.0
+"""Seconds before a tunnel's end at which the next one is opened, so that a slow link has no gap."""
+_MAX_PAUSE = 256
+_OPEN_TIMEOUT = 8.0
+_STATE_TTL = 600.0
+
+T = TypeVar("T")
+
+
+@dataclass(eq=False)
+class _TunnelState:
+    tunnel: SharedTunnel | None = None
+    is_opening: bool = False
+    replies: int = 0
+    """The replies on other connections since a tunnel was last opened or used."""
+    pause: int = 0
+    """How many of those a new tunnel needs, so that a server that is down gets none. It grows while tunnels fail."""
+    used_at: float = 0.0
+
+    @property
+    def time_left(self) -> float:
+        return -math.inf if self.tunnel is None else self.tunnel.expires_at - time.monotonic()
+
+    @property
+    def is_due(self) -> bool:
+        time_left = self.time_left
+        return not self.is_opening and (time_left < _RENEWAL_LEAD if time_left > 0 else self.replies >= self.pause)
+
+
+class SharedTunnels:
+    """Keeps one tunnel for each port that is queried. Thread-safe. No query waits for a tunnel to open."""
+
+    def __init__(self, limiter: ConnectionLimiter, dialer: SharingDialer) -> None:
+        self._limiter = limiter
+        self._dialer = dialer
+        self._states: dict[tuple[PodKey, int], _TunnelState] = {}
+        self._lock = threading.Lock()
+
+    def is_open(self, pod: PodKey, port: int, *, or_opening: bool = False) -> bool:
+        state = self._states.get((pod, port))
+        return state is not None and (state.time_left > 0 or (or_opening and state.is_opening))
+
+    def query(self, pod: PodKey, port: int, timeout: float, send: Callable[[socket.socket | None, float], T]) -> T:
+        """Call `send` with a stream. If there is no tunnel or the call fails, call it with None and the time left."""
+        started_at, state = time.monotonic(), self._prepare(pod, port)
+        if (tunnel := state.tunnel) is not None and state.time_left > 0:
+            stream = self._limiter.open_stream(tunnel, pod, port, timeout)
+            with contextlib.suppress(Exception):
+                result = send(stream, timeout)
+                state.replies, state.pause = 0, max(1, state.pause // 2)
+                return result
+            tunnel.retire()
+            timeout = max(min(timeout, MIN_CONFIRM_TIMEOUT), round(started_at + timeout - time.monotonic(), 1))
+        result = send(None, timeout)
+        state.replies += 1
+        return result
+
+    def _prepare(self, pod: PodKey, port: int) -> _TunnelState:
+        """Return the port's state, and start to open a tunnel if one is due."""
+        now = time.monotonic()
+        with self._lock:
+            if (pod, port) not in self._states:
+                self._states = {key: old for key, old in self._states.items() if now - old.used_at < _STATE_TTL}
+            state = self._states.setdefault((pod, port), _TunnelState())
+            state.used_at = now
+            if state.is_due:
+                state.replies, state.pause = 0, min(_MAX_PAUSE, 4 * state.pause or 1)
+                with contextlib.suppress(RuntimeError):  # No thread could be started.
+                    name = f"zk-dial-{pod.name}"
+                    threading.Thread(target=self._open, args=(pod, port, state), name=name, daemon=True).start()
+                    state.is_opening = True
+        return state
+
+    def _open(self, pod: PodKey, port: int, state: _TunnelState) -> None:
+        tunnel = None
+        with contextlib.suppress(OSError):
+            tunnel = self._dialer.open_tunnel(pod, port, _OPEN_TIMEOUT)
+        with self._lock:
+            state.tunnel, state.is_opening = tunnel, False
