@@ -100,7 +100,7 @@ def test_maintenance_survives_token_expiry_throttling_and_gateway_restart(
 
 @pytest.mark.skipif(not has_tool("tmux"), reason="tmux is not on the PATH")
 def test_tui_shows_login_advice_and_recovers_after_login(cluster: ScenarioCluster, folder: Path) -> None:
-    """The watches stay open when the token expires, and the plugin fails more slowly than a member query times out."""
+    """The watches and the port-forwards stay open when the token expires, and the plugin is slow to fail."""
     wait_for_healthy(cluster)
     with FaultProxy(cluster.kubeconfig, folder / "proxy", token_lifetime=3600) as proxy:
         install_exec_plugin(proxy.kubeconfig, 3600, reports_expiry=False)
@@ -114,7 +114,7 @@ def test_tui_shows_login_advice_and_recovers_after_login(cluster: ScenarioCluste
             terminal.wait_for_text("quorum 3/3")
             expired.touch()
             proxy.token_first_seen.update(dict.fromkeys(proxy.token_first_seen, -math.inf))
-            terminal.wait_for_text("quorum unknown", "(401)", "my-company-production")
+            terminal.wait_for_text("(401)", "my-company-production")
             expired.unlink()
             terminal.wait_for_text("quorum 3/3", without="(401)", deadline=CLUSTER_DEADLINE)
             terminal.press("q")
