@@ -10,9 +10,10 @@ import re
 import socket
 from http.client import HTTPException, HTTPResponse
 
-from zktui.clients.zookeeper.admin.four_letter import describe_error, is_connection_refused
+from zktui.clients.zookeeper.admin.four_letter import describe_error
 from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, ServerStatus, format_excerpt, parse_version
 from zktui.clients.zookeeper.admin.request_log import log_query
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
-from zktui.clients.zookeeper.connection.counted_socket import is_reset
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused, is_reset
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
@@ -24,7 +24,6 @@ RETRY_DELAY = 0.1
 
 _REPEATABLE_WORDS = frozenset({"srvr", "mntr", "conf", "cons", "dump"})
 """The words that may go through a shared tunnel, because sending one twice costs a server little."""
-_REFUSED_PATTERN = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
 _COMPLETE_PATTERNS = {
     "srvr": re.compile(rb"\nNode count: \d+\r?\n"),
     "conf": re.compile(rb"\nversion=0\s*\Z"),
@@ -247,11 +246,6 @@ def _receive_chunk(sock: socket.socket, word: str, chunks: list[bytes], deadline
         except TimeoutError:  # The tunnel may have acknowledged the request in the meantime.
             if quiet_period is not None and quiet_period < remaining:
                 return None
-
-
-def is_connection_refused(message: str) -> bool:
-    """Return whether an error message means that nothing listens on the pod's port."""
-    return _REFUSED_PATTERN.search(message) is not None
 
 
 def _shorten_error(message: str) -> str:

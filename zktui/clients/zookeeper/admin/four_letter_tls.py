@@ -14,8 +14,8 @@ from zktui.clients.zookeeper.admin.four_letter import (
     MAX_REPLY_BYTES,
     NoReplyError,
     describe_error,
-    is_connection_refused,
 )
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.core.interfaces import DialError
 
 

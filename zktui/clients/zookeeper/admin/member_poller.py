@@ -17,7 +17,6 @@ from zktui.clients.zookeeper.admin.four_letter import (
     NoReplyError,
     describe_error,
     exchange,
-    is_connection_refused,
     send_word,
 )
 from zktui.clients.zookeeper.admin.parsers import (
@@ -31,6 +30,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_srvr,
 )
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
 from zktui.clients.zookeeper.connection.predial import PooledConnection, PredialPool
 from zktui.core.interfaces import Clock, DialError

@@ -15,11 +15,12 @@ from functools import partial
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import NoReplyError, is_connection_refused
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
@@ -73,7 +74,7 @@ class PodAddressFallback:
     ) -> PollOutcome:
         """Return `outcome`, unless its port-forward was refused and the server may be listening on another address."""
         endpoint = self._endpoints.get(ensemble, pod)
-        if not _is_refused(outcome):
+        if not is_refused(outcome):
             endpoint.on_localhost |= bool(outcome.report.source) and outcome.report.source != adminserver.SOURCE
             return outcome
         if endpoint.on_localhost or not pod.ip or pod.get_start_time(ensemble.container) is None:
@@ -89,7 +90,7 @@ class PodAddressFallback:
         if not endpoint.bound:
             # The server may simply have finished starting since the port-forward was refused.
             second_outcome = await self._threads.run(partial(self._poller.poll, endpoint, pod.key, timeout, False))
-            if not _is_refused(second_outcome):
+            if not is_refused(second_outcome):
                 return second_outcome if second_outcome.report.source else PollOutcome(report, reached=True)
             endpoint.bound = endpoint.identified = True
         return PollOutcome(replace(report, note=endpoint.bound_note, tls_only=endpoint.tls_only), reached=True)
@@ -198,7 +199,7 @@ class PodAddressFallback:
         return PollOutcome(replace(outcome.report, mode=ServerMode.UNKNOWN, error=f"{state}; {cause}"), reached=True)
 
 
-def _is_refused(outcome: PollOutcome) -> bool:
+def is_refused(outcome: PollOutcome) -> bool:
     return outcome.report.mode is ServerMode.UNREACHABLE and is_connection_refused(outcome.report.error)
 
 

@@ -147,6 +147,12 @@ def wrap_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> Counted
 
 
 _RESET_PATTERN = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
+_REFUSED_PATTERN = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
+
+
+def is_connection_refused(message: str) -> bool:
+    """Return whether an error message means that nothing listens on the pod's port."""
+    return _REFUSED_PATTERN.search(message) is not None
 
 
 def is_reset(error: OSError) -> bool:

@@ -6,6 +6,7 @@ lines, and on a TLS port it causes an error line and a timeout.
 
 from __future__ import annotations
 
+import math
 import socket
 import threading
 from dataclasses import dataclass, field
@@ -69,6 +70,8 @@ class Endpoint:
     """How many TLS handshakes have failed. A slow server, or one at its connection limit, may speak TLS after all."""
     tls_due: float = 0.0
     """When the next handshake may be tried."""
+    refused_at: float = -math.inf
+    """When a poll last found that nothing listens."""
     last_client_count: tuple[int, float] | None = None
     """The last unambiguous number of client connections, and its time."""
     ports_read_due: float = 0.0

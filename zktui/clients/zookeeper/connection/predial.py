@@ -286,8 +286,8 @@ class PredialPool:
     def _start_dials(self, pod: PodKey, port: int, state: _PortState) -> None:
         """Start as many dials as are missing."""
         now = self._now()
-        is_shared = self._tunnels is not None and self._tunnels.is_open(pod, port, or_opening=True)
-        max_spares = 0 if is_shared else max(0, min(self._max_spares, self._count_spare_capacity(pod, port)))
+        needs_spares = self._tunnels is None or self._tunnels.needs_spares(pod, port)
+        max_spares = max(0, min(self._max_spares, self._count_spare_capacity(pod, port))) if needs_spares else 0
         for _ in range(state.count_dials_needed(now, max_spares)):
             thread = threading.Thread(
                 target=self._dial_spare, args=(pod, port, state, state.last_dial_number + 1), name=f"zk-dial-{pod.name}"

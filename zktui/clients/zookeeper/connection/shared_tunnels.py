@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeVar
 
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
 from zktui.core.interfaces.zookeeper import SharedTunnel, SharingDialer
 from zktui.core.kube.objects import PodKey
@@ -37,6 +38,8 @@ class _TunnelState:
     """The replies on other connections since a tunnel was last opened or used."""
     pause: int = 0
     """How many of those a new tunnel needs, so that a server that is down gets none. It grows while tunnels fail."""
+    is_listening: bool = False
+    """Whether the last query went over its own connection, and was not refused."""
     used_at: float = 0.0
 
     @property
@@ -58,14 +61,19 @@ class SharedTunnels:
         self._states: dict[tuple[PodKey, int], _TunnelState] = {}
         self._lock = threading.Lock()
 
-    def is_open(self, pod: PodKey, port: int, *, or_opening: bool = False) -> bool:
+    def is_open(self, pod: PodKey, port: int) -> bool:
+        return (state := self._states.get((pod, port))) is not None and state.time_left > 0
+
+    def needs_spares(self, pod: PodKey, port: int) -> bool:
+        """Return whether connections that are dialed in advance would be used."""
         state = self._states.get((pod, port))
-        return state is not None and (state.time_left > 0 or (or_opening and state.is_opening))
+        return state is None or (state.is_listening and not state.is_opening and state.time_left <= 0)
 
     def query(self, pod: PodKey, port: int, timeout: float, send: Callable[[socket.socket | None, float], T]) -> T:
         """Call `send` with a stream. If there is no tunnel or the call fails, call it with None and the time left."""
         started_at, state = time.monotonic(), self._prepare(pod, port)
         if (tunnel := state.tunnel) is not None and state.time_left > 0:
+            state.is_listening = False
             stream = self._limiter.open_stream(tunnel, pod, port, timeout)
             with contextlib.suppress(Exception):
                 result = send(stream, timeout)
@@ -73,8 +81,12 @@ class SharedTunnels:
                 return result
             tunnel.retire()
             timeout = max(min(timeout, MIN_CONFIRM_TIMEOUT), round(started_at + timeout - time.monotonic(), 1))
-        result = send(None, timeout)
-        state.replies += 1
+        try:
+            result = send(None, timeout)
+        except Exception as error:
+            state.is_listening = not is_connection_refused(str(error))
+            raise
+        state.is_listening, state.replies = True, state.replies + 1
         return result
 
     def _prepare(self, pod: PodKey, port: int) -> _TunnelState:

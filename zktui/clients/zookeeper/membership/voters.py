@@ -24,7 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import NoReplyError, describe_error, is_connection_refused, send_word
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, describe_error, send_word
 from zktui.clients.zookeeper.admin.parsers import (
     NOT_SERVING_MESSAGE,
     ConfigParseError,
@@ -40,6 +40,7 @@ from zktui.clients.zookeeper.admin.server_id import (
     parse_configuration,
 )
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, ServerStart, get_server_start
 from zktui.clients.zookeeper.membership.from_logs import read_identity
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession

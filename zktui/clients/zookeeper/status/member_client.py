@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
-from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
+from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import (
     NOT_SERVING_MESSAGE,
     ConfigParseError,
@@ -25,7 +25,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_cons,
     parse_dump,
 )
-from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback
+from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback, is_refused
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, SessionDialer
@@ -75,6 +75,8 @@ _SYNC_RETRY_INTERVAL = 5.0
 """Seconds until a leader is checked again after a `sync` got no reply."""
 _MAX_POLL_RETRIES = 2
 """How often a poll is repeated if the server closes the connection without a reply."""
+_REFUSAL_TTL_STARTING, _REFUSAL_TTL_TERMINATING = 0.5, 3.0
+"""Seconds for which a refused connection is not tried again, because each try needs a port-forward of its own."""
 _QUEUE_THREADS = 64
 
 T = TypeVar("T")
@@ -252,7 +254,7 @@ class PodMemberClient:
         self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool
     ) -> PollOutcome:
         """Poll the member. A connection that failed because of the limit is no evidence that the member is down."""
-        if reason := not_running_reason(pod):
+        if reason := not_running_reason(pod) or self._recall_refusal(ensemble, pod):
             report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason)
             return PollOutcome(report, reached=True)
         slots = self.limits.track(ensemble, pod)
@@ -261,6 +263,8 @@ class PodMemberClient:
             started_at = slots.polled_at = time.monotonic()
             outcome = await self._poll_once(ensemble, pod, timeout, detail=detail)
             report = outcome.report
+            if is_refused(outcome):
+                self._endpoints.get(ensemble, pod).refused_at = report.at
             if not outcome.reached and slots.stalled_at >= started_at:
                 report = replace(report, mode=ServerMode.UNREACHABLE, error="no response to an earlier request")
                 return PollOutcome(report, reached=True)
@@ -274,6 +278,12 @@ class PodMemberClient:
                 return outcome._replace(report=replace(report, mode=ServerMode.UNKNOWN, error=error))
             retries -= 1
             await asyncio.sleep(RETRY_DELAY)
+
+    def _recall_refusal(self, ensemble: Ensemble, pod: Pod) -> str:
+        """Return the error of a recent refusal by a server that is starting or has shut down, or ""."""
+        endpoint = self._endpoints.get(ensemble, pod)
+        ttl = _REFUSAL_TTL_TERMINATING if pod.is_terminating else 0.0 if pod.ready else _REFUSAL_TTL_STARTING
+        return REFUSED_MESSAGE if self._clock.now() - endpoint.refused_at < ttl else ""
 
     def _is_limit_plausible(self, ensemble: Ensemble, pod: Pod) -> bool:
         """Return whether a connection limit could explain why the port closed without a reply."""

@@ -7,11 +7,12 @@ import time
 
 import pytest
 from aiohttp import web
+from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ANY_PATH, POD_KEY
 from tests.unit.clients.kube.streaming.test_upgrade import NGINX
-from tests.unit.clients.zookeeper.servers import REPLIES_DIR, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import REPLIES_DIR, OffsetClock, RealClock, make_ensemble, make_pod
 from zktui.clients.kube.streaming import shared_forward
 from zktui.clients.zookeeper.connection import predial, shared_tunnels
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
@@ -22,7 +23,7 @@ from zktui.demo.apiserver.portforward import CHANNEL_PROTOCOL, SPDY_PROTOCOL, TU
 from zktui.demo.apiserver.spdy import upgrade_connection
 from zktui.util import spdy
 
-ENSEMBLE, POD = make_ensemble(), make_pod("zk-0")
+ENSEMBLE, POD = make_ensemble(), replace(make_pod("zk-0"), ready=True)
 SRVR = (REPLIES_DIR / "srvr-3.9.4-follower.txt").read_bytes().replace(b"Connections: 1", b"Connections: 6")
 REFUSED = b"dial tcp4 127.0.0.1:2181: connect: connection refused"
 FAULTS = {
@@ -167,9 +168,27 @@ async def test_fault_retires_the_tunnel_and_says_nothing_about_the_member(runtim
 async def test_failed_member_is_confirmed_and_gets_no_new_tunnel(runtime, members, monkeypatch, member, fault) -> None:
     await poll_until(members, lambda: runtime.shared_queries)
     monkeypatch.setattr(shared_forward, "PATIENCE", 0.05)
+    monkeypatch.setattr(predial, "PREDIAL_THRESHOLD", 0.0 if member == "killed" else DEADLINE)
     runtime.member, runtime.fault, singles = member, fault, runtime.singles
     assert [(await poll(members, 1.0)).mode for _ in range(2)] == [ServerMode.UNREACHABLE] * 2
     assert (runtime.tunnels, runtime.singles, runtime.shared_queries) == (1, singles + 2, 2)
+
+
+@pytest.mark.parametrize(("state", "tries"), [({}, 3), ({"ready": False}, 2), ({"deleting_since": 1.0}, 1)])
+async def test_refusal_stands_while_a_server_starts_or_has_shut_down(server, make_connection, state, tries) -> None:
+    class StoppedClock(OffsetClock):
+        def now(self) -> float:
+            return self.offset
+
+    runtime, clock = Runtime(server, "none"), StoppedClock()
+    runtime.member, members = "killed", PodMemberClient(make_connection().dialer, clock)
+    for clock.offset in (0.0, 0.4, 2.9):
+        report = await members.poll(ENSEMBLE, replace(POD, **state), DEADLINE)
+        assert (report.mode, report.at) == (ServerMode.UNREACHABLE, clock.offset)
+    assert runtime.singles == tries
+    runtime.member, clock.offset = "serving", 3.5
+    assert (await members.poll(ENSEMBLE, replace(POD, **state), DEADLINE)).mode is ServerMode.FOLLOWER
+    members.close(1.0)
 
 
 def test_new_connection_gets_the_rest_of_the_timeout(server, make_connection, monkeypatch) -> None:

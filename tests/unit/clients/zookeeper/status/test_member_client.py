@@ -129,9 +129,9 @@ async def test_unresponsive_member_is_unreachable_with_reason(
     members: PodMemberClient, dialer: LoopbackDialer, make_server: ServerFactory, socket_timeouts: list[float]
 ) -> None:
     stopped = make_server(_hold_open)
-    stopped.close()
     dialer.addresses |= {"zk-0": make_server(_hold_open).address, "zk-1": stopped.address}
     dialer.addresses["zk-2"] = make_server(lambda word, sock: None).address
+    stopped.close()  # last, so that no other server gets its port
     reports = [await members.poll(make_ensemble(), make_pod(f"zk-{n}"), timeout=0.3) for n in range(3)]
     assert [report.mode for report in reports] == [ServerMode.UNREACHABLE] * 3
     for report, term in zip(reports, ("0.3s", "connection refused", "closed"), strict=True):

@@ -7,6 +7,7 @@ import socket
 from collections.abc import Sequence
 
 import pytest
+from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.connection.test_endpoints import FakeTlsServer
@@ -29,14 +30,14 @@ LEADER_SRVR = load_reply("srvr-3.9.4-leader")
 @pytest.mark.parametrize("first_attempt", ["timeout", "refused"])
 async def test_tls_is_detected_after_inconclusive_first_attempt(first_attempt: str) -> None:
     dialer, server = FakePortDialer(), FakeTlsServer({b"srvr": LEADER_SRVR}, None)
-    members = PodMemberClient(dialer, RealClock())
+    members, pod = PodMemberClient(dialer, RealClock()), replace(make_pod("zk-0"), ready=True)
     try:
         with socket.create_server(("127.0.0.1", 0)) as slow:
             if first_attempt == "timeout":
                 dialer.addresses["zk-0", 2181] = slow.getsockname()[:2]
-            assert (await members.poll(make_ensemble(), make_pod("zk-0"), 0.1)).mode is ServerMode.UNREACHABLE
+            assert (await members.poll(make_ensemble(), pod, 0.1)).mode is ServerMode.UNREACHABLE
         dialer.addresses["zk-0", 2181] = server.address
-        assert (await members.poll(make_ensemble(), make_pod("zk-0"), 1.0)).mode is ServerMode.LEADER
+        assert (await members.poll(make_ensemble(), pod, 1.0)).mode is ServerMode.LEADER
     finally:
         members.close(1.0)
         server.close()
