@@ -26,7 +26,7 @@ MAX_AGE = 300.0
 MAX_IDLE = 30.0
 """Seconds without a query until a port-forward is retired. Gateways drop idle connections, some without notice."""
 PATIENCE = 0.25
-"""Seconds, on top of three round trips, within which a reply must begin. A stalled port-forward gives no other sign."""
+"""Seconds, on top of two round trips, within which a reply must begin. A stalled port-forward gives no other sign."""
 MAX_STREAM_BYTES = 8 * 2**20
 
 
@@ -166,7 +166,7 @@ class _QueryStream:
 
     def recv(self, _size: int) -> bytes:
         """Return the next chunk, whatever its size. Raises `TimeoutError` or `TunnelLostError`."""
-        patience = math.inf if self.size else self.sent_at + PATIENCE + 3 * self._forward.round_trip - time.monotonic()
+        patience = math.inf if self.size else self.sent_at + PATIENCE + 2 * self._forward.round_trip - time.monotonic()
         try:
             chunk = self.chunks.get(timeout=max(0.0, min(patience, self._timeout)))
         except queue.Empty:

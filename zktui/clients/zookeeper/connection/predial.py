@@ -33,6 +33,8 @@ needs time to arrive.
 """
 PREDIAL_THRESHOLD = 0.05
 """The dial time in seconds below which nothing is pre-dialed, because servers log each connection that ends unused."""
+MAX_SHARED_DIAL_TIME = 1.0
+"""The dial time in seconds above which no tunnel is shared, because a failure would be confirmed over a poll late."""
 DIAL_TIMEOUT = 8.0
 """Seconds after which a dial is abandoned. If its caller gives up earlier, the next caller gets the connection."""
 MAX_DIAL_WAIT = 4.0
@@ -89,9 +91,12 @@ class _PortState:
     last_failure: tuple[int, DialError] | None = None
     """The number and the error of the last dial that failed."""
 
+    def estimate_dial_time(self, now: float) -> float:
+        return self.dial_time if self.has_dialed else now - min(self.dials.values(), default=now)
+
     def count_spares_needed(self, now: float) -> int:
         """Return how many requests are expected to arrive during one dial."""
-        dial_time = self.dial_time if self.has_dialed else now - min(self.dials.values(), default=now)
+        dial_time = self.estimate_dial_time(now)
         if dial_time < PREDIAL_THRESHOLD:
             return 0
         if self.requests_since_pause is not None and self.requests_since_pause <= _REQUESTS_PER_POLL:
@@ -143,15 +148,15 @@ class PredialPool:
         return self.acquire(pod, port, timeout, wait_for_dial=True).sock
 
     def query(self, pod: PodKey, port: int, timeout: float, send: Callable[[socket.socket | None, float], T]) -> T:
-        """Call `send` as `SharedTunnels.query` does, if the limit has room for a failed query beside its repetition."""
-        if self._tunnels is None or self._count_spare_capacity(pod, port) <= 0:
+        """Call `send` as `SharedTunnels.query` does, or with None if the port gets no shared tunnel."""
+        if (tunnels := self._get_tunnels(pod, port)) is None:
             return send(None, timeout)
         with self._changed:
-            if self._tunnels.is_open(pod, port):
+            if tunnels.is_open(pod, port):
                 spares = self._record_request(pod, port, self._now()).spares
                 while spares:
                     spares.pop().sock.close()
-        return self._tunnels.query(pod, port, timeout, send)
+        return tunnels.query(pod, port, timeout, send)
 
     def acquire(
         self, pod: PodKey, port: int, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
@@ -179,7 +184,7 @@ class PredialPool:
 
     def estimate_wait(self, pod: PodKey, port: int) -> float:
         """Return the expected seconds until a connection is available, based on recent dials."""
-        if self._tunnels is not None and self._tunnels.is_open(pod, port):
+        if (tunnels := self._get_tunnels(pod, port)) is not None and tunnels.is_open(pod, port):
             return 0.0
         with self._changed:
             state = self._states.get((pod, port))
@@ -195,6 +200,13 @@ class PredialPool:
         with self._changed:
             self._closed = True
             self._changed.notify_all()
+
+    def _get_tunnels(self, pod: PodKey, port: int) -> SharedTunnels | None:
+        """Return None unless a failed query can be repeated soon. It keeps its slot, so the limit must have room."""
+        with self._changed:
+            state = self._states.get((pod, port))
+            is_slow = state is not None and state.estimate_dial_time(self._now()) > MAX_SHARED_DIAL_TIME
+        return None if is_slow or self._count_spare_capacity(pod, port) <= 0 else self._tunnels
 
     def _count_spare_capacity(self, pod: PodKey, port: int) -> int:
         """Return how many connections the member's limit allows to be pre-dialed."""
@@ -286,7 +298,7 @@ class PredialPool:
     def _start_dials(self, pod: PodKey, port: int, state: _PortState) -> None:
         """Start as many dials as are missing."""
         now = self._now()
-        needs_spares = self._tunnels is None or self._tunnels.needs_spares(pod, port)
+        needs_spares = (tunnels := self._get_tunnels(pod, port)) is None or tunnels.needs_spares(pod, port)
         max_spares = max(0, min(self._max_spares, self._count_spare_capacity(pod, port))) if needs_spares else 0
         for _ in range(state.count_dials_needed(now, max_spares)):
             thread = threading.Thread(

@@ -121,6 +121,7 @@ async def members(make_connection, monkeypatch):
     """A client that is patient, so that a busy machine retires no tunnel, and that never dials ahead."""
     monkeypatch.setattr(shared_forward, "PATIENCE", DEADLINE)
     monkeypatch.setattr(predial, "PREDIAL_THRESHOLD", DEADLINE)
+    monkeypatch.setattr(predial, "MAX_SHARED_DIAL_TIME", DEADLINE)
     client = PodMemberClient(make_connection().dialer, RealClock())
     client.limits.track(ENSEMBLE, POD).record_conf("maxClientCnxns=60\n")
     yield client
@@ -241,6 +242,12 @@ async def test_low_connection_limit_gets_no_tunnel(runtime, members) -> None:
     members.limits.track(ENSEMBLE, POD).record_conf("maxClientCnxns=7\n")
     await poll_until(members, lambda: runtime.singles == 5)
     assert runtime.tunnels == 0
+
+
+async def test_link_on_which_a_confirmation_would_be_late_shares_nothing(runtime, members, monkeypatch) -> None:
+    monkeypatch.setattr(predial, "MAX_SHARED_DIAL_TIME", 0.0)
+    await poll_until(members, lambda: runtime.singles >= 5 and runtime.tunnels)
+    assert runtime.shared_queries == 0
 
 
 async def test_expensive_word_is_never_sent_twice(runtime, members) -> None:
