@@ -27,7 +27,10 @@ MAX_IDLE = 30.0
 """Seconds without a query until a port-forward is retired. Gateways drop idle connections, some without notice."""
 PATIENCE = 0.25
 """Seconds, on top of two round trips, within which a reply must begin. A stalled port-forward gives no other sign."""
+ACK_PATIENCE = 0.75
+"""The same before the runtime has accepted the stream, when the link may only be congested."""
 MAX_STREAM_BYTES = 8 * 2**20
+_CHECK_INTERVAL = 0.02
 
 
 class SharedForward:
@@ -166,16 +169,19 @@ class _QueryStream:
 
     def recv(self, _size: int) -> bytes:
         """Return the next chunk, whatever its size. Raises `TimeoutError` or `TunnelLostError`."""
-        patience = math.inf if self.size else self.sent_at + PATIENCE + 2 * self._forward.round_trip - time.monotonic()
-        try:
-            chunk = self.chunks.get(timeout=max(0.0, min(patience, self._timeout)))
-        except queue.Empty:
-            if self._timeout < patience:
-                raise TimeoutError from None
-            chunk = None
-        if chunk is None:
-            raise TunnelLostError("no response through the shared port-forward")
-        return chunk
+        deadline = time.monotonic() + self._timeout
+        while not self._is_stalled():
+            if (remaining := deadline - time.monotonic()) <= 0:
+                raise TimeoutError
+            with contextlib.suppress(queue.Empty):
+                if (chunk := self.chunks.get(timeout=remaining if self.size else _CHECK_INTERVAL)) is None:
+                    break
+                return chunk
+        raise TunnelLostError("no response through the shared port-forward")
 
     def close(self) -> None:
         self._forward.end_query(self._id)
+
+    def _is_stalled(self) -> bool:
+        patience = (ACK_PATIENCE if self.acked_at is None else PATIENCE) + 2 * self._forward.round_trip
+        return not self.size and time.monotonic() - self.sent_at > patience

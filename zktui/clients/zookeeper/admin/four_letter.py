@@ -61,12 +61,20 @@ class ClosedWithoutReplyError(NoReplyError):
 
 
 def send_word(
-    dialer: Dialer, pod: PodKey, port: int, word: str, timeout: float, is_enough: Callable[[str], bool] | None = None
+    dialer: Dialer,
+    pod: PodKey,
+    port: int,
+    word: str,
+    timeout: float,
+    is_enough: Callable[[str], bool] | None = None,
+    *,
+    repeat: bool = True,
 ) -> str:
     """Connect, send a four-letter word, and return the reply as `exchange` does. Blocks, so use a worker thread.
 
     Raises `DialError` if the tunnel to the port could not be opened or was lost, and `NoReplyError` as `exchange` does.
-    A server at its connection limit closes without a reply, so the word is sent once more in that case.
+    A server at its connection limit closes without a reply, so the word is sent once more in that case. With `repeat`,
+    so it is after any failure in a shared tunnel.
     """
 
     def send(stream: socket.socket | None, seconds: float) -> str:
@@ -77,7 +85,7 @@ def send_word(
 
     with contextlib.suppress(ClosedWithoutReplyError):
         if isinstance(dialer, PredialPool) and word in _REPEATABLE_WORDS:
-            return dialer.query(pod, port, timeout, send)
+            return dialer.query(pod, port, timeout, send, repeat=repeat)
         return send(None, timeout)
     time.sleep(RETRY_DELAY)
     return send(None, timeout)

@@ -291,7 +291,8 @@ class MemberPoller:
             return report
         if not srvr_disabled and self._pool.estimate_wait(pod, port) + 2 * report.duration > _REPORT_DEADLINE:
             return report
-        mntr = self._query_mntr(port, pod, sent_at + timeout - self._clock.now())
+        repeat = srvr_disabled or self._pool.get_dial_time(pod, port) < _SLOW_DIAL_SECONDS  # The report is aging.
+        mntr = self._query_mntr(port, pod, sent_at + timeout - self._clock.now(), repeat=repeat)
         if mntr is not None and srvr_disabled:
             return replace(report, mode=mntr.mode, version=mntr.version, detail=mntr.detail, source="mntr")
         return replace(report, detail=mntr.detail) if mntr is not None else report
@@ -312,12 +313,12 @@ class MemberPoller:
             duration=self._clock.now() - sent_at,
         )
 
-    def _query_mntr(self, port: int, pod: PodKey, timeout: float) -> MntrReply | None:
+    def _query_mntr(self, port: int, pod: PodKey, timeout: float, *, repeat: bool = True) -> MntrReply | None:
         now = self._clock.now()
         if self._mntr_disabled_until.get(pod.uid, 0.0) > now or timeout <= 0:
             return None
         try:
-            text = send_word(self._pool, pod, port, "mntr", timeout, has_all_mntr_keys)
+            text = send_word(self._pool, pod, port, "mntr", timeout, has_all_mntr_keys, repeat=repeat)
         except (NoReplyError, OSError):
             return None  # `srvr` has replied, so the report is valid without `mntr`.
         if disabled_reason(text):

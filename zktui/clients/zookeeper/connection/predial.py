@@ -147,7 +147,15 @@ class PredialPool:
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
         return self.acquire(pod, port, timeout, wait_for_dial=True).sock
 
-    def query(self, pod: PodKey, port: int, timeout: float, send: Callable[[socket.socket | None, float], T]) -> T:
+    def query(
+        self,
+        pod: PodKey,
+        port: int,
+        timeout: float,
+        send: Callable[[socket.socket | None, float], T],
+        *,
+        repeat: bool = True,
+    ) -> T:
         """Call `send` as `SharedTunnels.query` does, or with None if the port gets no shared tunnel."""
         if (tunnels := self._get_tunnels(pod, port)) is None:
             return send(None, timeout)
@@ -156,7 +164,7 @@ class PredialPool:
                 spares = self._record_request(pod, port, self._now()).spares
                 while spares:
                     spares.pop().sock.close()
-        return tunnels.query(pod, port, timeout, send)
+        return tunnels.query(pod, port, timeout, send, repeat=repeat)
 
     def acquire(
         self, pod: PodKey, port: int, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
@@ -184,7 +192,7 @@ class PredialPool:
 
     def estimate_wait(self, pod: PodKey, port: int) -> float:
         """Return the expected seconds until a connection is available, based on recent dials."""
-        if (tunnels := self._get_tunnels(pod, port)) is not None and tunnels.is_open(pod, port):
+        if (tunnels := self._get_tunnels(pod, port)) is not None and tunnels.is_in_use(pod, port):
             return 0.0
         with self._changed:
             state = self._states.get((pod, port))

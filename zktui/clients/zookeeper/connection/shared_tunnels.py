@@ -64,22 +64,38 @@ class SharedTunnels:
     def is_open(self, pod: PodKey, port: int) -> bool:
         return (state := self._states.get((pod, port))) is not None and state.time_left > 0
 
+    def is_in_use(self, pod: PodKey, port: int) -> bool:
+        """Return whether a tunnel is open, and no query has been answered beside it since it was opened or used."""
+        return self.is_open(pod, port) and not self._states[pod, port].replies
+
     def needs_spares(self, pod: PodKey, port: int) -> bool:
         """Return whether connections that are dialed in advance would be used."""
         state = self._states.get((pod, port))
         return state is None or (state.is_listening and not state.is_opening and state.time_left <= 0)
 
-    def query(self, pod: PodKey, port: int, timeout: float, send: Callable[[socket.socket | None, float], T]) -> T:
-        """Call `send` with a stream. If there is no tunnel or the call fails, call it with None and the time left."""
+    def query(
+        self,
+        pod: PodKey,
+        port: int,
+        timeout: float,
+        send: Callable[[socket.socket | None, float], T],
+        *,
+        repeat: bool = True,
+    ) -> T:
+        """Call `send` with a stream. Without a tunnel, or to `repeat` a failure, pass None and the time left."""
         started_at, state = time.monotonic(), self._prepare(pod, port)
         if (tunnel := state.tunnel) is not None and state.time_left > 0:
             state.is_listening = False
             stream = self._limiter.open_stream(tunnel, pod, port, timeout)
-            with contextlib.suppress(Exception):
+            try:
                 result = send(stream, timeout)
+            except Exception:
+                tunnel.retire()
+                if not repeat:
+                    raise
+            else:
                 state.replies, state.pause = 0, max(1, state.pause // 2)
                 return result
-            tunnel.retire()
             timeout = max(min(timeout, MIN_CONFIRM_TIMEOUT), round(started_at + timeout - time.monotonic(), 1))
         try:
             result = send(None, timeout)

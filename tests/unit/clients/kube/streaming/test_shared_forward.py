@@ -14,6 +14,7 @@ from tests.unit.clients.kube.apiserver import ANY_PATH, POD_KEY
 from tests.unit.clients.kube.streaming.test_upgrade import NGINX
 from tests.unit.clients.zookeeper.servers import REPLIES_DIR, OffsetClock, RealClock, make_ensemble, make_pod
 from zktui.clients.kube.streaming import shared_forward
+from zktui.clients.zookeeper.admin import member_poller
 from zktui.clients.zookeeper.connection import predial, shared_tunnels
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success
@@ -45,6 +46,7 @@ class Runtime:
         self.protocol = protocol
         self.fault = ""
         self.member = "serving"
+        self.delay = 0.0
         self.singles = self.tunnels = self.closed_tunnels = self.shared_queries = self.attempts = 0
         self.frames: list[spdy.Frame] = []
         server.on("GET", ANY_PATH, self.serve)
@@ -79,12 +81,14 @@ class Runtime:
         self.tunnels += 1
         framer = spdy.Framer()
         while data := await read():
+            await asyncio.sleep(self.delay)
             for frame in framer.feed(data):
                 self.frames.append(frame)
                 if frame.kind == spdy.SYN_STREAM:
                     await write(framer.encode_syn_reply(frame.stream))
                 elif frame.kind == spdy.DATA:
                     self.shared_queries += 1
+                    self.fault = "no reply" if frame.data == b"mntr" else self.fault
                     if (
                         reply := FAULTS[self.fault](frame.stream)
                         if self.fault
@@ -120,6 +124,7 @@ def runtime(request, server):
 async def members(make_connection, monkeypatch):
     """A client that is patient, so that a busy machine retires no tunnel, and that never dials ahead."""
     monkeypatch.setattr(shared_forward, "PATIENCE", DEADLINE)
+    monkeypatch.setattr(shared_forward, "ACK_PATIENCE", DEADLINE)
     monkeypatch.setattr(predial, "PREDIAL_THRESHOLD", DEADLINE)
     monkeypatch.setattr(predial, "MAX_SHARED_DIAL_TIME", DEADLINE)
     client = PodMemberClient(make_connection().dialer, RealClock())
@@ -163,6 +168,22 @@ async def test_fault_retires_the_tunnel_and_says_nothing_about_the_member(runtim
     runtime.fault = ""
     await poll_until(members, lambda: runtime.shared_queries >= 3)
     assert runtime.tunnels == 2
+
+
+async def test_congested_link_is_not_taken_for_a_stall(runtime, members, monkeypatch) -> None:
+    await poll_until(members, lambda: runtime.shared_queries)
+    monkeypatch.setattr(shared_forward, "PATIENCE", 0.05)
+    runtime.delay, singles = 0.5, runtime.singles
+    assert ((await poll(members)).mode, runtime.singles) == (ServerMode.FOLLOWER, singles)
+
+
+async def test_details_are_not_worth_a_new_connection_on_a_slow_link(runtime, members, monkeypatch) -> None:
+    await poll_until(members, lambda: runtime.shared_queries)
+    monkeypatch.setattr(member_poller, "_SLOW_DIAL_SECONDS", 0.0)
+    monkeypatch.setattr(member_poller, "_REPORT_DEADLINE", DEADLINE)
+    singles, report = runtime.singles, await members.poll(ENSEMBLE, POD, DEADLINE, detail=True)
+    assert (report.mode, report.detail, runtime.singles) == (ServerMode.FOLLOWER, None, singles)
+    assert runtime.shared_queries == 3
 
 
 @pytest.mark.parametrize(("member", "fault"), [("killed", "error message"), ("frozen", "stall")])
