@@ -321,7 +321,6 @@ class MembershipReader:
     def _query_without_conf(
         self, ensemble: Ensemble, pod: Pod, start: ServerStart, endpoint: Endpoint
     ) -> MembershipReport:
-        deadline = time.monotonic() + _REQUEST_TIMEOUT
         try:
             session = self._get_session(ensemble, pod)
         except SessionLostError as error:
@@ -329,7 +328,7 @@ class MembershipReader:
             return self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
         identity = identity_from_session(session.id[0]) if session.id is not None else UNKNOWN_IDENTITY
         try:
-            znode_config, mtime = self._read_config_znode(session, pod, deadline)
+            znode_config, mtime = self._read_config_znode(session, pod)
         except RequestRejectedError as error:
             reason = f"no {CONFIG_PATH} (as in {_LEGACY_RELEASE})" if error.no_node else describe_error(error)
             report = self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
@@ -386,12 +385,11 @@ class MembershipReader:
             session.open(_REQUEST_TIMEOUT)
         return session
 
-    def _read_config_znode(self, session: ZooKeeperSession, pod: Pod, deadline: float) -> tuple[EnsembleConfig, float]:
+    def _read_config_znode(self, session: ZooKeeperSession, pod: Pod) -> tuple[EnsembleConfig, float]:
         """Return the membership in this server's config znode, and the znode's mtime in seconds since the epoch."""
         keep = False
         try:
-            timeout = max(0.1, deadline - time.monotonic())
-            data, stat = session.call(lambda client: client.get_async(CONFIG_PATH), timeout)
+            data, stat = session.call(lambda client: client.get_async(CONFIG_PATH), _REQUEST_TIMEOUT)
             config = parse_config((data or b"").decode("utf-8", "replace"))
             keep = config.version not in _STATIC_VERSIONS  # A dynamic config is read again on this session.
         finally:
