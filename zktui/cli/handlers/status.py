@@ -171,6 +171,10 @@ def _has_transport_error(member: Member) -> bool:
     return member.report.mode is ServerMode.UNKNOWN and bool(member.report.error)
 
 
+def _has_stalled(member: Member) -> bool:
+    return _has_transport_error(member) and member.report.duration >= STALL_THRESHOLD
+
+
 async def wait_for_sync(
     session: Session, consequence: str = "", is_ready: Callable[[ClusterView], bool] | None = None
 ) -> None:
@@ -194,11 +198,7 @@ async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -
         if not view.is_settled(session.clock.now()):
             return False
         if not expected:  # one stall may have hit all the first requests, whereas a rejection is immediate
-            return not any(
-                _has_transport_error(m) and m.report.duration >= STALL_THRESHOLD
-                for e in view.ensembles
-                for m in e.members
-            )
+            return not any(_has_stalled(m) for e in view.ensembles for m in e.members)
         return is_synced(view) and all(
             is_conclusive(m.report, view.at) for e in view.polled_ensembles for m in e.members if m.pod.uid in expected
         )
@@ -238,14 +238,15 @@ def _is_polled(ensemble: EnsembleView) -> bool:
     running = [m for m in ensemble.members if m.pod.phase == "Running" and not m.pod.is_terminating]
     if any(m.report.mode is ServerMode.UNKNOWN and not m.report.error for m in running):
         return False
-    if all(_has_transport_error(member) for member in running):
+    is_late = any(map(_has_stalled, running))  # such a member may still report that its owner group is part of another
+    if not is_late and all(_has_transport_error(member) for member in running):
         return True  # the configuration cannot be read either
     if ensemble.config is None and not ensemble.config_error:
         return False
     config = ensemble.config
     serving = (m for m in running if m.role.is_serving)  # members that are down are not waited for
     if ensemble.config_pending:  # one owner group's servers have not reported yet, although others have
-        return not any(serving)
+        return not is_late and not any(serving)
     return config is None or not any(resolve_voter_view(member, config).pending for member in serving)
 
 

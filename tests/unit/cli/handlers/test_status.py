@@ -138,6 +138,18 @@ async def test_sync_waits_for_voter_view_of_serving_member() -> None:
     )
 
 
+@pytest.mark.parametrize("error", ["", "no response yet"])
+async def test_sync_waits_for_the_voter_list_after_one_late_reply(error: str) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
+    view = world.store.get_view()
+    member = view.ensembles[0].members[0]
+    late = MemberReport(member.pod.key, view.at, error="connecting timed out", duration=1.5)
+    group = replace(view.ensembles[0], members=(replace(member, report=late),), config=None)
+    assert not is_synced(replace(view, ensembles=(replace(group, config_error=error, config_pending=bool(error)),)))
+    assert is_synced(replace(view, ensembles=(replace(group, config_error="connecting timed out"),)))
+
+
 @pytest.mark.parametrize(
     "polled_modes", [(), (ServerMode.FOLLOWER, ServerMode.LEADER)], ids=["all expired", "one expired"]
 )
