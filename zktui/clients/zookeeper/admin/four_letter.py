@@ -74,7 +74,7 @@ def send_word(
 
     Raises `DialError` if the tunnel to the port could not be opened or was lost, and `NoReplyError` as `exchange` does.
     A server at its connection limit closes without a reply, so the word is sent once more in that case. With `repeat`,
-    so it is after any failure in a shared tunnel.
+    a word that fails in a shared tunnel is sent again on a new connection.
     """
 
     def send(stream: socket.socket | None, seconds: float) -> str:

@@ -34,7 +34,7 @@ needs time to arrive.
 PREDIAL_THRESHOLD = 0.05
 """The dial time in seconds below which nothing is pre-dialed, because servers log each connection that ends unused."""
 MAX_SHARED_DIAL_TIME = 1.0
-"""The dial time in seconds above which no tunnel is shared, because a failure would be confirmed over a poll late."""
+"""The dial time in seconds above which no tunnel is shared, because confirming a failure would take too long."""
 DIAL_TIMEOUT = 8.0
 """Seconds after which a dial is abandoned. If its caller gives up earlier, the next caller gets the connection."""
 MAX_DIAL_WAIT = 4.0
