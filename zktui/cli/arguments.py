@@ -135,6 +135,10 @@ def add_output_flag(parser: argparse.ArgumentParser, *formats: str) -> None:
     parser.add_argument("-o", "--output", choices=("text", *(formats or ("json",))), default="text", help=OUTPUT_HELP)
 
 
+def add_verbose_flag(parser: Parser, description: str = "print every step, not only the results and problems") -> None:
+    parser.add_argument("-v", "--verbose", action="store_true", help=description)
+
+
 def parse_positive_int(text: str) -> int:
     number = parse_non_negative_int(text)
     if number < 1:

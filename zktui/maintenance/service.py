@@ -324,6 +324,12 @@ class MaintenanceService:
         run = await self._lease_observer.find_run(run_id, self._list_namespaces())
         return self._summarize(run) if run is not None and run.record and can_be_continued(run.record) else None
 
+    async def find_resumable(self, run_id: str) -> tuple[UnfinishedRun, ...]:
+        """Return this run alone, if it is unfinished or stopped."""
+        runs = tuple(run for run in await self.list_unfinished() if run.run_id == run_id)
+        stopped = None if runs else await self.find_stopped(run_id)
+        return runs if stopped is None else (stopped,)
+
     def _list_namespaces(self) -> set[str]:
         return {e.key.namespace for e in self._view().ensembles}
 

@@ -156,3 +156,23 @@ class OperationResult(Struct, frozen=True):
     def document(self) -> Document:
         mark = PASSED if self.succeeded else UNKNOWN if self.is_unknown else FAILED
         return (Section("", (Paragraph(Styled(self.text, mark.style), mark),)), *self.details)
+
+
+class ProgressKind(enum.Enum):
+    STEP = enum.auto()
+    """A change that is about to be made, a result or a problem."""
+    WARNING = enum.auto()
+    """It must reach even a user who has turned progress off."""
+    DETAIL = enum.auto()
+    """It is shown only on request."""
+    WAIT = enum.auto()
+    """What the operation is waiting for now. The next event replaces it."""
+
+
+class ProgressEvent(Struct, frozen=True):
+    """One line of progress. `member` is "" if the line concerns the whole ensemble."""
+
+    timestamp: float
+    text: str
+    member: str = ""
+    kind: ProgressKind = ProgressKind.STEP

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
-from typing import ClassVar, cast
+from typing import TYPE_CHECKING, ClassVar, cast
 
 from rich.console import RenderableType
 from textual import events
@@ -44,6 +44,9 @@ from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
 from zktui.util.debug_log import log_notification
 from zktui.util.errors import UsageError
 from zktui.util.short_names import ShortNames
+
+if TYPE_CHECKING:
+    from zktui.tui.maintenance.run_screen import RunScreen
 
 THEME_FILE = "theme"
 """A file in the state directory, with the chosen theme and, on a second line, the theme configured at the time."""
@@ -256,6 +259,11 @@ class ZktuiApp(OrderedKeysApp):
             self.notify(message, severity="warning")
         else:
             self.push_screen(ContextsScreen(self.session, self.context_names), on_chosen)
+
+    def on_run_screen_resume_requested(self, event: RunScreen.ResumeRequested) -> None:
+        from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # see action_help
+
+        self.switch_screen(UnfinishedScreen(self.session, (event.run,), event.run.run_id))  # pyright: ignore[reportUnknownMemberType]
 
     def _redraw_after_resume(self, _: object) -> None:
         self.action_redraw()

@@ -94,7 +94,11 @@ codecs.register_error(SCREEN_FALLBACK, _replace_for_screen)
 
 STDIN, STDOUT, STDERR = range(3)
 
+_ERASE_LINE = "\r\x1b[K"
+
 _stdout_lost = _plain = False
+_status = ""
+"""The updating line that is on the terminal now."""
 
 
 def init_streams() -> None:
@@ -184,11 +188,34 @@ def write_stdout(text: str) -> None:
 
     `is_stdout_lost` reports a failure, for commands that print indefinitely and for the exit code.
     """
+    global _status  # there is one standard output
+    if _status:
+        text, _status = _ERASE_LINE + text, ""
     try:
         sys.stdout.write(text.translate(PLAIN_TRANSLATION) if _plain else text)
         sys.stdout.flush()
     except OSError as error:
         _on_stdout_error(error)
+
+
+def get_status_width() -> int:
+    """Return the columns for an updating line, or 0 if standard output cannot redraw one."""
+    if _plain or not sys.stdout.isatty() or os.environ.get("TERM", "") in ("", "dumb"):
+        return 0
+    with suppress(OSError):
+        if os.tcgetpgrp(STDOUT) != os.getpgrp():  # A background job would overwrite the shell's prompt.
+            return 0
+    with suppress(OSError):
+        return (os.get_terminal_size(STDOUT).columns or 80) - 1
+    return 0
+
+
+def show_status(line: str) -> None:
+    """Show a line that fits `get_status_width` until the next write to either stream. An empty one only erases."""
+    global _status  # noqa: PLW0603  # there is one standard output
+    if line != _status:
+        write_stdout(line)
+        _status = line
 
 
 def write_stdout_bytes(data: bytes) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, add_verbose_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -29,7 +29,7 @@ def add_flags(parser: Parser) -> None:
         help="also test writes: create an ephemeral znode through each member, read it through the others and delete "
         "it (implied by the chapter sanity)",
     )
-    parser.add_argument("-v", "--verbose", action="store_true", help="show every check, not only the problems")
+    add_verbose_flag(parser, "show every check, not only the problems")
     add_output_flag(parser)
 
 

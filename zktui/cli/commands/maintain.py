@@ -10,6 +10,7 @@ from zktui.cli.arguments import (
     Parser,
     add_global_flags,
     add_output_flag,
+    add_verbose_flag,
     parse_duration,
     parse_exec,
     parse_hold,
@@ -58,6 +59,7 @@ def add_flags(parser: Parser) -> None:
     )
     parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
     add_output_flag(parser, "json", "jsonl")
+    add_verbose_flag(parser)
     parser.add_argument(
         "--note", default="", metavar="TEXT", help="reason for the maintenance, shown to anyone who views the run"
     )
@@ -144,6 +146,7 @@ def build_request(args: argparse.Namespace) -> MaintainRequest:
         yes=args.yes,
         hold=args.hold,
         output=args.output,
+        verbose=args.verbose,
         note=args.note,
     )
 

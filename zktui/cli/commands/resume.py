@@ -9,6 +9,7 @@ from zktui.cli.arguments import (
     Parser,
     add_global_flags,
     add_output_flag,
+    add_verbose_flag,
     parse_duration,
     parse_exec,
     parse_hold,
@@ -64,6 +65,7 @@ def add_takeover_flags(parser: Parser, hold_help: str) -> None:
     parser.add_argument("-y", "--yes", action="store_true", help="skip the confirmation prompt")
     parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|DURATION", help=hold_help)
     add_output_flag(parser, "jsonl")
+    add_verbose_flag(parser)
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
@@ -95,5 +97,6 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
             frozenset(args.acknowledged),
         ),
         output=args.output,
+        verbose=args.verbose,
     )
     return run_with_session(settings, lambda session: run_resume(session, request))

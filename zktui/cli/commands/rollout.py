@@ -11,6 +11,7 @@ from zktui.cli.arguments import (
     add_command,
     add_global_flags,
     add_output_flag,
+    add_verbose_flag,
     parse_duration,
     parse_non_negative_int,
 )
@@ -118,6 +119,7 @@ def add_change_flags(parser: Parser) -> None:
     parser.add_argument(spare.flag, type=parse_non_negative_int, metavar=spare.metavar, help=spare.help)
     add_acknowledge_flag(parser)
     add_output_flag(parser)
+    add_verbose_flag(parser)
 
 
 def add_acknowledge_flag(parser: Parser) -> None:
@@ -162,6 +164,7 @@ def build_change_options(args: argparse.Namespace) -> ChangeOptions:
         timeout=flags.get("timeout", 300.0),
         dwell=flags.get("dwell"),
         output=args.output,
+        verbose=flags.get("verbose", False),
         waivers=Waivers(flags.get("spare"), frozenset(flags.get("acknowledged", ()))),
     )
 

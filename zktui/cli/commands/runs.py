@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output_flag
+from zktui.cli.arguments import Parser, add_output_flag, add_verbose_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -18,9 +18,10 @@ EXAMPLES = ("  # List the runs recorded on this machine", "last -o json  # Print
 def add_flags(parser: Parser) -> None:
     parser.add_argument("run", nargs="?", default="", metavar="RUN", help="run ID, a prefix of it, or 'last'")
     add_output_flag(parser, "json", "jsonl")
+    add_verbose_flag(parser, "show every section of the report")
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.handlers.runs import RunsRequest, show_runs
 
-    return show_runs(settings.state_dir, RunsRequest(args.run, args.output))
+    return show_runs(settings.state_dir, RunsRequest(args.run, args.output, args.verbose))

@@ -93,7 +93,7 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
             deployment,
             confirmation,
             lambda outcome: None if request.is_json else echo(sanitize(outcome.summary)),
-            build_progress_printer(options.output),
+            build_progress_printer(options),
             is_stopped,
             timeout=options.timeout,
             dwell=options.dwell,

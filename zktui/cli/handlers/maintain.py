@@ -60,6 +60,7 @@ class MaintainRequest(Struct, frozen=True):
     yes: bool = False
     hold: Hold | None = None
     output: OutputFormat = "text"
+    verbose: bool = False
     note: str = ""
 
 
@@ -82,12 +83,9 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
         engine = session.maintenance.start(plan, request.note)
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
-    return await RunFollower(engine, jsonl=request.output != "text").follow()
-
-
-async def follow_run(engine: Engine, *, jsonl: bool) -> int:
-    """Follow a run in a plain terminal from its first event to its end, and return its exit code."""
-    return await RunFollower(engine, jsonl=jsonl).follow()
+    if request.output == "text":
+        echo()
+    return await RunFollower(engine, jsonl=request.output != "text", verbose=request.verbose).follow()
 
 
 async def attach_to_run(engine: Engine) -> int:

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import math
+import time
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from msgspec import Struct
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.util import terminal
-from zktui.util.text import sanitize
+from zktui.util.text import format_duration, format_time, sanitize
 
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
 
 
 T = TypeVar("T")
+LONG_WAIT = 60.0
+"""Seconds within which a pod has usually terminated, or a member has rejoined."""
+WAIT_REMINDER_INTERVAL = 300.0
+PROGRESS_INDENT = " " * 10
 
 
 class TextColumn(Struct, Generic[T], frozen=True):
@@ -54,3 +60,39 @@ def echo_json(document: JsonValue, *, indent: int | None = None) -> None:
 def warn(text: str) -> None:
     """Write one line to standard error."""
     terminal.write_stderr(text + "\n")
+
+
+class ProgressPrinter:
+    """Prints the lines of a run or a rollout, and shows what it is waiting for between them."""
+
+    def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
+        self._now = now
+        self._began_at = self._printed_at = now()
+        self._printed_topic: Hashable = None
+
+    def print_line(self, timestamp: float, text: str) -> None:
+        echo(f"{format_time(timestamp)}  {sanitize(text)}")
+        self.begin_wait()
+
+    def begin_wait(self) -> None:
+        self._began_at = self._printed_at = self._now()
+
+    def show_wait(self, lines: Sequence[str], topic: Hashable, usual: float, *, redraw: bool = True) -> None:
+        """Show the wait in one updating line. Once it outlasts `usual` seconds, print what such a line cannot show.
+
+        That happens once for each `topic`, and then as a rare reminder.
+        """
+        now, width = self._now(), terminal.get_status_width() if redraw else 0
+        lines = [sanitize(line) for line in lines]
+        status = f"{format_duration(int(now - self._began_at)):>8}  {' '.join(map(str.strip, lines))}"
+        is_cut = terminal.display_width(status) > width
+        limit = max(usual, WAIT_REMINDER_INTERVAL) if topic == self._printed_topic else usual
+        if usual == math.inf:
+            self._printed_at = now  # its time must not make the next wait look long
+        elif is_cut and now - self._printed_at >= limit:
+            echo("\n".join(PROGRESS_INDENT + line for line in lines))
+            self._printed_at, self._printed_topic = now, topic
+        if is_cut:
+            shorter = (f"{status[:length]}…" for length in range(width, 0, -1))
+            status = next((text for text in shorter if terminal.display_width(text) <= width), "")
+        terminal.show_status(status)

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from zktui.cli.handlers.console import is_interactive, read_line
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.maintain import follow_run
 from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.run_follower import RunFollower
 from zktui.cli.handlers.select_ensemble import filter_runs
 from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
 from zktui.core import command_hints
@@ -43,6 +43,7 @@ class ResumeRequest(Struct, frozen=True):
     yes: bool = False
     changes: OptionChanges = OptionChanges()
     output: Literal["text", "jsonl"] = "text"
+    verbose: bool = False
 
 
 async def run_resume(session: Session, request: ResumeRequest) -> int:
@@ -81,7 +82,7 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         raise UsageError(error.message, error.hint) from error
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
-    code = await follow_run(engine, jsonl=request.output != "text")
+    code = await RunFollower(engine, jsonl=request.output != "text", verbose=request.verbose).follow()
     aborted = request.abort and engine.run.status is RunStatus.ABORTED
     return EXIT_OK if aborted else code
 

@@ -212,7 +212,7 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
         lambda is_stopped: workloads.execute_update(
             plan,
             confirmation,
-            build_progress_printer(options.output),
+            build_progress_printer(options),
             is_stopped,
             timeout=options.timeout,
             dwell=options.dwell,

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
-from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, warn
 from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
 from zktui.cli.handlers.status import build_no_ensemble_error
 from zktui.core import command_hints
@@ -27,10 +27,10 @@ from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.findings import read_restart_cost
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
-from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
+from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent, ProgressKind
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -45,7 +45,7 @@ from zktui.util.errors import (
     UsageError,
     ZktuiError,
 )
-from zktui.util.text import format_time, join_names, sanitize, to_sentence
+from zktui.util.text import join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "json"]
 T = TypeVar("T")
@@ -68,6 +68,7 @@ class ChangeOptions(Struct, frozen=True):
     """Seconds to wait for each member."""
     dwell: float | None = None
     output: OutputFormat = "text"
+    verbose: bool = False
     waivers: Waivers = NO_WAIVERS
 
     def get_run_waivers(self) -> Waivers:
@@ -221,14 +222,18 @@ async def run_interruptible(work: Callable[[Callable[[], bool]], Awaitable[T]]) 
             raise error_type(sanitize(error.message), sanitize(error.hint)) from error
 
 
-def build_progress_printer(output: OutputFormat) -> Callable[[ProgressEvent], None]:
+def build_progress_printer(options: ChangeOptions) -> Callable[[ProgressEvent], None]:
     """Return a callback that prints progress lines. With JSON output it prints only warnings, on standard error."""
+    printer = ProgressPrinter()
 
-    def print_progress(progress: ProgressEvent) -> None:
-        if output == "text":
-            echo(f"{format_time(progress.timestamp)}  {sanitize(progress.text)}")
-        elif progress.is_warning:
-            warn(sanitize(progress.text))
+    def print_progress(event: ProgressEvent) -> None:
+        if options.output != "text":
+            if event.kind is ProgressKind.WARNING:
+                warn(sanitize(event.text))
+        elif event.kind is ProgressKind.WAIT:
+            printer.show_wait([event.text], event.member, LONG_WAIT + (options.dwell or 0.0))
+        elif options.verbose or event.kind is not ProgressKind.DETAIL:
+            printer.print_line(event.timestamp, event.text)
 
     return print_progress
 

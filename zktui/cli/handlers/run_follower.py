@@ -1,35 +1,48 @@
-"""Follows a run in a plain terminal: prints its journal as it is written, handles signals, and prints its outcome."""
+"""Follows a run in a plain terminal: prints its progress, handles signals, and prints its outcome."""
 
 from __future__ import annotations
 
 import asyncio
+import math
 import signal
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive
-from zktui.cli.handlers.output import echo, echo_json, warn
-from zktui.cli.handlers.run_prompts import prompt_user
+from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, echo_json, warn
+from zktui.cli.handlers.run_prompts import find_prompt, prompt_user
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, WaitKind
 from zktui.maintenance.model.plan import ActionKind
-from zktui.maintenance.model.run import CommandKind, JournalEvent, JournalKind, PodStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import (
+    CommandKind,
+    JournalKind,
+    NodeStep,
+    PodStep,
+    Run,
+    RunCommand,
+    RunStatus,
+)
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.maintenance.state.next_steps import list_next_steps
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK
-from zktui.util.text import format_time, sanitize
+from zktui.util.text import sanitize
 
 STATUS_INTERVAL = 10.0
-"""Seconds without an event after which the run's current message is printed."""
+"""Seconds without an event after which a blocked wait is printed, and with --verbose any wait."""
+LONG_CHECK_WAIT, LONG_WORK_WAIT = 30.0, 300.0
+"""Seconds within which the pre-eviction checks usually pass, and a command or a reboot ends."""
 
 
 class RunFollower:
     """Drives one run to its end, and prints its events to a plain terminal."""
 
-    def __init__(self, engine: Engine, *, jsonl: bool, last_seq: int = 0) -> None:
+    def __init__(self, engine: Engine, *, jsonl: bool, verbose: bool = False, last_seq: int = 0) -> None:
         self._engine = engine
         self._jsonl = jsonl
+        self._verbose = verbose
+        self._printer = ProgressPrinter(asyncio.get_running_loop().time)
         self._last_seq = last_seq
         self._output_position = ("", 0, 0)
         """The node, the attempt and the number of lines of the command's output that were printed."""
@@ -68,40 +81,40 @@ class RunFollower:
             warn(line)
 
     async def _print_progress(self) -> None:
-        loop = asyncio.get_running_loop()
-        printed_at = loop.time()
+        step: Hashable = None
         async with self._engine.subscribe() as changed:
             while True:
-                if self._print_new_events():
-                    printed_at = loop.time()
-                elif loop.time() - printed_at > STATUS_INTERVAL and not self._jsonl:
-                    # During a long wait, periodically print what the run is waiting for.
-                    printed_at = loop.time()
-                    echo("\n".join(f"          {line}" for line in format_status(self._engine.run)))
+                self._print_new_events()
+                run = self._engine.run
+                if step != (step := (run.current, run.node and run.node.step)):
+                    self._printer.begin_wait()
+                if not self._jsonl and run.outcome is None:
+                    self._show_wait(run, step)
                 await changed.wait()
                 changed.clear()
 
-    def _print_new_events(self) -> bool:
-        """Print the new journal events, and return whether any were printed.
+    def _show_wait(self, run: Run, step: Hashable) -> None:
+        if self._verbose:  # Each report is a new topic, so that it is repeated.
+            self._printer.show_wait(format_status(run), object(), STATUS_INTERVAL, redraw=False)
+            return
+        is_asking = is_interactive() and (prompt := find_prompt(run)) is not None and bool(prompt.text)
+        topic, usual = classify_wait(run, is_asking=is_asking)
+        self._printer.show_wait(format_status(run), (step, topic), usual, redraw=not is_asking)
 
-        Text output omits renewals and polls, and the outcome, which comes last.
-        """
-        printed = False
+    def _print_new_events(self) -> None:
+        """Print the new journal events. Text output leaves out the outcome, which comes last."""
         for event in self._engine.journal.tail(self._last_seq):
             self._last_seq = event.seq
             if event.kind == JournalKind.EXEC_END:
                 self._print_new_output()
             if self._jsonl:
                 echo_json(to_json(event))
-            elif event.kind in (JournalKind.RENEW, JournalKind.POLL) or "cordoned" in event.data:
-                continue
-            else:
-                echo(format_event(event))
-            printed = True
-        return self._print_new_output() or printed
+            elif event.is_shown(verbose=self._verbose) and not event.is_outcome:
+                self._printer.print_line(event.timestamp, event.text)
+        self._print_new_output()
 
-    def _print_new_output(self) -> bool:
-        """Print the command's new lines, and return whether there were any. With JSON they go to standard error."""
+    def _print_new_output(self) -> None:
+        """Print the command's new lines. With JSON they go to standard error."""
         output = self._engine.exec_output
         node, attempt, printed = self._output_position
         new_count = output.total - (printed if (node, attempt) == (output.node, output.attempt) else 0)
@@ -109,7 +122,7 @@ class RunFollower:
         if new_count:
             prefix = f"{sanitize(output.node)} | "
             (warn if self._jsonl else echo)("\n".join(prefix + line for line in output.lines[-new_count:]))
-        return new_count > 0
+            self._printer.begin_wait()
 
     def _on_signal(self, signum: signal.Signals) -> None:
         if signum is signal.SIGHUP:
@@ -165,7 +178,7 @@ def format_status(run: Run) -> list[str]:
     pod = next((p for p in pods if p.step is PodStep.GATE and not all(gate.is_open for gate in p.gates)), None)
     if pod is None:
         return [sanitize(run.message)]
-    lines = [f"Waiting to evict {run.plan.name_pod(pod.pod)}. Failing checks:"]
+    lines = [f"Waiting to evict {run.plan.name_pod(pod.pod)}."]
     for gate in (gate for gate in pod.gates if not gate.is_open):
         lines.append(f"  {gate.summary}")
         # An override needs the interactive screen, so it is not a remedy here.
@@ -175,6 +188,21 @@ def format_status(run: Run) -> list[str]:
     return [sanitize(line) for line in lines]
 
 
-def format_event(event: JournalEvent) -> str:
-    """Format a journal event as one line, in local time."""
-    return f"{format_time(event.timestamp)}  {sanitize(event.text)}"
+def classify_wait(run: Run, *, is_asking: bool) -> tuple[Hashable, float]:
+    """Return what identifies the run's wait within its step, and the seconds from which it is unusually long."""
+    node, dwell = run.node, run.plan.options.dwell or 0.0
+    if run.status is RunStatus.PAUSED or (node is not None and node.is_held):
+        return None, math.inf
+    if run.check_wait is not None:
+        return run.check_wait.check, 0.0 if run.check_wait.is_overdue else math.inf
+    if run.awaiting_node:
+        return run.awaiting_node, math.inf if run.is_wait_routine else 0.0
+    if node is not None and (work := node.active_work) is not None:
+        if work.problem or work.wait_kind is WaitKind.NOT_REBOOTING:  # The prompt says it.
+            return work.wait_kind, math.inf if is_asking or work.problem else 0.0
+        is_held_up = work.is_start_due and run.plan.options.exec is not None
+        return work.result.status, STATUS_INTERVAL if is_held_up else LONG_WORK_WAIT
+    if closed := tuple((gate.name, gate.status) for gate in run.gates if not gate.is_open):
+        return closed, STATUS_INTERVAL if run.blocked_gates else LONG_CHECK_WAIT + dwell
+    is_without_quorum = node is not None and node.step is NodeStep.DRAINED and bool(node.note)
+    return is_without_quorum, STATUS_INTERVAL if is_without_quorum else LONG_WAIT + dwell

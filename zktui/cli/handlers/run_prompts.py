@@ -10,7 +10,8 @@ from zktui.cli.handlers.console import discard_pending_input, is_interactive, re
 from zktui.cli.handlers.output import echo, warn
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_checks import CheckWait
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice
+from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, NodeWork, WaitKind, WorkChoice
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Run, RunCommand, RunStatus
 from zktui.util.text import format_duration, sanitize
 
@@ -44,9 +45,9 @@ def find_prompt(run: Run) -> RunPrompt | None:
     if run.check_wait is not None:
         return _build_check_prompt(run.check_wait, run.node)
     if run.node.active_work is not None:
-        return _find_work_prompt(name, run.node.active_work)
+        return _find_work_prompt(name, run.node.active_work, run.plan.options.until)
     if run.node.is_held and not run.release_locked:
-        text = f"{name} is ready for maintenance. Press Enter to uncordon: "
+        text = f"Press Enter to uncordon {name}: "
         return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
         text = "" if run.is_wait_routine else f"To uncordon {name} without waiting, type its name: "
@@ -63,7 +64,7 @@ def _build_check_prompt(wait: CheckWait, node: NodeRun) -> RunPrompt:
     return RunPrompt(text, dict.fromkeys(words, command))
 
 
-def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
+def _find_work_prompt(name: str, work: NodeWork, until: Until | None) -> RunPrompt | None:
     """Ask about work that has a problem, or that the user may have to retry. An ordinary wait has no prompt."""
     if not work.problem and WorkChoice.RETRY not in work.choices and work.result.status is not ExecStatus.UNKNOWN:
         return None
@@ -72,7 +73,8 @@ def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
     answers = {choice.value: RunCommand(CommandKind.CHOOSE, node=name, choice=choice) for choice in work.choices}
     lines = (f"  {choice.value:<10}{_CHOICE_TEXTS[choice]}" for choice in work.choices)
     menu = (*lines, "Type your choice, or press Ctrl-C to abort: ")
-    if work.wait_kind is WaitKind.HEARTBEAT:
+    is_rebooting = until is Until.REBOOTED and work.result.exit_code == SSH_DISCONNECT_CODE and not work.problem
+    if work.wait_kind is WaitKind.HEARTBEAT or (is_rebooting and work.wait_kind is not WaitKind.NOT_REBOOTING):
         return RunPrompt("", answers)
     if not work.problem:
         text = f"The command for {name} did not report success. This is normal if its connection was cut."

@@ -34,13 +34,14 @@ class RunsRequest(Struct, frozen=True):
 
     run: str = ""
     output: OutputFormat = "text"
+    verbose: bool = False
 
 
 def show_runs(state_dir: Path, request: RunsRequest) -> int:
     """Print the list of runs, or one report. Return 1 if that run is unreadable. Raises UsageError if it is unknown."""
     if not request.run:
         return _print_runs(list_runs(state_dir), state_dir, request.output)
-    return _print_report(select_past_run(state_dir, request.run), request.output)
+    return _print_report(select_past_run(state_dir, request.run), request)
 
 
 def _print_runs(runs: Sequence[PastRun], state_dir: Path, output: OutputFormat) -> int:
@@ -134,13 +135,14 @@ def _encode_run(run: PastRun) -> dict[str, JsonValue]:
     }
 
 
-def _print_report(run: PastRun, output: OutputFormat) -> int:
+def _print_report(run: PastRun, request: RunsRequest) -> int:
     if run.problem:
         warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     if run.report is None:
         return EXIT_FAILED
-    if output == "json":
+    if request.output == "json":
         echo_json(encode_report(run.report), indent=2)
     else:
-        echo((to_jsonl(run.report) if output == "jsonl" else to_markdown(run.report)).rstrip("\n"))
+        text = to_jsonl(run.report) if request.output == "jsonl" else to_markdown(run.report, verbose=request.verbose)
+        echo(text.rstrip("\n"))
     return EXIT_OK

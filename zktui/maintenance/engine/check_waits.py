@@ -95,7 +95,8 @@ def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
     is_waiting = result.status is CheckStatus.UNMET and ctx.run.node is not None
     text = _build_wait(ctx, name, result).message if is_waiting else f"{prefix}{name}: {result.describe()}"
     data = {"check": result.check.value, "status": result.status.value, "detail": result.detail}
-    ctx.record(JournalKind.CHECK, text, data=data, node=name)
+    routine = result.status in (CheckStatus.PASSED, CheckStatus.UNMET, CheckStatus.DEFERRED)
+    ctx.record(JournalKind.CHECK, text, data=data, node=name, routine=routine)
 
 
 def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
@@ -187,6 +188,9 @@ def wait_before_command(ctx: StepContext) -> bool:
 
 def _check_volumes(ctx: StepContext, name: str) -> CheckResult | None:
     observed, pods = find_node(ctx.snapshot, name), ctx.snapshot.pods_by_node[name].value or ()
+    last = _get_node(ctx, name).get_check(NodeCheck.VOLUMES)
+    if observed is not None and not observed.volumes_in_use and (last is None or last.is_moot):
+        return node_checks.build_result(NodeCheck.VOLUMES, (), "")
     result = observed and node_checks.check_volumes(ctx.snapshot, observed, pods)
     is_late = ctx.get_wait_time(_get_wait_key(name, NodeCheck.VOLUMES)) >= VOLUMES_TIMEOUT
     if result is None or result.status is not CheckStatus.UNMET or not is_late:

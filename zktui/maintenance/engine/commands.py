@@ -93,7 +93,7 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
             text = f"Ignored as a repeated key press. {node.name} stays cordoned"
             ctx.update_run(message=text)
         elif node.step is NodeStep.HOLD:
-            ctx.record(JournalKind.UNCORDON, f"Hold on {node.name} released by {ctx.user}")
+            ctx.record(JournalKind.UNCORDON, f"Hold on {node.name} released by {ctx.user}", routine=True)
             ctx.update_hold(released_at=ctx.now)
             ctx.enter_node_step(NodeStep.UNCORDON)
             # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.

@@ -15,6 +15,7 @@ from zktui.maintenance.engine import lease_renewal, unknown_servers
 from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
 from zktui.maintenance.gates.no_rollout import check_node_ready
+from zktui.maintenance.gates.phrases import describe_budget
 from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
@@ -294,7 +295,8 @@ def _evict(ctx: StepContext, pod: PodRun) -> None:
         ctx.update_drain(evicted_owners=ctx.state.drain.evicted_owners | {observed.owner.uid})
     ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
     ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
-    ctx.send(EvictPod(pod.pod, grace), JournalKind.EVICT, f"Evicting {ctx.name_pod(pod.pod)}", pod.pod)
+    text = ctx.run.message + describe_budget(ctx.snapshot, observed)
+    ctx.send(EvictPod(pod.pod, grace), JournalKind.EVICT, text, pod.pod)
 
 
 def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
@@ -307,7 +309,8 @@ def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) 
     if pod is None:
         return
     result = classify_reply(reply, pod.attempts)
-    ctx.record(JournalKind.REPLY, result.describe(ctx.name_pod(pod.pod)), pod.pod, {"outcome": result.outcome.value})
+    text, is_granted = result.describe(ctx.name_pod(pod.pod)), result.outcome is EvictionOutcome.GRANTED
+    ctx.record(JournalKind.REPLY, text, pod.pod, {"outcome": result.outcome.value}, routine=is_granted)
     match result.outcome:
         case EvictionOutcome.GRANTED:
             ctx.update_pod(
@@ -324,7 +327,7 @@ def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) 
         case EvictionOutcome.FORBIDDEN:
             ctx.update_pod(pod.pod.uid, step=PodStep.GATE, last_reply=result.message)
             ctx.update_drain(evicted=ctx.state.drain.evicted - {pod.pod.uid})
-            fail_run(ctx, "forbidden", result.describe(ctx.name_pod(pod.pod)))
+            fail_run(ctx, "forbidden", text)
         case _:
             _on_rejected(ctx, pod, result)
 

@@ -92,7 +92,8 @@ def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
         "status": result.status.value,
         "exitCode": result.exit_code,
     }
-    ctx.record(JournalKind.EXEC_END, describe_result(ctx.node.name, result), data=data)
+    text = describe_result(ctx.node.name, result)
+    ctx.record(JournalKind.EXEC_END, text, data=data, routine=result.status is ExecStatus.SUCCEEDED)
 
 
 def describe_result(node: str, result: ExecResult) -> str:

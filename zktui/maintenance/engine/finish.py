@@ -120,7 +120,9 @@ def release_leases(ctx: StepContext) -> None:
         released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
         payload = lease_annotations.get(STATE_ANNOTATION)
         data = {"state": json.loads(payload)} if payload is not None else None
-        ctx.send(UpdateLease(released), JournalKind.RELEASE, f"Releasing the Lease in {namespace}", data=data)
+        ctx.send(
+            UpdateLease(released), JournalKind.RELEASE, f"Releasing the Lease in {namespace}", data=data, routine=True
+        )
         return
     if ctx.state.leases.unconfirmed and ctx.state.leases.release_checks < MAX_RELEASE_CHECKS:
         ctx.update_leases(release_checks=ctx.state.leases.release_checks + 1)

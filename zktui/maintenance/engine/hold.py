@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zktui.maintenance.engine import node_health, node_work
 from zktui.maintenance.model.node_work import WorkOutcome
-from zktui.maintenance.model.options import HoldKind, Until
+from zktui.maintenance.model.options import NO_HOLD, HoldKind, Until
 from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, is_node_gone
 from zktui.util.text import format_duration, summarize_names
@@ -17,14 +17,15 @@ MIN_VISIBLE_HOLD = 2.0
 
 def enter_hold(ctx: StepContext) -> None:
     """Begin to hold the drained node, unless it only has to stay cordoned."""
-    name = ctx.node.name
-    if _stays_cordoned(ctx) and not ctx.run.plan.options.has_work:
+    name, options = ctx.node.name, ctx.run.plan.options
+    if _stays_cordoned(ctx) and not options.has_work:
         _leave_cordoned(ctx)
         return
     ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
     node_work.begin_work(ctx)
     text = ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}"
-    ctx.record(JournalKind.HOLD, text)
+    awaits_person = options.exec is None and (options.hold != NO_HOLD or options.until is not None)
+    ctx.record(JournalKind.HOLD, text, routine=not awaits_person)
 
 
 def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:

@@ -128,7 +128,7 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -
     # The journal gets the state too, because a Lease can be deleted.
     is_news = payload and comparable != ctx.state.leases.stored_record and not _is_amid_other_evictions(ctx)
     data = {"state": json.loads(payload)} if is_news else None
-    ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data)
+    ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data, routine=True)
 
 
 def _is_amid_other_evictions(ctx: StepContext) -> bool:

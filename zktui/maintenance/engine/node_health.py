@@ -38,10 +38,10 @@ def track_health(ctx: StepContext) -> None:
     if new != old:
         ctx.update_node(health=new)
     if (new.after, new.ready, new.gone) != (old.after, old.ready, old.gone):
-        record_health(ctx)
+        record_health(ctx, routine=new.gone or ctx.run.plan.options.until is not None)  # those have their own line
 
 
-def record_health(ctx: StepContext) -> None:
+def record_health(ctx: StepContext, *, routine: bool = True) -> None:
     """Journal the current node's health if it is known. The report shows the last such event of each node."""
     health = ctx.node.health
     if health is None or health.read_error:
@@ -55,4 +55,4 @@ def record_health(ctx: StepContext) -> None:
         "heartbeatAge": age,
     }
     text = "deleted" if health.gone else describe_node(health.before, health.after, ready=health.ready is True)
-    ctx.record(JournalKind.NODE, f"{ctx.node.name}: {text}", data=data)
+    ctx.record(JournalKind.NODE, f"{ctx.node.name}: {text}", data=data, routine=routine)

@@ -110,7 +110,7 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
     """Return True while the node must not be uncordoned. The run fails once --timeout has passed."""
     reason = _waiting_reason(ctx, node)
     if reason and reason != ctx.run.awaiting_node:
-        ctx.note("awaiting-node", reason)
+        ctx.note("awaiting-node", reason, routine=True)
     is_overdue = is_renewal_overdue(ctx.get_wait_time(node.name), max(1, _get_required_renewals(ctx)))
     ctx.update_run(awaiting_node=reason, is_wait_routine=node.ready is True and not is_overdue)
     if not reason:

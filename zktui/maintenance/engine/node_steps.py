@@ -105,7 +105,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.enter_node_step(NodeStep.CORDON)
         ctx.set_message(f"Cordoning {node.name}")
         patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
-        ctx.send(CordonNode(observed, True, patch), JournalKind.CORDON, f"Cordoning {node.name}")
+        ctx.send(CordonNode(observed, True, patch), JournalKind.CORDON, f"Cordoning {node.name}", routine=True)
 
 
 def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
@@ -280,7 +280,7 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     is_current = ctx.run.node is not None and ctx.node.name == node
     is_early = change.unschedulable and not is_current
     result = describe_cordon_reply(node, reply, unschedulable=change.unschedulable)
-    ctx.record(JournalKind.REPLY, result)
+    ctx.record(JournalKind.REPLY, result, routine=is_early and isinstance(reply, Success))
     match reply:
         case Success():
             cordon = ctx.state.cordon
@@ -331,7 +331,8 @@ def on_annotate_reply(ctx: StepContext, change: AnnotateNode, reply: Reply[Node]
             result = f"rejected: {message} (HTTP {code})"
         case NoResponse(error=reason):
             result = f"got no response ({reason})"
-    ctx.record(JournalKind.REPLY, f"Removal of the run's annotations from {node} {result}")
+    text = f"Removal of the run's annotations from {node} {result}"
+    ctx.record(JournalKind.REPLY, text, routine=isinstance(reply, Success))
     if ctx.run.node is not None and ctx.node.name == node:
         ctx.update_node(cordoned_by_us=False)
         _enter_rejoin(ctx)
@@ -369,7 +370,7 @@ def _step_drain(ctx: StepContext) -> None:
     ctx.end_wait(_get_snapshot_wait_key(ctx))
     if not check_waits.wait_for_ready_counts(ctx) and evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
-        ctx.record(JournalKind.DRAINED, f"{node.name} drained")
+        ctx.record(JournalKind.DRAINED, f"{node.name} drained", routine=_is_awaited(ctx))
         node_health.start_tracking(ctx)
         _step_drained(ctx, has_leases=True)
 
@@ -395,13 +396,18 @@ def _skip_remaining_pods(ctx: StepContext) -> None:
             ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
 
 
+def _is_awaited(ctx: StepContext) -> bool:
+    """Return whether a person or a command is to work on the drained node."""
+    return ctx.run.plan.options.hold != NO_HOLD or ctx.run.plan.options.has_work
+
+
 def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
     """Wait for the members that moved to other nodes, and for quorum. Then hold.
 
     Members that need the uncordon are not awaited.
     """
-    name, options = ctx.node.name, ctx.run.plan.options
-    observed, is_awaited = find_node(ctx.snapshot, name), options.hold != NO_HOLD or options.has_work
+    name = ctx.node.name
+    observed, is_awaited = find_node(ctx.snapshot, name), _is_awaited(ctx)
     if is_awaited and observed is not None and observed.uid == ctx.node.uid and not observed.unschedulable:
         on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else before it was ready for maintenance")
         return
@@ -451,7 +457,8 @@ def _step_uncordon(ctx: StepContext) -> None:
     observation = ctx.snapshot.target_nodes.get(node.name)
     if is_node_gone(ctx):
         ctx.update_node(cordoned_by_us=False)
-        ctx.record(JournalKind.UNCORDON, f"{describe_gone_node(ctx)}; nothing to uncordon")
+        text = f"{describe_gone_node(ctx)}; nothing to uncordon"
+        ctx.record(JournalKind.UNCORDON, text, routine=node.work is not None)
         _enter_rejoin(ctx)
     elif observation is None or observation.value is None:
         reason = observation.reason if observation is not None else "not read yet"
@@ -467,7 +474,7 @@ def _step_uncordon(ctx: StepContext) -> None:
     else:
         ctx.set_message(f"Uncordoning {node.name}…")
         change = CordonNode(observation.value, False, build_uncordon_annotations(observation.value))
-        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {node.name}")
+        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {node.name}", routine=True)
 
 
 def _wait_until_back(ctx: StepContext, observed: Node) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome, describe_versions
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, is_node_gone
@@ -135,7 +135,7 @@ def _wait(
     summary = reason.partition(" (")[0]
     if journal and summary != ctx.state.hold.journaled_wait:
         ctx.update_hold(journaled_wait=summary)
-        ctx.record(JournalKind.WORK, reason)
+        ctx.record(JournalKind.WORK, reason, routine=True)
     ctx.update_work(problem="", waiting_for=reason, choices=choices, wait_kind=kind)
     ctx.set_message(reason)
     limit = ctx.run.plan.options.hold_timeout
@@ -153,10 +153,11 @@ def get_time_left(ctx: StepContext) -> float | None:
 
 
 def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
-    name, condition = ctx.node.name, ctx.run.plan.options.until
+    name, condition, health = ctx.node.name, ctx.run.plan.options.until, ctx.node.health
+    upgrades = describe_versions(health.before, health.after, only_changed=True) if health is not None else ()
     completions = {
         None: f"The command for {name} is complete",
-        Until.REBOOTED: f"{name} has been rebooted",
+        Until.REBOOTED: ", ".join((f"{name} has been rebooted", *upgrades)),
         Until.REPLACED: f"{name} has been deleted, and no member is waiting for a node",
     }
     texts = {

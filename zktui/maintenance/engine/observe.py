@@ -20,8 +20,9 @@ from zktui.maintenance.engine.unplanned import (
     track_updates,
 )
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
-from zktui.maintenance.gates.phrases import describe_stabilization
+from zktui.maintenance.gates.phrases import describe_budget, describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
@@ -118,7 +119,8 @@ def _track_cordon(ctx: StepContext) -> None:
     if node is None or not node.cordoned_by_us:
         return
     if is_node_gone(ctx):
-        ctx.note("node-gone", f"{describe_gone_node(ctx)}; nothing to uncordon")
+        is_expected = ctx.run.plan.options.until is Until.REPLACED and node.work is not None
+        ctx.note("node-gone", f"{describe_gone_node(ctx)}; nothing to uncordon", routine=is_expected)
         ctx.update_node(cordoned_by_us=False, note=describe_gone_node(ctx))
         return
     observed = find_node(ctx.snapshot, node.name)
@@ -163,7 +165,7 @@ def _track_pod(ctx: StepContext, pod: PodRun) -> None:
         if observed is None and lists_known:
             by_us = pod.pod.uid in ctx.state.drain.evicted
             text = f"Pod {ctx.name_pod(pod.pod)} deleted{'' if by_us else ', not by this run'}"
-            ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us})
+            ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us}, routine=by_us)
             pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
             ctx.note(
@@ -231,6 +233,7 @@ def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: En
     if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):
         pod = ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
         text = f"{ctx.name_pod(successor)} rejoined, in sync{pod.describe_downtime()}"
+        text += describe_budget(ctx.snapshot, successor)
         ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.pod.uid})
     elif period is None or ctx.now - period.since >= stabilization:
         ctx.update_pod(pod.pod.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))

@@ -64,7 +64,7 @@ def send_change(ctx: StepContext, change: AnnotateNode, mark: PauseReason) -> No
         if _is_adding(change)
         else f"Ending the protection of {name} from autoscalers"
     )
-    ctx.send(change, JournalKind.NOTE, text, data={"code": "protection"})
+    ctx.send(change, JournalKind.NOTE, text, data={"code": "protection"}, routine=True)
 
 
 def _is_adding(change: AnnotateNode) -> bool:

@@ -22,6 +22,8 @@ from zktui.util.text import summarize_names
 
 JOURNAL_POLL_INTERVAL = 2.0
 """Seconds between two `poll` entries in the journal while quorum is lost or unknown."""
+ANNOUNCE_AFTER = 5.0
+"""Seconds after which a lost or unknown quorum is more than an election or a slow poll."""
 
 
 def track_quorum(ctx: StepContext, election_causes: Mapping[EnsembleKey, str]) -> None:
@@ -109,10 +111,15 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     # A run acts on timeouts as on a loss, which is the safe side. Its report tells them apart by `late`.
     health = QuorumHealth.NO_QUORUM if quorum.late else quorum.health
     new = QuorumObservation(health.value, quorum.serving, quorum.leader, poll_window, bool(quorum.late), ctx.now)
-    if old is not None and replace(old, poll_window=poll_window, journaled_at=ctx.now) == new:
-        if quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL:
-            text = ctx.label_ensemble(ensemble, "Quorum state unchanged")
-            ctx.record(JournalKind.POLL, text, data={"polled": [*poll_window]})
+    if health is not QuorumHealth.QUORUM:
+        since = old.missing_since if old is not None and old.missing_since is not None else ctx.now
+        new = replace(new, missing_since=since, is_announced=ctx.now - since >= ANNOUNCE_AFTER)
+    text = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
+    text, routine = ctx.label_ensemble(ensemble, text), old is None or not _is_news(ctx, ensemble, old, new)
+    if old and replace(old, poll_window=poll_window, journaled_at=ctx.now, is_announced=new.is_announced) == new:
+        is_due = quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL
+        if is_due or not routine:
+            ctx.record(JournalKind.POLL, text, data={"polled": [*poll_window]}, routine=routine)
         else:
             new = replace(new, journaled_at=old.journaled_at)
         ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})
@@ -132,8 +139,14 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     }
     if update:
         data["update"] = update
-    text = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
-    ctx.record(JournalKind.QUORUM, ctx.label_ensemble(ensemble, text), data=data)
+    ctx.record(JournalKind.QUORUM, text, data=data, routine=routine)
+
+
+def _is_news(ctx: StepContext, ensemble: Ensemble, old: QuorumObservation, new: QuorumObservation) -> bool:
+    """Return whether the quorum has now been missing for long, or is back after the user was told of its loss."""
+    outage = ctx.state.observed.surroundings.outages.get(ensemble.key)
+    ends_unplanned_outage = outage is not None and outage.counted_until is not None and new.missing_since is None
+    return ends_unplanned_outage or new.is_announced != old.is_announced
 
 
 def describe_quorum(quorum: QuorumStatus) -> str:

@@ -117,7 +117,9 @@ class RunRecorder:
         if summary is not None:
             data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(summary))))
         text = describe_client_impact(summary, resumed=self._resumed)
-        self._append(JournalEvent(0, 0.0, JournalKind.TOTALS, text, data=data))
+        self._append(
+            JournalEvent(0, 0.0, JournalKind.TOTALS, text, data=data, is_routine=not (summary and summary.sessions))
+        )
 
 
 def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = False) -> str:

@@ -114,7 +114,11 @@ class RunSessions:
         self._journaled[count.ensemble] = now if changed.steps else -math.inf, count
         text = f"{count.ensemble}: {text}" if self._counters[1:] else text
         data = changed.to_json() | {"expired": count.expired}
-        append(JournalEvent(0, 0.0, JournalKind.SESSIONS, text, node, data={JSON_KEY: [data]}))
+        append(
+            JournalEvent(
+                0, 0.0, JournalKind.SESSIONS, text, node, data={JSON_KEY: [data]}, is_routine=not changed.steps
+            )
+        )
 
     def _count_znodes(self, pods: Collection[tuple[str, str]]) -> int:
         """Return the probe's ephemeral znodes. Each session that writes has one."""

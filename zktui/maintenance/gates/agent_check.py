@@ -107,7 +107,7 @@ def check_agents(
         return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, NOT_RECORDED)
     problems = [f"the node has {name}" for name in list_bad_conditions(node) if name not in baseline.conditions]
     problems += list_agent_problems(snapshot, node, baseline.agents, ready_for)
-    success = "its DaemonSet and static pods are Ready again" if baseline.agents else "it had no Ready agent"
+    success = "its DaemonSet and static pods are Ready again" if baseline.agents else ""
     return build_result(NodeCheck.AGENTS, problems, success)
 
 

@@ -52,7 +52,7 @@ def find_pool(node: Node) -> str | None:
 def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> CheckResult:
     """Require a new, healthy and schedulable node for each deleted one, in the same pool if that had one."""
     if not any(pools.deleted.values()):
-        return build_result(NodeCheck.CAPACITY, (), "no deleted node needs a replacement")
+        return build_result(NodeCheck.CAPACITY, (), "")
     if snapshot.nodes.value is None:
         return build_result(NodeCheck.CAPACITY, [snapshot.nodes.reason], "")
     problems: list[str] = []

@@ -84,7 +84,7 @@ def check_control_plane(snapshot: ClusterSnapshot, name: str) -> CheckResult | N
         else:
             static = (pod for pod in pods.value if pod.mirror and pod.phase != "Succeeded")
             problems += [f"static {describe_unready(pod)}" for pod in static if not is_up(pod)]
-    success = "the other control-plane nodes are Ready" if others else "there is no other control-plane node"
+    success = "the other control-plane nodes are Ready" if others else ""
     return build_result(NodeCheck.CONTROL_PLANE, problems, success)
 
 

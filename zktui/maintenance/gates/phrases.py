@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from zktui.core.kube.objects import Pod
+from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.maintenance.gates.quorum_rule import Outage, RemainingVoters, TooFewVoters, UnsyncedFollowers
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.text import format_count, format_duration, summarize_names
 
 _DOWN_MODES = {
@@ -108,3 +110,9 @@ def describe_voter_list_remedy(name: str, leader: MemberReport | None) -> str:
     if leader is not None and leader.pod.name == name:
         return f"Evict {name} first, or add conf to its 4lw.commands.whitelist"
     return f"Add conf to 4lw.commands.whitelist on {name}"
+
+
+def describe_budget(snapshot: ClusterSnapshot, pod: Pod | None) -> str:
+    """Return a clause on the pod's PDB to end a line of progress with, or "" unless it has exactly one."""
+    budgets = find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ()) if pod is not None else ()
+    return f"; PDB allows {budgets[0].describe_allowed()}" if len(budgets) == 1 else ""

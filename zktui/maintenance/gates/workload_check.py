@@ -73,7 +73,7 @@ def check_workloads(snapshot: ClusterSnapshot, baseline: Baseline, cordons: Cord
         names = f"{summarize_names(workload.label for workload in unread)}: " if unread else ""
         reason = next((workload.error for workload in unread), "") or NOT_RECORDED
         return CheckResult(NodeCheck.WORKLOADS, CheckStatus.NOT_CHECKED, f"{names}{reason}")
-    success = "the owners of the evicted pods have recovered" if counted else "no other workload lost a Ready pod"
+    success = "the owners of the evicted pods have recovered" if counted else ""
     if exempt := list_short(snapshot, counted, Cordons(frozenset(), is_settled=True)):
         success = f"only this run's cordons keep pods of {summarize_names(w.label for w in exempt)} Pending"
     return build_result(NodeCheck.WORKLOADS, (), success)

@@ -97,7 +97,8 @@ class SessionCount(Struct, frozen=True):
         if self.maybe_own:
             details.append(f"{'it' if self.expired == 1 else self.maybe_own} may be zktui's own")
         details += ["local sessions are not counted"] * self.has_local_sessions
-        details += ["not counted all the time"] * self.is_partial + ["more can still expire"] * self.is_pending
+        details += ["not counted all the time"] * self.is_partial
+        details += ["more can still expire"] if self.is_pending and self.expired else []
         return format_expired((self,)) + (f" ({'; '.join(details)})" if details else "")
 
     def describe_ephemerals(self) -> str:
@@ -150,10 +151,11 @@ class SessionCount(Struct, frozen=True):
 
 
 def format_expired(counts: Iterable[SessionCount]) -> str:
-    """Return the total of these ensembles: "3", "at least 3" or "unknown"."""
+    """Return the total of these ensembles: "3", "at least 3", "none so far" or "unknown"."""
     counts = tuple(counts)
     known = [count.expired for count in counts if count.expired is not None]
     if not known:
         return "unknown"
-    is_exact = all(count.has_source and not count.is_lower_bound for count in counts)
-    return f"{'' if is_exact else 'at least '}{sum(known)}"
+    if all(count.has_source and not count.is_lower_bound for count in counts):
+        return str(sum(known))
+    return f"at least {sum(known)}" if any(known) else "none so far"

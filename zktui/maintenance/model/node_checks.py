@@ -39,8 +39,13 @@ class CheckResult(Struct, frozen=True):
     detail: str
     """A clause on what was found. Text in parentheses can change with every snapshot."""
 
+    @property
+    def is_moot(self) -> bool:
+        """Whether it passed because there was nothing to check. No text output mentions it then."""
+        return self.status is CheckStatus.PASSED and not self.detail
+
     def describe(self) -> str:
-        return f"{self.check} {_STATUS_TEXTS[self.status]}: {self.detail}"
+        return f"{self.check} {_STATUS_TEXTS[self.status]}{self.detail and ': '}{self.detail}"
 
 
 _STATUS_TEXTS = {

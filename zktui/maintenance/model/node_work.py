@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Iterator
 
 from msgspec import Struct
 
@@ -138,12 +139,18 @@ def describe_node(before: NodeInfo, after: NodeInfo, *, ready: bool) -> str:
     parts = ["Ready" if ready else "NotReady"]
     if before.boot_id and after.boot_id:
         parts.append("boot ID unchanged" if before.boot_id == after.boot_id else "boot ID changed")
-    versions = (
+    return ", ".join((*parts, *describe_versions(before, after)))
+
+
+def describe_versions(before: NodeInfo, after: NodeInfo, *, only_changed: bool = False) -> Iterator[str]:
+    for name, old, new in (
         ("kernel", before.kernel_version, after.kernel_version),
         ("kubelet", before.kubelet_version, after.kubelet_version),
-    )
-    parts += [f"{name} {new}" if old in ("", new) else f"{name} {old} → {new}" for name, old, new in versions if new]
-    return ", ".join(parts)
+    ):
+        if new and old not in ("", new):
+            yield f"{name} {old} → {new}"
+        elif new and not only_changed:
+            yield f"{name} {new}"
 
 
 class ExecOutput(Struct, frozen=True):

@@ -112,7 +112,7 @@ class RunOutcome(Struct, frozen=True):
     def lines(self) -> tuple[str, ...]:
         unplanned = (f"{event.describe()}." for event in self.unplanned)
         ensembles = (ensemble.describe() for ensemble in self.ensembles)
-        progress = (self.describe_progress(), self.leftovers, *self.not_back)
+        progress = (self.describe_progress() if self.remaining else "", self.leftovers, *self.not_back)
         warnings = (f"Warning: {node.describe()}." for node in self.crowded)
         return tuple(
             filter(None, (self.headline, *unplanned, *progress, *ensembles, *self.describe_sessions(), *warnings))

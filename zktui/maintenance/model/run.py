@@ -433,6 +433,12 @@ class JournalKind(enum.StrEnum):
     """Stands for any other kind that is read, such as one of a later release. It is never written."""
 
 
+_POLL_KINDS = (JournalKind.RENEW, JournalKind.POLL)
+_ROUTINE_KINDS = frozenset(
+    {JournalKind.PLAN, JournalKind.RENEW, JournalKind.BUDGET, JournalKind.SCHEDULED, JournalKind.VERIFIED}
+)
+
+
 class JournalEvent(Struct, frozen=True):
     """One line of the journal. It is appended before the effect that it announces is carried out."""
 
@@ -445,6 +451,19 @@ class JournalEvent(Struct, frozen=True):
     pod: str = ""
     uid: str = ""
     data: Mapping[str, JsonValue] = {}
+    is_routine: bool = False
+    """Whether it is a wait or an ordinary step between two results. This is not stored."""
+
+    def is_shown(self, *, verbose: bool) -> bool:
+        """Return whether a run's progress lists the event. Polls and checks of nothing are only for programs."""
+        if not self.is_routine and self.kind not in _ROUTINE_KINDS:
+            return True
+        return verbose and self.kind not in _POLL_KINDS and self.data.get("detail") != ""
+
+    @property
+    def is_outcome(self) -> bool:
+        """Whether the text is the outcome of a run that has ended or is left unattended."""
+        return "cordoned" in self.data
 
     @property
     def code(self) -> str:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from zktui.core import command_hints
+from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerRole
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
@@ -188,14 +189,16 @@ def _describe_savings(
     """Describe the evictions and elections saved over the requested order with worst-case scheduling, or return ""."""
     baseline = Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True)
     moves = len(baseline.run(len(simulation.evicted) + _MAX_COUNTED_SAVINGS).evicted) - len(simulation.evicted)
+    is_by_name = list(requested) == sorted(requested, key=natural_sort_key)  # as a selector returns them
+    other = "draining in name order" if is_by_name else "draining the nodes as listed"
     if len(baseline.visits) < len(requested):
-        return f"This order can save {_MAX_COUNTED_SAVINGS} or more evictions over the order given"
+        return f"This order can save {_MAX_COUNTED_SAVINGS} or more evictions over {other}"
     baseline_elections = count_elections(snapshot, ensembles, baseline.evicted)
     elections = baseline_elections - count_elections(snapshot, ensembles, simulation.evicted)
     saved = [
         format_count(number, noun) for number, noun in ((moves, "eviction"), (elections, "election")) if number > 0
     ]
-    return f"This order saves up to {' and '.join(saved)} over the order given" if saved else ""
+    return f"This order saves up to {' and '.join(saved)} over {other}" if saved else ""
 
 
 @dataclass(slots=True)

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from datetime import datetime
 
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_strings
-from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
-from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
+from zktui.maintenance.report.brief import build_results_section, build_unusual_section, describe_work
+from zktui.maintenance.report.cells import (
+    EMPTY_CELL,
+    describe_events,
+    strip_session_counts,
+    to_time_cell,
+)
 from zktui.maintenance.report.client_section import build_probe_section, build_session_section, iter_session_rows
 from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, OUTAGE_LABELS, QUORUM_UNKNOWN, describe_outages
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.report.quorum_section import build_quorum_section
-from zktui.maintenance.report.repeats import group_repeats, mask_durations
 from zktui.maintenance.state.journal_metadata import format_given_flags, parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
 from zktui.maintenance.state.next_steps import list_next_steps
@@ -48,17 +52,22 @@ def format_report_title(report: RunReport) -> str:
     return f"Maintenance of {subject}: {'running' if report.in_progress else status}"
 
 
-def build_report_document(report: RunReport) -> Document:
+def build_report_document(report: RunReport, *, verbose: bool = True) -> Document:
     """Build the report. Repeated events are counted here, and listed one by one only in the JSON report."""
     style = TextStyle.STRONG if report.in_progress else _STATUS_STYLES.get(report.status, TextStyle.WARNING)
     interrupted = f"Run interrupted before it finished. {report.outcome.describe_progress()}".strip()
-    message = interrupted if report.message == NO_END_MESSAGE else report.message
-    return (
+    message = interrupted if report.message == NO_END_MESSAGE else strip_session_counts(report.message)
+    verdict = (
         build_section("", Paragraph(Styled(message, TextStyle.BAD if report.outcome.is_degraded else style))),
-        build_section("Summary", Fields(tuple(_iter_summary_rows(report)))),
+        build_section("Summary", Fields(tuple(_iter_summary_rows(report, verbose=verbose)))),
         build_section("Next steps", _iter_next_steps(report)),
+    )
+    if not verbose:
+        return *verdict, build_results_section(report), build_unusual_section(report)
+    return (
+        *verdict,
         build_section("Run", Fields(tuple(_iter_run_rows(report)))),
-        build_section("Plan", _iter_plan_paragraphs(report)),
+        build_section("Plan", describe_work(report), _iter_plan_paragraphs(report)),
         _build_nodes_section(report),
         _build_evidence_section(report),
         _build_evictions_section(report),
@@ -66,8 +75,8 @@ def build_report_document(report: RunReport) -> Document:
         build_session_section(report),
         build_probe_section(report),
         _build_pdb_section(report),
-        _build_messages_section("API responses", report.replies),
-        _build_messages_section("Notes and errors", report.messages),
+        build_section("API responses", describe_events(report.replies)),
+        build_section("Notes and errors", describe_events(report.messages)),
     )
 
 
@@ -86,11 +95,13 @@ def list_report_names(report: RunReport) -> tuple[list[str], list[str]]:
     return sorted(nodes - {""}), sorted(members - {""})
 
 
-def _iter_summary_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
+def _iter_summary_rows(report: RunReport, *, verbose: bool) -> Iterator[tuple[str, Text]]:
     yield "Members moved", _compare_with_plan(len(report.member_moves), report, "evictions")
     yield "Elections", _compare_with_plan(len(report.elections), report, "elections")
-    for kind in (BELOW_MAJORITY, LEADERLESS):
-        yield OUTAGE_LABELS[kind], _describe_outage_total(report, kind)
+    without_quorum, without_leader = (_describe_outage_total(report, kind) for kind in (BELOW_MAJORITY, LEADERLESS))
+    yield OUTAGE_LABELS[BELOW_MAJORITY], without_quorum
+    if verbose or (without_leader != without_quorum and report.list_outages(LEADERLESS)):
+        yield OUTAGE_LABELS[LEADERLESS], without_leader
     if report.list_outages(QUORUM_UNKNOWN):
         yield OUTAGE_LABELS[QUORUM_UNKNOWN], _describe_outage_total(report, QUORUM_UNKNOWN)
     if report.unwatched:
@@ -106,7 +117,9 @@ def _iter_summary_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
             lost = sum(session.lost_writes for session in probe.sessions)
             yield "Probe's lost writes", Styled(f"{lost} of {writes}", TextStyle.BAD if lost else TextStyle.GOOD)
     label = "Cordoned" if report.in_progress else "Left cordoned"
-    if report.cordoned:
+    if not verbose:
+        yield from _iter_brief_run_rows(report)
+    elif report.cordoned:
         yield label, Styled(summarize_names(report.cordoned), TextStyle.WARNING)
     else:
         yield label, Styled("none", TextStyle.GOOD)
@@ -150,9 +163,20 @@ def _iter_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
         yield "Server", context.server
     if report.resume_count:
         yield "Resumed", "once" if report.resume_count == 1 else f"{report.resume_count} times"
+    yield from _iter_remark_rows(report)
+
+
+def _iter_remark_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
     if report.remote_parts:
         yield "Incomplete", Styled(describe_remote_parts(report.remote_parts), TextStyle.WARNING)
     yield from (("Note", Styled(note, TextStyle.STRONG)) for note in report.notes if note)
+
+
+def _iter_brief_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
+    context, user = parse_context(report.plan), parse_holder(report.user).identity
+    yield "Run", " ".join(filter(None, (report.run_id, user and f"by {user}", context and f"in {context.context}")))
+    yield "Time", f"{format_duration(report.ended_at - report.started_at)} from {_format_date(report.started_at)}"
+    yield from _iter_remark_rows(report)
 
 
 def _format_date(timestamp: float) -> str:
@@ -233,15 +257,3 @@ def _build_pdb_section(report: RunReport) -> Section:
         for point in report.budget_points
     )
     return build_section("PDB status", Table(columns, rows) if rows else None)
-
-
-def _build_messages_section(title: str, messages: Sequence[JournalEvent]) -> Section:
-    groups = group_repeats(messages, lambda m: (m.kind, m.node, m.pod, mask_durations(m.text)))
-    paragraphs = (
-        Paragraph(
-            (group[0].text, format_repeats(len(group), group[-1].timestamp)),
-            to_time_cell(group[0].timestamp, TextStyle.MUTED),
-        )
-        for group in groups
-    )
-    return build_section(title, paragraphs)

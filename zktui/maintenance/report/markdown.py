@@ -13,14 +13,16 @@ from zktui.util.text import sanitize
 _MARKUP_PATTERN = re.compile(r"([\\`*_\[\]<>|#~&!])")
 
 
-def to_markdown(report: RunReport) -> str:
-    """Render the whole report. Times are local, and the section "Run" shows their UTC offset."""
+def to_markdown(report: RunReport, *, verbose: bool = True) -> str:
+    """Render the report. Times are local, and the run's start shows their UTC offset."""
     chunks = [f"# {escape_markdown(format_report_title(report))}"]
-    for section in build_report_document(report):
+    for section in build_report_document(report, verbose=verbose):
         if section.title and section.blocks:
             chunks.append(f"## {escape_markdown(section.title)}")
         for _, blocks in groupby(section.blocks, type):  # consecutive paragraphs form one list
             chunks.append("\n".join(line for block in blocks for line in _render_block(block)))
+    if not verbose:
+        chunks.append("To see every section, add --verbose.")
     return "\n\n".join(chunks) + "\n"
 
 

@@ -240,7 +240,7 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
     for event in reversed(events):
         data = event.data
         uncordoned += [event.node] if is_after_run(event) else []
-        if "cordoned" in data or event.kind in (JournalKind.DONE, JournalKind.FAILED):
+        if event.is_outcome or event.kind in (JournalKind.DONE, JournalKind.FAILED):
             status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
             outcome = replace(
                 inferred,

@@ -108,7 +108,7 @@ def describe_evidence(evidence: NodeEvidence) -> str:
         parts.append(f"last heartbeat {format_duration(evidence.heartbeat_age)} earlier")
     if evidence.outcome in _OUTCOME_TEXTS:
         parts.append(_OUTCOME_TEXTS[evidence.outcome])
-    if passed := [result.check for result in evidence.checks if result.status is CheckStatus.PASSED]:
+    if passed := [r.check for r in evidence.checks if r.status is CheckStatus.PASSED and not r.is_moot]:
         parts.append(f"checks passed: {', '.join(passed)}")
     parts += [result.describe() for result in evidence.checks if result.status is not CheckStatus.PASSED]
     return "; ".join(parts)

@@ -105,15 +105,16 @@ def format_option_flags(options: Mapping[str, JsonValue]) -> list[str]:
 
 
 def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
-    """Convert the result of `options_to_json` to flags, without the values that other flags imply.
+    """Convert the result of `options_to_json` to flags, without --exec, --until and what other flags imply.
 
     A journal does not record --yes. Its two acknowledgments stand for it.
     """
-    given, codes = dict(options), get_strings(options, "acknowledged")
+    given = {key: value for key, value in options.items() if key not in ("exec", "until")}
+    codes = get_strings(options, "acknowledged")
     is_yes = _IMPLIED_BY_YES.issubset(codes)
     if is_yes:
         given["acknowledged"] = [code for code in codes if code not in _IMPLIED_BY_YES]
-    if is_yes or "exec" in given or "until" in given:
+    if is_yes or "exec" in options or "until" in options:
         hold = given.pop("hold", HoldKind.ASK.value)
         given |= {} if hold == "0 s" else {"hold": hold}
     return format_option_flags({"yes": True} | given if is_yes else given)

@@ -68,6 +68,10 @@ class QuorumObservation(Struct, frozen=True):
     """True if the verdict "no quorum" rests only on polls that timed out."""
     journaled_at: float = 0.0
     """When the journal last recorded a poll of this ensemble, in monotonic seconds."""
+    missing_since: float | None = None
+    """Since when the quorum has been lost or unknown."""
+    is_announced: bool = False
+    """Whether the run's progress has said so."""
 
 
 class StablePeriod(Struct, frozen=True):
@@ -514,16 +518,19 @@ class StepContext:
         data: Mapping[str, JsonValue] | None = None,
         *,
         node: str = "",
+        routine: bool = False,
     ) -> None:
         """Append a journal event about `node`, or else about the current node."""
         node_name = node or (self.run.node.name if self.run.node is not None else "")
         pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
-        event = JournalEvent(0, 0.0, kind, text, node=node_name, pod=pod_name, uid=uid, data=data or {})
+        event = JournalEvent(
+            0, 0.0, kind, text, node=node_name, pod=pod_name, uid=uid, data=data or {}, is_routine=routine
+        )
         self.effects.append(AppendEvent(event))
 
-    def note(self, code: str, text: str, pod: PodKey | None = None) -> None:
+    def note(self, code: str, text: str, pod: PodKey | None = None, *, routine: bool = False) -> None:
         """Append a `note` event. `code` identifies it for programs, and is part of the interface."""
-        self.record(JournalKind.NOTE, text, pod, {"code": code})
+        self.record(JournalKind.NOTE, text, pod, {"code": code}, routine=routine)
 
     def send(
         self,
@@ -532,10 +539,12 @@ class StepContext:
         text: str,
         pod: PodKey | None = None,
         data: Mapping[str, JsonValue] | None = None,
+        *,
+        routine: bool = False,
     ) -> None:
         """Announce a change in the journal, then send it. No other effect may be in flight."""
         assert self.state.pending_effect is None, "another read or change is in flight"
-        self.record(kind, text, pod, {**_change_to_json(change), **(data or {})})
+        self.record(kind, text, pod, {**_change_to_json(change), **(data or {})}, routine=routine)
         self.update(pending_effect=change)
         if not isinstance(change, CreateLease | UpdateLease):
             self.update_run(in_flight=text)

@@ -25,14 +25,13 @@ from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, find_obs
 from zktui.operations.rollout.rolling_update import (
     MEMBER_TIMEOUT,
     STATEFULSETS,
-    ProgressEvent,
     RollingUpdate,
     RolloutResult,
     create_lease_lock,
 )
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
 from zktui.util.text import format_count
 
 

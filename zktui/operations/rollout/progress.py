@@ -6,21 +6,26 @@ from collections.abc import Callable
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive
+from zktui.maintenance.engine.quorum_tracker import ANNOUNCE_AFTER
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
 from zktui.operations.rollout.member_order import describe_member, describe_quorum
 from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.summary import ProgressKind
 
 
 class RolloutProgress:
-    """The statistics of the polls so far. `on_change` receives a line and the name of its pod, or ""."""
+    """The statistics of the polls so far. `on_change` receives a line, the name of its pod or "", and its kind."""
 
-    def __init__(self, on_change: Callable[[str, str], None], sessions: SessionCounter) -> None:
+    def __init__(self, on_change: Callable[[str, str, ProgressKind], None], sessions: SessionCounter) -> None:
         self._on_change = on_change
         self._sessions = sessions
         self._reported_steps: tuple[StepExpiries, ...] = ()
         self._members: dict[str, str] = {}
-        self._quorum = ""
+        self._quorum = self._leader = ""
+        self._expected_at: float | None = None
+        """When the ensemble last had a quorum, and lacked no more than the member that was restarting."""
+        self._is_announced = False
         self._epoch: int | None = None
         self._polled_at: float | None = None
         self._pods: dict[str, PodKey] = {}
@@ -72,18 +77,31 @@ class RolloutProgress:
             started = (m for m in snapshot.members if m.pod.phase == "Running" and not m.pod.is_terminating)
             serving = quorum.serving, not all(is_conclusive(m.report, now) for m in started)
             self.min_serving = min(self.min_serving or serving, serving)
-        summary = describe_quorum(snapshot)
-        members = {m.pod.name: describe_member(snapshot, m) for m in snapshot.members}
-        for name, state in members.items():
-            if self._members.get(name) != state:
-                self._on_change(f"{name}: {state}", name)
-        if summary != self._quorum:
-            self._on_change(summary, "")
-        self._members, self._quorum = members, summary
+        self._report_members(snapshot)
+        self._report_quorum(snapshot, now)
+
+    def _report_members(self, snapshot: RolloutSnapshot) -> None:
+        states = {m.pod.name: describe_member(snapshot, m) for m in snapshot.members}
+        for pod in (m.pod for m in snapshot.members if self._members.get(m.pod.name) != states[m.pod.name]):
+            kind = ProgressKind.STEP if pod.is_terminating and pod.uid not in self.released else ProgressKind.DETAIL
+            self._on_change(f"{pod.name}: {states[pod.name]}", pod.name, kind)
+        self._members = states
+
+    def _report_quorum(self, snapshot: RolloutSnapshot, now: float) -> None:
+        """Report a new leader, a lasting state that one restart does not explain, and its end. The rest is detail."""
+        quorum, summary = snapshot.quorum, describe_quorum(snapshot)
+        if self._leader and quorum.leader not in ("", self._leader):
+            self._on_change(f"Leader changed: {self._leader} → {quorum.leader}", "", ProgressKind.STEP)
+        if self._expected_at is None or (quorum.health is QuorumHealth.QUORUM and quorum.serving >= quorum.voters - 1):
+            self._expected_at = now
+        is_lasting = now - self._expected_at >= ANNOUNCE_AFTER
+        if summary != self._quorum or is_lasting != self._is_announced:
+            self._on_change(summary, "", ProgressKind.STEP if is_lasting or self._is_announced else ProgressKind.DETAIL)
+        self._quorum, self._leader, self._is_announced = summary, quorum.leader or self._leader, is_lasting
 
     def _report_expiries(self) -> None:
         steps = self.count_sessions().steps
         for step in steps:
             if step not in self._reported_steps:
-                self._on_change(step.describe(), step.subject)
+                self._on_change(step.describe(), step.subject, ProgressKind.STEP)
         self._reported_steps = steps

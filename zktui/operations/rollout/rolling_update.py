@@ -32,6 +32,7 @@ from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
 from zktui.maintenance.gates.evaluate import MovedMember
+from zktui.maintenance.gates.phrases import describe_budget
 from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
@@ -72,7 +73,7 @@ from zktui.operations.rollout.takeover import (
     partition_lost_reason,
     watch_restarts,
 )
-from zktui.operations.summary import ObstacleCode
+from zktui.operations.summary import ObstacleCode, ProgressEvent, ProgressKind
 from zktui.util.text import format_count, format_duration, join_names
 
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
@@ -124,16 +125,6 @@ ABORT_STATUSES = {
     AbortCause.OUTCOME_UNKNOWN: RolloutStatus.FAILED,
     AbortCause.RECREATED: RolloutStatus.FAILED,
 }
-
-
-class ProgressEvent(Struct, frozen=True):
-    """One line of progress. `member` is "" if the line concerns the whole ensemble."""
-
-    timestamp: float
-    text: str
-    member: str = ""
-    is_warning: bool = False
-    """Whether the line must reach even a user who has turned progress off."""
 
 
 class RolloutResult(Struct, frozen=True):
@@ -330,7 +321,7 @@ class RollingUpdate:
         snapshot = await self._wait_until("the StatefulSet controller to observe the change", self._is_current)
         self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else original_partition)
         if outdated := list_outdated(snapshot, self._min_ordinal):
-            self._emit(describe_order(snapshot, outdated, rollback=self._rollback))
+            self._emit(describe_order(snapshot, outdated, rollback=self._rollback), kind=ProgressKind.DETAIL)
         while await self._replace_next():
             pass
         if not on_delete:
@@ -366,6 +357,7 @@ class RollingUpdate:
                 raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
             if attempt.pod is None or attempt.pod.uid not in self._evicted:
                 await self._advance(snapshot, attempt)
+            self._emit(attempt.status, kind=ProgressKind.WAIT)
             await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _hold_again(self, attempt: _Attempt) -> None:
@@ -395,7 +387,8 @@ class RollingUpdate:
             remedy = f" ({gate.remedy})" if gate.remedy else ""
             message = f"{member.pod.name} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
             topic = f"{member.pod.name} {gate.name} {gate.status}"
-            self._report_waiting(attempt, message, member.pod.name, topic=topic)
+            kind = ProgressKind.STEP if gate.status is GateStatus.BLOCKED else ProgressKind.DETAIL
+            self._report_waiting(attempt, message, member.pod.name, topic=topic, kind=kind)
         elif member is not None and self._is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
@@ -410,11 +403,11 @@ class RollingUpdate:
         if attempt.pod != pod.key:
             attempt.pod, attempt.partition, attempt.may_evict, attempt.watermark = pod.key, None, True, None
             note = f" first, at revision {sts.current_revision}, because it is down" if repair else ""
-            self._emit(f"Restarting {pod.name}{note}", pod.name)
+            self._emit(f"Restarting {pod.name}{note}{describe_budget(snapshot.cluster_snapshot, pod)}", pod.name)
         if is_only_copy(snapshot.cluster_snapshot, snapshot.ensemble, pod):
             attempt.watermark = take_watermark(member.report, attempt.watermark)
         if attempt.may_evict:
-            attempt.status = f"Pod {pod.name} was not deleted"
+            attempt.status = f"Pod {pod.name} was not deleted yet"
         if not (on_delete or repair or attempt.partition == self._partition):
             attempt.partition = parse_ordinal(pod.name) - sts.first_ordinal
             self._progress.released.add(pod.uid)
@@ -513,10 +506,12 @@ class RollingUpdate:
             message = f"Eviction of {pod.name} refused: {rejection}"
             raise _RolloutAbortedError(AbortCause.EVICTION_REJECTED, message, forbidden=reply.is_forbidden)
 
-    def _report_waiting(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
+    def _report_waiting(
+        self, attempt: _Attempt, status: str, member: str, *, topic: str = "", kind: ProgressKind = ProgressKind.STEP
+    ) -> None:
         """Record what the attempt waits for, and emit it unless the last line had the same `topic`."""
         if not topic or topic != attempt.topic:
-            self._emit(status, member)
+            self._emit(status, member, kind)
         attempt.status, attempt.topic = status, topic
 
     async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
@@ -538,16 +533,18 @@ class RollingUpdate:
             ):
                 if not snapshot.is_outdated(member):
                     self._replaced.append(name)
+                text = f"{name} rejoined, in sync ({format_duration(self._clients.clock.now() - started_at)})"
+                self._emit(text + describe_budget(snapshot.cluster_snapshot, pod), name)
                 return
             timeout = self._timeout
             if pod is not None and self._monitor.has_rejoined(pod):
                 timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
+            missing = "the replacement pod was not created" if member is None else "its old pod is terminating"
+            state = snapshot.error or (missing if pod is None else self._monitor.describe_absence(pod))
             if self._clients.clock.now() - started_at > timeout:
-                state = snapshot.error or (
-                    "the replacement pod was not created" if pod is None else self._monitor.describe_absence(pod)
-                )
                 message = f"{name} did not rejoin within {format_duration(timeout)}: {state}"
                 raise _RolloutAbortedError(AbortCause.NOT_REJOINED, message)
+            self._emit(f"Waiting for {name} to rejoin: {state}", name, ProgressKind.WAIT)
             await self._sleep_or_stop()
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:
@@ -567,6 +564,7 @@ class RollingUpdate:
                 detail = f" ({snapshot.error})" if snapshot.error else ""
                 message = f"Timed out after {format_duration(self._timeout)} waiting for {description}{detail}"
                 raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
+            self._emit(f"Waiting for {description}", kind=ProgressKind.WAIT)
             await self._sleep_or_stop()
         return snapshot
 
@@ -669,11 +667,11 @@ class RollingUpdate:
             elif is_held(self._document) and is_own and not list_outdated(snapshot, self._min_ordinal):
                 await self._patch(build_release_patch(self._document))
 
-    def _emit(self, message: str, member: str = "") -> None:
-        self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member))
+    def _emit(self, message: str, member: str = "", kind: ProgressKind = ProgressKind.STEP) -> None:
+        self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member, kind))
 
     def _warn(self, message: str) -> None:
-        self._on_progress(ProgressEvent(self._clients.clock.timestamp(), f"Warning: {message}.", is_warning=True))
+        self._emit(f"Warning: {message}.", kind=ProgressKind.WARNING)
 
     async def _patch(self, patch: Document) -> None:
         """Patch the StatefulSet, with its UID as a precondition.

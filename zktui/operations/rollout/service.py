@@ -34,7 +34,6 @@ from zktui.operations.rollout.rolling_update import (
     MEMBER_TIMEOUT,
     STATEFULSETS,
     AbortCause,
-    ProgressEvent,
     RollingUpdate,
     RolloutResult,
     RolloutStatus,
@@ -54,7 +53,7 @@ from zktui.operations.rollout.update_plan import (
     find_foreign_pause,
     is_update_open,
 )
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
 from zktui.util.text import format_duration
 
 PAUSE_WATCH_SECONDS = 10.0

@@ -9,9 +9,9 @@ from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import describe_quorum
-from zktui.operations.rollout.rolling_update import ProgressEvent
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
-from zktui.util.text import format_count
+from zktui.operations.summary import ProgressEvent, ProgressKind
+from zktui.util.text import format_count, join_names
 
 PODS = ApiResource("/api/v1", "pods")
 
@@ -48,10 +48,10 @@ async def wait_until_healthy(
                 if last_states.get(member.pod.name) != state:
                     last_states[member.pod.name] = state
                     line = f"{member.pod.name}  {state}"
-                    on_progress(ProgressEvent(clients.clock.timestamp(), line, member.pod.name))
+                    on_progress(ProgressEvent(clients.clock.timestamp(), line, member.pod.name, ProgressKind.DETAIL))
             summary = describe_quorum(snapshot) if snapshot.quorum.voters else ""
             if summary and summary != last_summary:
-                on_progress(ProgressEvent(clients.clock.timestamp(), summary))
+                on_progress(ProgressEvent(clients.clock.timestamp(), summary, kind=ProgressKind.DETAIL))
                 last_summary = summary
             if (
                 (is_ensemble_healthy(snapshot) and monitor.have_all_rejoined())
@@ -59,6 +59,9 @@ async def wait_until_healthy(
                 or clients.clock.now() > deadline
             ):
                 return snapshot
+            waiting = (f"{m.pod.name} ({m.pod.status})" for m in snapshot.members if not snapshot.is_healthy(m))
+            text = f"Waiting for {join_names(waiting, 'the members')} to join"
+            on_progress(ProgressEvent(clients.clock.timestamp(), text, kind=ProgressKind.WAIT))
             await clients.clock.sleep(POLL_INTERVAL)
 
 

@@ -94,7 +94,7 @@ class RunLayout(Vertical):
         self._pages = {name: Page(id=name, follow=name in ("journal", "output")) for name in PANES if name != "steps"}
         self._zoomed = ""
         """The pane that fills the compact layout, or ""."""
-        self._keeps_middle = False
+        self._keeps_middle = self._verbose = False
         self._shown: dict[str, Hashable] = {}
         """What each widget was last given, because setting a title or a text again lays out the whole screen."""
         self._now_height = 0
@@ -124,7 +124,16 @@ class RunLayout(Vertical):
         self.screen.set_focus(next(shown, None))
 
     def append_events(self, events: Sequence[JournalEvent]) -> None:
-        self._pages["journal"].extend(journal.build_rows(events))
+        self._pages["journal"].extend(journal.build_rows(events, verbose=self._verbose))
+
+    def toggle_verbose(self, events: Sequence[JournalEvent]) -> None:
+        """Switch the journal between all of `events` and the main ones. Zoom it if the screen has no room for it."""
+        self._verbose, page = not self._verbose, self._pages["journal"]
+        page.show(journal.build_rows(events, verbose=self._verbose))
+        if self._verbose and not (page.display and self.query_one("#bottom").display):
+            self._zoomed = "journal"
+        elif not self._verbose and self._zoomed == "journal" and not page.has_focus:
+            self._zoomed = ""
 
     def get_selected(self, view: RunView) -> NodeState | None:
         return next((node for node in view.nodes if node.name == self.table.cursor_uid), view.current)
@@ -244,7 +253,7 @@ class RunLayout(Vertical):
         self._place(output, width=output_width, is_shown=is_output_shown)
         self._place(journal_page, is_shown=is_journal_shown)
         zone = timezone.get_zone_abbreviation(view.timestamp)
-        self._set_title(journal_page, f"Journal ({zone})", width, names)
+        self._set_title(journal_page, f"Journal ({zone}){', verbose' * self._verbose}", width, names)
         hidden = [] if self.query_one("#middle").display else [("2", "nodes"), ("3", "PDB")]
         hidden += [] if is_journal_shown else [("4", "journal")]
         hint = [span for key, label in hidden for span in (Span(f"  {key} ", Tone.KEY), Span(label, Tone.DIM))]

@@ -8,16 +8,20 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Hashable
 from contextlib import AbstractAsyncContextManager, suppress
+from dataclasses import dataclass
+from functools import partial
 from typing import ClassVar, Protocol
 
 from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.message import Message
 
 from zktui.core.interfaces import ProbeSummary
 from zktui.core.zookeeper.types import Member
 from zktui.maintenance.model.node_work import ExecOutput, WorkChoice
-from zktui.maintenance.model.run import BudgetSample, CommandKind, Run, RunCommand
+from zktui.maintenance.model.run import BudgetSample, CommandKind, Run, RunCommand, UnfinishedRun
+from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.state.journal import Journal
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs, leftovers, work_dialogs
@@ -38,6 +42,7 @@ from zktui.tui.maintenance.panels.run_view import (
 )
 from zktui.tui.maintenance.panels.safety import find_gated_pod
 from zktui.tui.maintenance.run_layout import PANES, RunLayout
+from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -50,7 +55,9 @@ ACTIVITY_INTERVAL = 2.0
 """The seconds between two reads of the moving pod's Events and log."""
 PANE_KEYS = Binding.Group("Panes")
 PANE_LABELS = ("Overview", "Nodes", "PDB", "Journal", "Output")
-RUN_ACTIONS = ("pause", "resume", "uncordon", "remediate", "skip", "note", "abort", "back", "close")
+RUN_ACTIONS = ("pause", "resume", "uncordon", "remediate", "skip", "note", "abort", "back", "close", "report", "reopen")
+FINISH_TIMEOUT = 10.0
+"""Seconds to wait for an ended run to record its totals and close its journal."""
 
 
 class RunHandle(Protocol):
@@ -95,7 +102,10 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         Binding("greater_than_sign,s", "skip", "Skip", key_display=">"),
         Binding("d,escape", "back", "Detach", key_display="d"),
         Binding("enter,d,escape", "close", "Close", key_display="⏎"),
+        Binding("R", "reopen", "Resume"),
+        Binding("p", "report", "Report"),
         Binding("l", "logs", "Logs"),
+        Binding("v", "toggle_verbose", "Verbose"),
         Binding("n", "note", "Note"),
         Binding("y", "copy", "Copy node name", show=False),
         *(
@@ -103,6 +113,12 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             for number, (name, label) in enumerate(zip(PANES, PANE_LABELS, strict=True), 1)
         ),
     ]
+
+    @dataclass
+    class ResumeRequested(Message):
+        """Asks the app to replace this screen with the one that resumes the run."""
+
+        run: UnfinishedRun
 
     def __init__(self, session: Session, engine: RunHandle) -> None:
         super().__init__(session)
@@ -410,6 +426,35 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
 
     def action_logs(self) -> None:
         get_app(self).push_screen(LogsScreen(self.session, self._build_view().ensemble_key))
+
+    def action_toggle_verbose(self) -> None:
+        self._body.toggle_verbose(self._engine.journal.events[: self.last_event_seq])
+        self.paint()
+
+    def action_report(self) -> None:
+        self.run_worker(self._open_report, name="wizard: report", group="leave", exclusive=True)
+
+    async def _open_report(self) -> None:
+        await self._wait_for_journal()
+        if self.is_active:
+            read_run = partial(find_runs, name=self._engine.run.id)
+            get_app(self).push_screen(RunsScreen(self.session, read_run, only_report=True))
+
+    def action_reopen(self) -> None:
+        self.run_worker(self._open_resume, name="wizard: resume", group="leave", exclusive=True)
+
+    async def _open_resume(self) -> None:
+        service, run_id = self.session.maintenance, self._engine.run.id
+        await self._wait_for_journal()
+        if not (runs := await service.find_resumable(run_id)):
+            reason = "; ".join(map(str, service.read_failures)) or "it has been finished or discarded"
+            self._show_notice(f"Cannot resume the run: {reason}. Nothing was changed.")
+        elif self.is_active:
+            self.post_message(self.ResumeRequested(runs[0]))
+
+    async def _wait_for_journal(self) -> None:
+        if (task := self.session.maintenance.task) is not None:
+            await asyncio.wait({task}, timeout=FINISH_TIMEOUT)
 
     def action_close(self) -> None:
         self.dismiss()

@@ -67,9 +67,10 @@ class UnfinishedScreen(WizardScreen[None]):
     UnfinishedScreen #runs { height: auto; max-height: 5; }
     """
 
-    def __init__(self, session: Session, runs: Sequence[UnfinishedRun]) -> None:
-        """`runs` holds the unfinished runs that are already known, of which there must be at least one."""
+    def __init__(self, session: Session, runs: Sequence[UnfinishedRun], resume_id: str = "") -> None:
+        """`runs` are those already known, at least one. `resume_id` names the only one, and asks to resume it."""
         super().__init__(session)
+        self._resume_id = resume_id
         self.runs = tuple(runs)
         self._takeover_error = ""
         """The reason why the last request to resume or abort failed, or ""."""
@@ -90,12 +91,17 @@ class UnfinishedScreen(WizardScreen[None]):
         self.query_one("#runs" if len(self.runs) > 1 else "#progress").focus()
         self._paint()
         self.run_worker(self._poll_runs, name="wizard: unfinished", exclusive=True)
+        if self._resume_id:
+            self.call_after_refresh(self.run_action, "resume")
 
     async def _poll_runs(self) -> None:
+        service = self.session.maintenance
         while True:
             await asyncio.sleep(SCAN_INTERVAL)
             with self.catch_errors("list unfinished runs"):
-                self.runs = await self.session.maintenance.list_unfinished()
+                self.runs = await (
+                    service.find_resumable(self._resume_id) if self._resume_id else service.list_unfinished()
+                )
                 self._paint()
 
     @property

@@ -10,7 +10,7 @@ from zktui.operations.rollout.deploy_documents import build_deploy_preview, buil
 from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
-from zktui.operations.summary import OperationPreview, OperationResult
+from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent
 from zktui.tui.operations.operation import ProgressCallback
 from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 
@@ -49,8 +49,8 @@ class DeployOperation:
         result = await self._service.execute_deploy(
             plan,
             confirmation,
-            lambda applied: on_progress(clock.timestamp(), applied.summary),
-            lambda event: on_progress(event.timestamp, event.text),
+            lambda applied: on_progress(ProgressEvent(clock.timestamp(), applied.summary)),
+            on_progress,
             lambda: self._stopped,
             waivers=Waivers(acknowledged=build_deploy_preview(plan).stop_codes),
         )

@@ -17,7 +17,7 @@ from zktui.operations.drills.documents import (
 from zktui.operations.drills.model import ProcessReview, StorageReview
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
-from zktui.operations.summary import OperationPreview, OperationResult
+from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent
 from zktui.tui.operations.operation import ProgressCallback
 
 
@@ -106,4 +106,4 @@ class FinishDrillOperation(_DrillOperation):
 
 
 def _adapt_progress(on_progress: ProgressCallback) -> Callable[[JournalEvent], None]:
-    return lambda event: on_progress(event.timestamp, format_event(event))
+    return lambda event: on_progress(ProgressEvent(event.timestamp, format_event(event)))

@@ -8,11 +8,10 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from zktui.maintenance.model.errors import RunStartError
-from zktui.operations.summary import OperationPreview, OperationResult
+from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent, ProgressKind
 from zktui.util.concurrency import spawn_task
 
-ProgressCallback = Callable[[float, str], None]
-"""A callback that receives a timestamp in seconds since the epoch, and a message that may be unsanitized."""
+ProgressCallback = Callable[[ProgressEvent], None]
 
 
 class Operation(Protocol):
@@ -47,8 +46,14 @@ class OperationRun:
     """A running or finished operation, with its progress lines."""
 
     operation: Operation
-    lines: list[tuple[float, str]] = field(default_factory=list[tuple[float, str]])
+    lines: list[ProgressEvent] = field(default_factory=list[ProgressEvent])
     result: OperationResult | None = None
+    waiting_for: str = ""
+
+    def record(self, event: ProgressEvent) -> None:
+        self.waiting_for = event.text if event.kind is ProgressKind.WAIT else ""
+        if event.kind is not ProgressKind.WAIT:
+            self.lines.append(event)
 
 
 CRASH_MESSAGE = "Internal error"
@@ -86,9 +91,7 @@ class OperationRunner:
 
         async def execute() -> None:
             try:
-                run.result = await operation.execute(
-                    confirmation, lambda timestamp, text: run.lines.append((timestamp, text))
-                )
+                run.result = await operation.execute(confirmation, run.record)
             except RunStartError as error:
                 run.result = OperationResult(False, f"{error.message} {error.hint}".strip())
             except Exception as error:  # noqa: BLE001  # A crashed run must not appear to run forever.

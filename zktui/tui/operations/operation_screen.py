@@ -13,7 +13,7 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
-from zktui.operations.summary import OperationPreview, OperationResult
+from zktui.operations.summary import OperationPreview, OperationResult, ProgressKind
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.operations.operation import Operation, OperationRun, OperationRunner
@@ -49,6 +49,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         Binding("s", "start", "Start", show=False),
         Binding("x", "stop", "Stop"),
         Binding("r", "reload", "Refresh"),
+        Binding("v", "toggle_verbose", "Verbose"),
         Binding("escape", "dismiss", "Back"),
     ]
 
@@ -80,7 +81,8 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         self._preview: OperationPreview | None = None
         self._page = Page()
         self._pane = Pane(self._page)
-        self._painted_state = (-1, False)
+        self._painted_state = (-1, "", False)
+        self._verbose = False
 
     def compose(self) -> ComposeResult:
         yield self._banner
@@ -108,7 +110,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         self._page.scroll_home(animate=False)
 
     def _repaint_if_changed(self) -> None:
-        if self._run is not None and self._painted_state != (len(self._run.lines), self._run.result is not None):
+        if self._run is not None and self._painted_state != _identify_progress(self._run):
             self._paint()
 
     # -- painting
@@ -126,8 +128,8 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         run = self._run
         self.refresh_bindings()
         if run is not None:
-            self._painted_state = (len(run.lines), run.result is not None)
-            self._page.show(_build_progress_rows(run))
+            self._painted_state = _identify_progress(run)
+            self._page.show(_build_progress_rows(run, verbose=self._verbose))
             # The result comes first, and the progress lines follow it.
             (self._page.scroll_end if run.result is None else self._page.scroll_home)(animate=False)
             self._pane.set_title_spans(f"{self._operation.title} ", _build_status_span(run.result))
@@ -150,7 +152,13 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
             return self._run is not None and self._run.result is None and self._operation.can_stop
         if action == "reload":
             return self._runner.active_run is None
+        if action == "toggle_verbose":
+            return self._run is not None and any(line.kind is ProgressKind.DETAIL for line in self._run.lines)
         return True
+
+    def action_toggle_verbose(self) -> None:
+        self._verbose = not self._verbose
+        self._paint()
 
     def action_start(self) -> None:
         preview = self._preview
@@ -223,9 +231,14 @@ def _build_confirmation(preview: OperationPreview) -> Document:
     )
 
 
-def _build_progress_rows(run: OperationRun) -> Sequence[PageRow]:
-    rows = [build_row([Span(f" {format_time(at)}  ", Tone.DIM)], text, shorten=True) for at, text in run.lines]
+def _identify_progress(run: OperationRun) -> tuple[int, str, bool]:
+    return len(run.lines), run.waiting_for, run.result is not None
+
+
+def _build_progress_rows(run: OperationRun, *, verbose: bool) -> Sequence[PageRow]:
+    lines = (line for line in run.lines if verbose or line.kind is not ProgressKind.DETAIL)
+    rows = [build_row([Span(f" {format_time(line.timestamp)}  ", Tone.DIM)], line.text, shorten=True) for line in lines]
     if run.result is None:
-        return [*rows, build_row(" ", [Span("…", Tone.WAITING)])]
+        return [*rows, build_row([Span(" … ", Tone.WAITING)], run.waiting_for, shorten=True)]
     progress = [build_row(), build_heading("Progress"), *rows] if rows else []
     return [*build_document_rows(run.result.document), *progress]

@@ -90,7 +90,7 @@ class UpdateOperation:
         result = await self._service.execute_update(
             plan,
             confirmation,
-            lambda event: on_progress(event.timestamp, event.text),
+            on_progress,
             lambda: self._stopped,
             waivers=Waivers(acknowledged=build_update_preview(plan).stop_codes),
         )

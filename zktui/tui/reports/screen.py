@@ -28,7 +28,7 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, PageRow
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
 from zktui.util.document import WARNING, Paragraph, build_section
@@ -135,13 +135,12 @@ RUNS_TABLE = TableLayout[PastRun, str](
 )
 
 
-def build_report_rows(run: PastRun) -> list[PageRow]:
-    """Build the rows of a run's whole report."""
+def build_report_rows(run: PastRun, *, verbose: bool = True) -> list[PageRow]:
     problem = build_section("", Paragraph(run.problem, WARNING) if run.problem else None)
     if run.report is None:
         return build_document_rows((problem, build_section("", Paragraph("No report: the journal is unreadable."))))
     file = build_section("Report file", None if run.report.in_progress else Paragraph(format_path(run.markdown_path)))
-    return build_document_rows((problem, *build_report_document(run.report), file))
+    return build_document_rows((problem, *build_report_document(run.report, verbose=verbose), file))
 
 
 RunLister = Callable[[Path], tuple[PastRun, ...]]
@@ -156,7 +155,8 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     ERROR_SUBJECT = "The list of runs"
     ERROR_HINT = "Press r to reload."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter", "toggle_zoom", "Full report"),
+        Binding("enter", "toggle_zoom", "Full screen"),
+        Binding("v", "toggle_verbose", "Verbose"),
         Binding("tab", "app.focus_next", "Next pane", show=False),
         Binding("shift+tab", "app.focus_previous", "Previous pane", show=False),
         Binding("l", "logs", "Logs"),
@@ -169,9 +169,13 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     RunsScreen.-zoomed #runs { display: none; }
     """
 
-    def __init__(self, session: Session, read_runs: RunLister = list_runs, initial_run_id: str = "") -> None:
+    def __init__(
+        self, session: Session, read_runs: RunLister = list_runs, initial_run_id: str = "", *, only_report: bool = False
+    ) -> None:
         """`read_runs` lists the runs in a state directory, newest first, and may block."""
-        super().__init__()
+        super().__init__(classes="-zoomed" if only_report else None)
+        self._only_report = only_report
+        self._verbose = False
         self._session = session
         self._initial_run_id = initial_run_id
         self._state_dir = session.settings.state_dir
@@ -193,8 +197,15 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     def on_mount(self) -> None:
         self._list_pane.set_title_spans("Runs")
         self._report_pane.set_title_spans("Report")
-        self._grid.focus()
+        (self._page if self._only_report else self._grid).focus()
         self.action_reload()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
+        return not (self._only_report and action in ("toggle_zoom", "logs"))
+
+    def action_toggle_verbose(self) -> None:
+        self._verbose = not self._verbose
+        self._show_report()
 
     def action_reload(self) -> None:
         self.run_worker(self._load, name="runs", exclusive=True)
@@ -226,11 +237,11 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     def _show_report(self) -> None:
         run = self._runs.get(self._grid.cursor_uid)
         if run is None:
-            self._page.show([])
+            self._page.show([build_row(" ", "This run has no journal on this machine.")] * self._only_report)
             self._report_pane.set_title_spans("Report")
             return
         self._page.add_names(self._node_names, list_report_names(run.report)[1] if run.report is not None else ())
-        self._page.show(build_report_rows(run))
+        self._page.show(build_report_rows(run, verbose=self._verbose))
         self._page.scroll_home(animate=False)
         tone = STATUS_TONES.get(run.status, Tone.WAITING)
         self._report_pane.set_title_spans(f"Report  {run.id} ", Span(run.status, tone))
@@ -254,7 +265,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self.dismiss(run)
 
     def action_back(self) -> None:
-        if self.has_class("-zoomed"):
+        if self.has_class("-zoomed") and not self._only_report:
             self.action_toggle_zoom()
         else:
             self.dismiss()

@@ -127,7 +127,9 @@ def decode_export(lines: Iterable[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
             count += 1
             yield number, decode_record(document, number)
             continue
-        if (expected := _get_field(document, "end", int, number)) != count:
+        if (expected := _get_field(document, "end", int, number)) is None:
+            raise _make_type_error("end", int, number)
+        if expected != count:
             raise InvalidExportError(f"Line {number} gives a count of {expected} znodes, but the export has {count}.")
         for extra_number, extra in numbered:
             if EXPORT_FORMAT.encode() in extra[:200]:

@@ -123,7 +123,8 @@ def build_progress_line(view: RunView, width: int, budget: Sequence[Span] = ()) 
     if budget:
         counts += [SEPARATOR, *budget]
         room -= measure_cell([SEPARATOR, *budget])
-    expired, probe = format_expired_sessions(run.sessions), format_probe(view.probe)
+    expired = [] if run.status.has_ended else format_expired_sessions(run.sessions)  # the summary then has them
+    probe = format_probe(view.probe)
     has_lost_writes = view.probe is not None and any(session.lost_writes for session in view.probe.sessions)
     both = [*expired, *([SEPARATOR] if expired and probe else []), *probe]
     choices: tuple[Line, ...] = both, probe if has_lost_writes else expired, []

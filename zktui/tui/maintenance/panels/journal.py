@@ -1,4 +1,4 @@
-"""The run screen's journal pane, with one row for each event that the engine recorded."""
+"""The run screen's journal pane, with the lines that a run prints on the command line."""
 
 from __future__ import annotations
 
@@ -27,11 +27,8 @@ EVENT_TONES = {
 }
 
 
-HIDDEN_KINDS = (JournalKind.RENEW, JournalKind.POLL)
-"""The kinds of routine events, which are of no interest to the user."""
-
-
-def build_rows(events: Sequence[JournalEvent]) -> list[PageRow]:
+def build_rows(events: Sequence[JournalEvent], *, verbose: bool) -> list[PageRow]:
+    """Build a row for each event. Other panes have the outcome and the probe's totals."""
     return [
         build_row(
             [Span(f" {format_time(event.timestamp)} ", Tone.DIM)],
@@ -39,5 +36,5 @@ def build_rows(events: Sequence[JournalEvent]) -> list[PageRow]:
             shorten=True,
         )
         for event in events
-        if event.kind not in HIDDEN_KINDS
+        if event.is_shown(verbose=verbose) and (verbose or not (event.is_outcome or event.kind is JournalKind.TOTALS))
     ]

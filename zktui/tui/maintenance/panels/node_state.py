@@ -188,7 +188,7 @@ def _get_check_status(check: NodeCheck, run: Run, node: NodeRun, *, is_expected:
         return _get_wait_status(run)
     if result is not None:
         statuses = {CheckStatus.PASSED: Status.DONE, CheckStatus.DEFERRED: Status.PENDING}
-        return statuses.get(result.status, Status.WARNING)
+        return None if result.is_moot else statuses.get(result.status, Status.WARNING)
     is_open = not node.step.is_finished or node.baseline is not None
     return Status.PENDING if check in run.plan.node_checks and is_expected and is_open else None
 

@@ -40,7 +40,10 @@ class Offers(Struct, frozen=True):
 def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
     """Return the commands that the engine would accept now, or those for an ended run."""
     if run.status.has_ended:
-        return Offers(frozenset({"close", "uncordon"} if can_uncordon_leftovers else {"close"}))
+        is_resumable = run.outcome is not None and run.outcome.is_resumable
+        return Offers(
+            frozenset(["close", "report"] + ["uncordon"] * can_uncordon_leftovers + ["reopen"] * is_resumable)
+        )
     if run.aborting:
         return Offers(frozenset({"back", "note"}))
     node, is_paused = run.node, run.status is RunStatus.PAUSED

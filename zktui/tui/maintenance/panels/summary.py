@@ -32,8 +32,8 @@ def build_final_rows(view: RunView) -> list[PageRow]:
     rows: list[PageRow] = []
     outcome = replace(run.outcome or RunOutcome(""), cordoned=tuple(names))  # the user can uncordon on this screen
     steps = list_next_steps(run.id, outcome, command_hints.get_connection_flags(), keep_node=run.plan.options.keep_node)
-    resume_count = 1 if outcome.is_resumable else 0
-    rows += _iter_step_rows(steps[:resume_count])
+    if "reopen" in view.offers.actions:
+        rows.append(build_key_row("R", "Resume the run"))
     if "uncordon" in view.offers.actions:
         rows.append(build_key_row("u", f"Uncordon {format_count(len(names), 'node') if names[1:] else names[0]}"))
     rows += build_unplanned_rows(run)
@@ -44,9 +44,7 @@ def build_final_rows(view: RunView) -> list[PageRow]:
     rows += [build_move_row(move) for move in sorted(view.moves, key=lambda move: not move.is_missing)]
     rows += [row for node in view.nodes for row in build_outcome_rows(node, run)]
     rows += build_rows(run)
-    facts = (outcome.describe_progress(), *(f"At the end: {condition.describe()}" for condition in outcome.ensembles))
-    rows += [build_row(" ", [Span(text, Tone.DIM)], shorten=True) for text in facts if text]
-    return [*rows, *_iter_step_rows(steps[resume_count:])]
+    return [*rows, *_iter_step_rows(steps)]
 
 
 def _iter_step_rows(steps: Sequence[Hint]) -> Iterator[PageRow]:
@@ -110,9 +108,11 @@ def _was_evicted(pod: PodRun) -> bool:
 
 
 def build_rows(run: Run) -> list[PageRow]:
-    """Build the row that counts the run's evictions."""
+    """Build the row that counts the run's evictions, unless each of them has a row of its own."""
     evicted = [pod for node in run.nodes for pod in node.pods if _was_evicted(pod)]
     members = sum(pod.member for pod in evicted)
+    if evicted and members == len(evicted):
+        return []
     counts = ((members, "member"), (len(evicted) - members, "other pod"))
     subject = " and ".join(format_count(count, noun) for count, noun in counts if count) or "No pods"
     return [build_row(" ", [Span(f"{subject} evicted.", Tone.DIM)])]

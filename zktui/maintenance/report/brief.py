@@ -1,0 +1,117 @@
+"""The sections of the short report: one row for each node, and whatever was unusual."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_text
+from zktui.maintenance.model.eviction_result import EvictionOutcome
+from zktui.maintenance.model.node_work import describe_versions
+from zktui.maintenance.model.options import Until
+from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.report.cells import EMPTY_CELL, describe_events
+from zktui.maintenance.report.model import EvictionRecord, NodeTimeline, RunReport
+from zktui.maintenance.report.node_work import describe_evidence
+from zktui.util.document import (
+    BULLET,
+    WARNING,
+    Paragraph,
+    Section,
+    Styled,
+    Table,
+    TableColumn,
+    Text,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_duration
+
+MAX_UNUSUAL = 8
+_ORDINARY_CODES = ("leader-changed", "protection", "awaiting-node")
+_COLUMNS = (
+    *map(TableColumn, ("Node", "Result", "Members")),
+    TableColumn("Other pods", align_right=True, drop_priority=3),
+    TableColumn("Cordoned for", align_right=True, drop_priority=2),
+    TableColumn("Upgraded", drop_priority=1),
+)
+
+
+def describe_work(report: RunReport) -> Paragraph | None:
+    """Describe --exec and --until. A journal lacks the command itself, which may hold a secret."""
+    steps = ["run a command"] if get_nested(report.plan, "options", "exec") else []
+    if until := get_text(report.plan, "options", "until"):
+        steps.append(f"wait until the node is {until}")
+    return Paragraph(f"After each drain: {', and '.join(steps)}", BULLET) if steps else None
+
+
+def build_results_section(report: RunReport) -> Section:
+    rows = [_build_row(report, node) for node in report.nodes]
+    used = [index for index in range(len(_COLUMNS)) if any(row[index] for row in rows)]
+    table = Table(tuple(_COLUMNS[i] for i in used), tuple(tuple(row[i] or EMPTY_CELL for i in used) for row in rows))
+    return build_section("Nodes", describe_work(report), table if rows else None)
+
+
+def _build_row(report: RunReport, node: NodeTimeline) -> tuple[Text, ...]:
+    moves, evidence = [move for move in report.moves if move.node == node.name], node.evidence
+    before, after = (evidence.before, evidence.after) if evidence is not None else (None, None)
+    start, end = node.cordoned_at, node.uncordoned_at
+    return (
+        node.name,
+        _describe_result(report, node),
+        ", ".join(_describe_move(report, move) for move in moves if move.is_member),
+        str(sum(not move.is_member and move.deleted_at is not None for move in moves) or ""),
+        format_duration(end - start) if start is not None and end is not None and start <= end else "",
+        ", ".join(describe_versions(before, after, only_changed=True)) if before and after else "",
+    )
+
+
+def _describe_result(report: RunReport, node: NodeTimeline) -> Styled:
+    evidence, is_finished = node.evidence, node.name in report.outcome.finished
+    if evidence is not None and (evidence.gone or evidence.boot_id_changed):
+        parts = ["deleted" if evidence.gone else "rebooted"]
+    elif node.drained_at is not None:
+        parts = ["drained"]
+    elif is_finished or report.remote_parts:  # Another run, or a part on another machine, has the journal.
+        parts = ["finished elsewhere" if is_finished else "not recorded"]
+    else:
+        return Styled("not drained" + ", cordoned" * (node.name in report.cordoned), TextStyle.WARNING)
+    if node.name in report.cordoned:
+        parts.append("cordoned")
+    elif not is_finished or (evidence is not None and evidence.needs_attention):
+        parts.append("not verified")
+    return Styled(", ".join(parts), TextStyle.WARNING if parts[1:] else TextStyle.GOOD)
+
+
+def _describe_move(report: RunReport, move: EvictionRecord) -> str:
+    name = report.qualify_name(move.namespace, move.pod)
+    if move.rejoined_at is None:
+        return f"{name} ({'eviction' if move.deleted_at is None else 'rejoin'} unconfirmed)"
+    return f"{name} → {move.new_node}" if move.new_node else name
+
+
+def build_unusual_section(report: RunReport) -> Section:
+    items = list(_iter_unusual(report))
+    if items[MAX_UNUSUAL:]:
+        items[MAX_UNUSUAL - 1 :] = [Paragraph(f"and {len(items) - MAX_UNUSUAL + 1} more", BULLET)]
+    return build_section("Warnings and events", items)
+
+
+def _iter_unusual(report: RunReport) -> Iterator[Paragraph]:
+    for node in report.nodes:
+        if node.evidence is not None and (node.evidence.needs_attention or node.evidence.attempts > 1):
+            yield Paragraph(f"{node.name}: {describe_evidence(node.evidence)}", WARNING)
+    events = [event for event in report.messages if _is_unusual(report, event)]
+    events += [reply for reply in report.replies if reply.data.get("outcome") not in (None, EvictionOutcome.GRANTED)]
+    yield from describe_events(sorted(events, key=lambda event: event.timestamp))
+    for finding in get_objects(report.plan, "findings"):
+        if get_string(finding, "level") != "info":
+            yield Paragraph(f"From the review: {get_string(finding, 'text')}", BULLET)
+
+
+def _is_unusual(report: RunReport, event: JournalEvent) -> bool:
+    """Return whether a healthy run lacks this event, and no other part of the short report has it."""
+    if event.code == "node-gone":
+        return get_text(report.plan, "options", "until") != Until.REPLACED
+    if event.is_outcome:  # Only that of an earlier part adds to the verdict: it says why the run had to be resumed.
+        return any("resumes" in later.data and later.timestamp >= event.timestamp for later in report.messages)
+    return event.code not in _ORDINARY_CODES and "note" not in event.data
