@@ -25,6 +25,7 @@ NODE_NAME_FIELD = "metadata.name"
 """The `matchFields` key that selects a node by name instead of by label."""
 TEMPLATE_HASH_LABELS = {"pod-template-hash": "Deployment", "rollouts-pod-template-hash": "Rollout"}
 """The labels whose value is the suffix of a pod's ReplicaSet name, each with the kind that owns the ReplicaSet."""
+SIGNAL_BY_EXIT_CODE = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM"}
 
 
 class PodKey(NamedTuple):
@@ -187,12 +188,19 @@ class PodSpec(Struct, frozen=True):
 
 
 class ContainerExit(Struct, frozen=True):
-    """The previous run of a container (lastState). Its times are on the node's clock, or 0 if unreported."""
+    """A run of a container that has ended. Its times are on the node's clock, or 0 if unreported."""
 
     container: str
     code: int
     started_at: float = 0.0
     finished_at: float = 0.0
+    reason: str = ""
+
+    def describe(self, server: str) -> str:
+        """Return a clause that can follow the pod's name. It names the container unless that is `server`."""
+        reason = SIGNAL_BY_EXIT_CODE.get(self.code, self.reason) if self.reason in ("", "Error") else self.reason
+        subject = "" if self.container == server else f"sidecar {self.container} "
+        return f"{subject}exited with code {self.code}{reason and f' ({reason})'}"
 
 
 class Pod(Struct, frozen=True):
@@ -211,6 +219,9 @@ class Pod(Struct, frozen=True):
     start_times: tuple[tuple[str, float], ...] = ()
     """The name and the start time of each running container, including sidecars."""
     exits: tuple[ContainerExit, ...] = ()
+    """The previous run of each container (lastState)."""
+    terminated: tuple[ContainerExit, ...] = ()
+    """The containers that have exited, and are not waiting for their restart yet."""
     container_id: str = ""
     """The containerID of the first container, which changes whenever that container starts."""
     created_at: float | None = None
@@ -257,6 +268,11 @@ class Pod(Struct, frozen=True):
     def get_start_time(self, container: str) -> float | None:
         """Return when the container last started, in epoch seconds, or None if it is not running or that is unknown."""
         return next((started_at for name, started_at in self.start_times if name == container), None)
+
+    def list_exits(self, since: float) -> list[ContainerExit]:
+        """Return the known exits from this time on, oldest first. The kubelet keeps at most two for a container."""
+        ended = (last for last in dict.fromkeys((*self.exits, *self.terminated)) if last.finished_at >= since)
+        return sorted(ended, key=lambda last: last.finished_at)
 
     @property
     def revision(self) -> str:

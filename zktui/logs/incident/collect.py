@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -16,7 +16,7 @@ from zktui.core.log_buffer import LogLine
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.incident.from_events import EVENTS, NODE_EVENTS_NAMESPACE, convert_kube_events
 from zktui.logs.incident.from_logs import IncidentScanner
-from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.model import EXIT_KIND, IncidentEvent
 from zktui.logs.incident.timeline import build_timeline, convert_run_steps
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import has_log
@@ -60,7 +60,7 @@ async def collect_evidence(
     sources: IncidentSources, view: EnsembleView, since: float, until: float
 ) -> IncidentEvidence:
     """Collect the events between two times in epoch seconds. This only reads, and a failed read raises nothing."""
-    evidence = IncidentEvidence()
+    evidence = IncidentEvidence(list(_iter_exits(view, since)))
     await asyncio.gather(
         _read_logs(sources, view, since, evidence),
         _read_events(sources, view, since, until, evidence),
@@ -68,6 +68,15 @@ async def collect_evidence(
     )
     evidence.timeline = build_timeline(event for event in evidence.events if event.until >= since)
     return evidence
+
+
+def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
+    for pod in (member.pod for member in view.members):
+        for last in pod.list_exits(since):
+            text = last.describe(view.ensemble.get_owner_group(pod).container)
+            text += f"; the pod has {pod.restarts} restarts" if pod.restarts > 1 else ""
+            at = last.finished_at
+            yield IncidentEvent(at, at, EXIT_KIND, pod.name, text[0].upper() + text[1:], severe=True, source="pod")
 
 
 async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable
 from zktui.core.interfaces import ApiResource
 from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.logs.incident.model import IncidentEvent
+from zktui.util.text import format_age
 
 EVENTS = ApiResource("/api/v1", "events")
 NODE_EVENTS_NAMESPACE = "default"
@@ -47,8 +48,10 @@ def convert_kube_events(
         warning = get_text(document, "type") == "Warning" or reason == "Killing"
         member = name if kind == "Pod" else ""
         sentence = text if kind == "Pod" else f"{name}: {text}"
-        started = max(first, since)
-        events.append(IncidentEvent(started, last, reason, member, sentence, warning, count=count, source="event"))
+        if first < since:  # Only its last occurrence is known to lie in the period.
+            sentence += f" (the last of {count} in {format_age(last - first)})" if count > 1 else ""
+            first, count = last, 1
+        events.append(IncidentEvent(first, last, reason, member, sentence, warning, count=count, source="event"))
     return events
 
 

@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.log_buffer import LogLine
+from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
 from zktui.util.text import format_count, format_duration, join_names, parse_timestamp
 
@@ -127,9 +128,7 @@ SIGNATURES = (
         _with_distinct_values("Cannot connect to server {}"),
         re.compile(r"channel to (\d{1,10})"),
     ),
-    LogSignature(
-        "severe", "Severe unrecoverable error", _fixed_text("Exited after an unrecoverable error"), severe=True
-    ),
+    LogSignature("severe", "Severe unrecoverable error", _fixed_text("A critical thread failed"), severe=True),
     LogSignature("started", "Starting quorum peer", _fixed_text("Server started")),
 )
 SIGNATURE_SUBSTRINGS = tuple(signature.substring for signature in SIGNATURES)
@@ -188,7 +187,7 @@ class IncidentScanner:
             if line.marker or (signature := match_signature(line.text)) is None:
                 continue
             timestamp = parse_timestamp(line.stamp)
-            if timestamp is None:
+            if timestamp is None or mentions_own_session(line.text):
                 continue
             key = (line.uid, signature.kind)
             open_event = self._open.get(key)

@@ -8,6 +8,7 @@ from zktui.core.log_buffer import LogLine
 
 MAX_EVIDENCE_LINES = 50
 """The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""
+EXIT_KIND = "exited"
 _PROBLEM_LABELS = {
     "fsync": "slow disk",
     "pause": "JVM pause",
@@ -16,7 +17,8 @@ _PROBLEM_LABELS = {
     "trunc": "transaction log truncated",
     "memory": "out of memory",
     "disk": "disk full",
-    "severe": "fatal error",
+    "severe": "thread failure",
+    EXIT_KIND: "container exit",
     "evict": "maintenance eviction",
     "Killing": "container stop",
     "FailedScheduling": "scheduling failure",

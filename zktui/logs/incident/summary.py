@@ -8,7 +8,7 @@ from itertools import groupby
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.incident.collect import IncidentEvidence
-from zktui.logs.incident.model import IncidentEvent, get_problem_label
+from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, get_problem_label
 from zktui.logs.incident.quorum_loss import ROLE_KINDS, QuorumLoss, find_quorum_losses, list_role_changes
 from zktui.util.document import Document, Fields, Paragraph, Styled, Text, TextStyle, build_section
 from zktui.util.text import format_count, format_duration, summarize_names
@@ -16,6 +16,7 @@ from zktui.util.text import format_count, format_duration, summarize_names
 TimeFormatter = Callable[[float], str]
 MAX_LEADERS = 3
 MAX_PROBLEMS = 4
+MAX_EXITS = 6
 
 
 def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, format_time: TimeFormatter) -> Document:
@@ -26,6 +27,7 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     losses = list(find_quorum_losses(evidence.timeline, view.quorum.voters or len(members)))
     elections = sum(event.count for event in severe if event.kind == "leads")
     problems = _group_problems(severe)
+    exits = [f"{e.member} {e.text[0].lower()}{e.text[1:]}" for e in severe if e.kind == EXIT_KIND]
     rows: list[tuple[str, Text]] = []
     if severe:
         start, end = severe[0].timestamp, max(event.until for event in severe)
@@ -33,6 +35,8 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
         rows.append(("When", _format_period(start, end, format_time)))
     if affected := sorted({event.member for event in severe} - {""}):
         rows.append(("Members", summarize_names(affected, 4)))
+    if exits[1:]:  # The headline has a single one.
+        rows += [("Exit", Styled(text, TextStyle.WARNING)) for text in exits[-MAX_EXITS:]]
     if problems:
         descriptions = [
             f"{label} ({summarize_names(names, 2)})" if names else label for label, names in problems.items()
@@ -45,7 +49,12 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     if evidence.missing:
         rows.append(("Incomplete", Styled(f"Cannot read {summarize_names(evidence.missing, 1)}", TextStyle.BAD)))
     headline = _build_headline(
-        view, losses, elections, list(problems), has_events=bool(severe), missing=evidence.missing
+        view,
+        losses,
+        elections,
+        _describe_cause(exits, list(problems)),
+        has_events=bool(severe),
+        missing=evidence.missing,
     )
     return (build_section("", Paragraph(headline), Fields(tuple(rows)) if rows else None),)
 
@@ -54,17 +63,23 @@ def _group_problems(events: Sequence[IncidentEvent]) -> dict[str, list[str]]:
     """Return the affected members of each problem, in the order of the problems' first occurrence."""
     problems: dict[str, list[str]] = {}
     for event in events:
-        if event.kind not in ROLE_KINDS:
+        if event.kind not in (*ROLE_KINDS, EXIT_KIND):
             names = problems.setdefault(get_problem_label(event.kind), [])
             names += [event.member] if event.member and event.member not in names else []
     return problems
+
+
+def _describe_cause(exits: Sequence[str], problems: Sequence[str]) -> str:
+    if exits:
+        return f"{len(exits)} container exits." if exits[1:] else f"{exits[0]}."
+    return f"{'First problem' if problems[1:] else 'Problem'}: {problems[0]}." if problems else ""
 
 
 def _build_headline(
     view: EnsembleView,
     losses: Sequence[QuorumLoss],
     elections: int,
-    problems: Sequence[str],
+    cause: str,
     *,
     has_events: bool,
     missing: Sequence[str],
@@ -73,8 +88,8 @@ def _build_headline(
     style = TextStyle.BAD if sentences else TextStyle.WARNING
     if elections:
         sentences.append(f"{format_count(elections, 'leader election')}.")
-    if problems:
-        sentences.append(f"{'First problem' if problems[1:] else 'Problem'}: {problems[0]}.")
+    if cause:
+        sentences.append(cause)
     if sentences:
         return Styled(" ".join(sentences), style)
     if has_events:

@@ -7,7 +7,7 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from zktui.logs.incident.model import IncidentEvent, get_problem_label
+from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, get_problem_label
 from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.util.text import format_duration
 
@@ -20,6 +20,7 @@ _CAUSE_KINDS = (
     "memory",
     "disk",
     "severe",
+    EXIT_KIND,
     "Killing",
     "Evicted",
     "Preempted",

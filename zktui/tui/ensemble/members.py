@@ -31,6 +31,7 @@ ROLE_MARKS = {
     ServerMode.UNKNOWN: ("?", Tone.DIM),
 }
 NO_VALUE = "–"
+RECENT_EXIT_SECONDS = 3600.0
 NO_MEMBERS_MESSAGE = "This ensemble has no pods."
 
 
@@ -126,15 +127,22 @@ def is_stale(view: ClusterView, kind: SourceKind) -> bool:
     return freshness is not None and freshness.state in (SourceState.STALE, SourceState.DENIED)
 
 
-def build_detail_line(member: Member | None, view: ClusterView, *, config_known: bool) -> StatusLine:
-    """Build the line of details for the member at the cursor: its errors, and the source and age of its report.
+def build_detail_line(
+    member: Member | None, view: ClusterView, *, config_known: bool, container: str = ""
+) -> StatusLine:
+    """Build the line of details for the member at the cursor: its errors, and its last exit if that is recent.
 
-    `config_known` means that the running configuration and this member's server id are both known.
+    `config_known` means that the running configuration and this member's server id are both known. `container` runs the
+    server.
     """
     if member is None:
         return StatusLine()
     report, pod = member.report, member.pod
     parts = [StatusPart((Span(pod.name, Tone.STRONG),))]
+    if exits := pod.list_exits(view.timestamp - RECENT_EXIT_SECONDS):
+        last = max(exits, key=lambda last: (last.container == container, last.finished_at))
+        text = f"{last.describe(container)} {format_age(view.timestamp - last.finished_at)} ago"
+        parts.append(StatusPart((Span(text, Tone.WAITING),)))
     if report.error:
         parts.append(StatusPart((Span(f"✗ {report.error}", Tone.BLOCKED),)))
     if report.note:
@@ -148,12 +156,8 @@ def build_detail_line(member: Member | None, view: ClusterView, *, config_known:
         parts.append(StatusPart((Span("not in the running configuration", Tone.WAITING),)))
     if member.server is not None:
         parts.append(StatusPart((Span(f"myid {member.server.myid}", Tone.DIM),), 1))
-    if report.source:
-        age = report.age(view.at)
-        recent_text = f"at most {format_age(report.metrics_age)} ago" if report.metrics_age else "just now"
-        age_text = recent_text if age < 1.5 else f"{format_age(age + report.metrics_age)} ago"
-        tone = Tone.DIM if report.is_fresh(view.at) else Tone.STALE
-        parts.append(StatusPart((Span(f"{report.source}, {age_text}", tone),), 1))
+    if report.source and not report.is_fresh(view.at):
+        parts.append(StatusPart((Span(f"last response {format_age(report.age(view.at))} ago", Tone.STALE),), 1))
     if report.version:
         parts.append(StatusPart((Span(f"ZooKeeper {report.version}", Tone.DIM),), 2))
     if report.znodes is not None:
@@ -235,7 +239,8 @@ class EnsemblePane(GridPane):
         member = next((m for m in members if m.pod.uid == uid), None)
         config = self._ensemble.config if self._ensemble is not None else None
         config_known = config is not None and uid in config.server_ids
-        self._detail.show(build_detail_line(member, self._view, config_known=config_known))
+        container = self._ensemble.ensemble.get_owner_group(member.pod).container if self._ensemble and member else ""
+        self._detail.show(build_detail_line(member, self._view, config_known=config_known, container=container))
 
     @on(Grid.CursorMoved)
     def _follow_cursor(self) -> None:

@@ -79,7 +79,8 @@ def decode_pod(item: structs.Pod) -> Pod:
         containers_ready=sum(s.ready for s in statuses),
         restarts=sum(s.restart_count for s in statuses),
         start_times=_decode_start_times(long_running),
-        exits=_decode_exits(long_running),
+        exits=_decode_exits((s.name, s.last_state) for s in long_running),
+        terminated=_decode_exits((s.name, s.state) for s in long_running),
         container_id=statuses[0].container_id if statuses else "",
         created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the end of the grace period.
@@ -118,12 +119,13 @@ def _decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tu
     )
 
 
-def _decode_exits(statuses: Iterable[structs.ContainerStatus]) -> tuple[ContainerExit, ...]:
-    ended = ((s.name, s.last_state.terminated) for s in statuses if s.last_state is not None)
+def _decode_exits(states: Iterable[tuple[str, structs.ContainerState | None]]) -> tuple[ContainerExit, ...]:
     return tuple(
-        ContainerExit(name, s.exit_code, parse_timestamp(s.started_at) or 0.0, parse_timestamp(s.finished_at) or 0.0)
-        for name, s in ended
-        if s is not None
+        ContainerExit(
+            name, s.exit_code, parse_timestamp(s.started_at) or 0.0, parse_timestamp(s.finished_at) or 0.0, s.reason
+        )
+        for name, state in states
+        if state is not None and (s := state.terminated) is not None
     )
 
 

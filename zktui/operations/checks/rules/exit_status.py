@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.kube.objects import SIGNAL_BY_EXIT_CODE
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_text
 from zktui.operations.checks.model import CheckEvidence, CheckResult
 from zktui.util.text import format_age, format_count, parse_timestamp
@@ -9,7 +10,6 @@ from zktui.util.text import format_age, format_count, parse_timestamp
 RECENT_EXIT_SECONDS = 3600.0
 """An exit causes a warning for this long."""
 RECENT_OOM_SECONDS = 86400.0
-_SIGNAL_BY_EXIT_CODE = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM"}
 
 
 def evaluate_last_exit(member: str, status: Document, timestamp: float) -> CheckEvidence:
@@ -38,7 +38,7 @@ def evaluate_last_exit(member: str, status: Document, timestamp: float) -> Check
 def describe_termination(terminated: Document) -> str:
     """Describe a ContainerStateTerminated briefly, such as `Error, exit code 143 (SIGTERM)`."""
     code = get_int(terminated, "exitCode")
-    signal_suffix = f" ({_SIGNAL_BY_EXIT_CODE[code]})" if code in _SIGNAL_BY_EXIT_CODE else ""
+    signal_suffix = f" ({SIGNAL_BY_EXIT_CODE[code]})" if code in SIGNAL_BY_EXIT_CODE else ""
     message_lines = get_text(terminated, "message").strip().splitlines()
     message_suffix = f": {message_lines[-1]}" if message_lines else ""
     return f"{get_text(terminated, 'reason') or 'exited'}, exit code {code}{signal_suffix}{message_suffix}"
