@@ -120,12 +120,13 @@ class MemberPoller:
                 report = replace(report, error=f"{report.error}; connecting takes {dial_time:.1f}s")
             return PollOutcome(report, reached=reached)
         except (NoReplyError, OSError) as error:
-            may_speak_tls = not (endpoint.identified or is_connection_refused(str(error)))
+            may_speak_tls = not (endpoint.identified or endpoint.is_starting or is_connection_refused(str(error)))
             if may_speak_tls and self._detect_tls(endpoint, pod, timeout or DEFAULT_TIMEOUT):
                 return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
             return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
         if is_zookeeper(text):
             endpoint.identified = True
+            endpoint.plaintext_ports.add(port)
         elif not endpoint.identified:
             endpoint.foreign_reason = f"port {port} is not a ZooKeeper server: {format_excerpt(text, 60)}"
             return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
@@ -175,6 +176,7 @@ class MemberPoller:
                 endpoint.tls_due = self._clock.now() + _TLS_RETRY_INTERVAL
             return False
         endpoint.tls_only = True
+        endpoint.plaintext_ports.discard(endpoint.port)
         return True
 
     def _query_over_tls(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport:

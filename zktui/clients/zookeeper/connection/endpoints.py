@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import socket
 import threading
+import time
 from dataclasses import dataclass, field
 
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT, ListenPorts, infer_listen_ports
@@ -21,6 +22,8 @@ ServerStart = tuple[str, int, float | None]
 """One start of a server: its pod's UID, the restart count, and the container's start time."""
 _ADMIN_STARTUP_GRACE = 1.0
 """Seconds within which the AdminServer starts if it is enabled. The client port opens a moment earlier."""
+_STARTUP_SECONDS = 30.0
+"""Seconds after its container's start in which a server may have opened its port without answering on it."""
 QUICK_RETRIES = 2
 """How often a first TLS contact that failed is repeated at once. A JVM's first handshakes are its slowest."""
 
@@ -78,7 +81,18 @@ class Endpoint:
     """When zoo.cfg may next be read for the ports, while the current ones do not respond."""
     discovery_lock: threading.Lock = field(default_factory=threading.Lock)
     """Held by the thread that queries an unidentified port. Other threads wait for its result."""
+    plaintext_ports: set[int] = field(default_factory=set[int])
+    """The ports on which a server of the same owner has answered without TLS. Their endpoints share the set."""
+    is_ready: bool = True
+    started_at: float | None = None
+    """When the container started, in epoch seconds."""
     _admin_missed_at: float | None = None
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether a start explains the port's silence better than TLS does. A plaintext port logs a TLS hello."""
+        is_new = self.started_at is not None and time.time() - self.started_at < _STARTUP_SECONDS
+        return (is_new or not self.is_ready) if self.port in self.plaintext_ports else (is_new and not self.is_ready)
 
     @property
     def tls_note(self) -> str:
@@ -128,6 +142,7 @@ class EndpointCache:
     def __init__(self) -> None:
         self._entries: dict[str, tuple[tuple[ServerStart, int], Endpoint]] = {}
         self._owners: dict[str, EnsembleKey] = {}
+        self._plaintext_ports: dict[EnsembleKey, set[int]] = {}
 
     def get(self, ensemble: Ensemble, pod: Pod) -> Endpoint:
         """Return the pod's endpoint. A new one is created if the container restarted or the client port changed."""
@@ -136,6 +151,8 @@ class EndpointCache:
         if entry is None or entry[0] != version:
             entry = self._entries[pod.uid] = version, _endpoint_from_manifest(ensemble, pod)
             self._owners[pod.uid] = ensemble.key
+            entry[1].plaintext_ports = self._plaintext_ports.setdefault(ensemble.key, set())
+        entry[1].is_ready, entry[1].started_at = pod.ready, pod.get_start_time(ensemble.container)
         return entry[1]
 
     def has_peer_on_localhost(self, ensemble: Ensemble) -> bool:
