@@ -15,7 +15,7 @@ from msgspec import Struct, field
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.markers import get_marker_run_id, split_marker
-from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_level
+from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_event_level, infer_level, parse_log_line
 from zktui.logs.query import SearchQuery
 
 _NO_SESSION_TEXT = "(no session established for client)"
@@ -24,6 +24,8 @@ _NO_DATA_TEXT = "Unable to read additional data from client, "
 _ZERO_SESSION_PATTERN = re.compile(r", session = 0x0\b")
 _CHALLENGE_TEXT, _EOF_TEXT = "Exception reading or writing challenge", "java.io.EOFException"
 """Together, these mark a connection to the election port that sent nothing, like those of `core.peer_connections`."""
+_QUERY_PATTERN = re.compile(r"running stat$|The list of (?:known|enabled) four|This ZooKeeper instance is not current")
+"""Matches what the AdminServer logs for a query, and what a server logs for its first four-letter word."""
 
 
 def is_poll(text: str) -> bool:
@@ -37,6 +39,8 @@ def is_poll(text: str) -> bool:
         return "Processing " in text
     if " socket connection f" in text and ("Accepted socket connection from /" in text or _NO_SESSION_TEXT in text):
         return True
+    if "running stat" in text or " four letter word commands is " in text or "serving requests for command" in text:
+        return _QUERY_PATTERN.match(parse_log_line(text).message) is not None
     if _NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text, text.index(_NO_DATA_TEXT)):
         return True
     return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or mentions_own_session(text)
@@ -125,7 +129,7 @@ class LogFilter(Struct, frozen=True):
         first = event[0]
         if len(event) == 1 or first.marker or first.pod in self.hidden_pods:
             return self.matches_line(first)
-        if self.level and not any(LEVEL_RANKS[infer_level(line.text)] >= LEVEL_RANKS[self.level] for line in event):
+        if self.level and LEVEL_RANKS[infer_event_level(event)] < LEVEL_RANKS[self.level]:
             return False
         if self.query and not self.query.matches("\n".join(line.text for line in event), first.pod):
             return False

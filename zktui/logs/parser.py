@@ -172,6 +172,7 @@ _UNLOGGED_ERROR_PATTERN = re.compile(
     r"(?:^|[\s.$:])\w{0,80}(?:Exception|Error)(?:$|[\s:])|^Killed|^# A fatal error|^Error occurred|insufficient memory"
 )
 """Matches the serious errors that the JVM or a script writes without going through the logger."""
+_THROWABLE_PATTERN = re.compile(r"[\w.$]{1,200}(?:Exception|Error)(?::|$)")
 
 
 def starts_event(text: str) -> bool:
@@ -187,6 +188,18 @@ def infer_level(text: str) -> LogLevel:
     if level is LogLevel.NONE and _UNLOGGED_ERROR_PATTERN.search(text, 0, 400) is not None:
         return LogLevel.ERROR
     return level
+
+
+def infer_event_level(event: Sequence[LogLine]) -> LogLevel:
+    """Return the highest level of an event's lines. The stack trace of a logged message has that message's level."""
+    texts = [line.text for line in event]
+    if parse_log_line(texts[0]).level:
+        texts[1:] = [text for text in texts[1:] if not is_trace_line(text) or "OutOfMemoryError" in text]
+    return max(map(infer_level, texts), key=LEVEL_RANKS.__getitem__)
+
+
+def is_trace_line(text: str) -> bool:
+    return text.startswith(_TRACE_PREFIXES) or _THROWABLE_PATTERN.match(text) is not None
 
 
 MAX_EVENT_LINES = 1_000

@@ -8,6 +8,7 @@ from collections.abc import Hashable, Sequence
 from typing import ClassVar
 
 from msgspec.structs import replace
+from rich.segment import Segment
 from textual import events
 from textual.binding import Binding, BindingType
 from textual.strip import Strip
@@ -24,6 +25,8 @@ from zktui.util.concurrency import spawn_task
 
 MIN_MESSAGE_WIDTH = 20
 """The minimum width of a wrapped message in cells. With less room, continuation lines are not indented."""
+MATCH_CONTEXT = 8
+"""The cells that are shown on each side of a match in a shortened line."""
 
 
 class LogView(BaseLogView):
@@ -268,11 +271,30 @@ class LogView(BaseLogView):
 
     def paint_line(self, y: int) -> Strip:
         if not self.wrap:
-            return super().paint_line(y)
+            return self._paint_cut_match(self.scroll_offset.y + y) or super().paint_line(y)
         wrapped = self._get_wrapped_lines()
         row, strip = wrapped[y] if y < len(wrapped) else (-1, Strip([]))
         base = self.get_tone_styles(row >= 0 and self.is_cursor_row(row))[Tone.PLAIN]
         return strip.extend_cell_length(self.scrollable_content_region.width, base)
+
+    def _paint_cut_match(self, row: int) -> Strip | None:
+        """Return the row without its middle, if its first match would be cut off at the right edge."""
+        has_query = self.line_filter.query or self._search is not None
+        if not has_query or self.scroll_offset.x or (strip := self.get_row_strip(row)) is None:
+            return None
+        width, indent, start = self.scrollable_content_region.width, self.renderer.indent, 0
+        tones = self.get_tone_styles(self.is_cursor_row(row))
+        for segment in strip:
+            if segment.style is not None and segment.style.reverse:
+                tail = max((width - indent) // 2, segment.cell_length + 2 * MATCH_CONTEXT)
+                head = max(indent, width - tail - 1)
+                resume = min(start - MATCH_CONTEXT, strip.cell_length - tail)
+                if start + segment.cell_length <= width or resume <= head:
+                    return None
+                parts = [*strip.crop(0, head), Segment("…", tones[Tone.KEY]), *strip.crop(resume)]
+                return Strip(parts).adjust_cell_length(width, tones[Tone.PLAIN])
+            start += segment.cell_length
+        return None
 
     def _get_wrapped_lines(self) -> list[tuple[int, Strip]]:
         """Return the visible screen lines, each with the row that it belongs to."""
