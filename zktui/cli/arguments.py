@@ -139,6 +139,16 @@ def add_verbose_flag(parser: Parser, description: str = "print every step, not o
     parser.add_argument("-v", "--verbose", action="store_true", help=description)
 
 
+def parse_node_name(text: str) -> str:
+    """Accept a name as `kubectl get nodes -o name` prints it, and from a file with Windows line ends."""
+    name = re.sub(r"^(?:nodes?|no)/", "", text.removeprefix("\ufeff").strip(), flags=re.IGNORECASE)
+    if "," in name:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a node name; separate nodes with spaces, not commas")
+    if not name:
+        raise argparse.ArgumentTypeError("the name is empty")
+    return name
+
+
 def parse_positive_int(text: str) -> int:
     number = parse_non_negative_int(text)
     if number < 1:

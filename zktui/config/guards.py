@@ -16,7 +16,13 @@ _HEADER_PATTERN = re.compile(r"""\s*+\[[\s\["']*+([\w-]*+)""")
 _KEY_PATTERN = re.compile(r"""^[\s"']*+([\w-]++)|(?<![\w-])([\w-]++)["']?\s*+[=:]""")
 """Matches the first word of a line, and any word that is assigned to."""
 _NAME_LINE_PATTERN = re.compile(r"""\s*+name\s*+=\s*+(?:"([^"\\]*+)"|'([^']*+)')\s*+(?:#.*)?""")
+_NAME_PART_PATTERN = re.compile(r"(?:\[!?\]?[^\]]{0,200}\]|[^,])+")
 _SECTIONS_WITHOUT_GUARDS = ("screen", "keys", "workload")
+
+
+def split_name(name: str) -> list[str]:
+    """Return the patterns that a context's name may be meant to list: its trimmed parts between commas."""
+    return [*filter(None, map(str.strip, _NAME_PART_PATTERN.findall(name)))] or [EVERY_CONTEXT]
 
 
 def resembles_context(section: str) -> bool:

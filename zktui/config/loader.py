@@ -19,7 +19,7 @@ from typing import Any, NamedTuple, cast
 
 from msgspec import Struct
 
-from zktui.config.guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context
+from zktui.config.guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context, split_name
 from zktui.config.settings import EVERY_CONTEXT, ContextSettings, ReadOnlyRule, ScreenSettings, UserConfig, is_absent
 from zktui.core.kube.overrides import OVERRIDE_KEYS, OverrideRule, parse_override
 from zktui.core.kube.unstructured import get_mapping
@@ -51,6 +51,7 @@ def _is_time_zone(value: object) -> bool:
 
 _SECTIONS = ("workload", "screen", "keys", "context")
 _REPAIRABLE_HEADER_PATTERN = re.compile(r"\s*\[+\s*(screen|keys|context)\s*\]")
+_BOOLEAN_PATTERN = re.compile(r"^[^=]*=\s*+(true|false)\s*+(?:#|$)", re.IGNORECASE)
 _MAX_REPAIRS = 50
 """After this many warnings, sections are no longer repaired line by line."""
 _GUARD_KEYS = ("read_only", "confirm")
@@ -112,7 +113,9 @@ def _reject_file(name: str, problem: str, remedy: str) -> UserConfig:
 
 
 def _describe_effect(pattern: str) -> str:
-    contexts = "Every context is" if pattern == EVERY_CONTEXT else f"Contexts that match {_format_value(pattern)} are"
+    parts = split_name(pattern)
+    names = " or ".join(map(_format_value, parts))
+    contexts = "Every context is" if EVERY_CONTEXT in parts else f"Contexts that match {names} are"
     return f"{contexts} read-only until this is fixed"
 
 
@@ -223,11 +226,11 @@ class _ConfigParser:
         return bool(key)
 
     def _reject(self, line: int, problem: str, pattern: str) -> None:
-        """Warn about an error, and make the contexts that match `pattern` read-only."""
+        """Warn about an error, and make the contexts that match `pattern` or a part of it read-only."""
         self._warnings.append(self._format_at_line(line, f"{problem}. {_describe_effect(pattern)}"))
         error = self._format_at_line(line, problem)
         reason = f"zktui is read-only because of an error in {error}; fix that line to make changes."
-        self._guard_errors.append(ReadOnlyRule(pattern, reason))
+        self._guard_errors += [ReadOnlyRule(part, reason) for part in dict.fromkeys((*split_name(pattern), pattern))]
 
     def _format_at_line(self, line: int, message: str) -> str:
         return _redact_and_sanitize(f"{self._file} line {line}: {message}")
@@ -292,12 +295,14 @@ class _ConfigParser:
         """Report a syntax error. Return whether its line was blanked, so that the section can be parsed again."""
         lines = file_lines[start:end]
         message, _, location = error.partition(" (at ")
-        message = message.replace("Invalid value", "Invalid value (strings need quotes)")
         if location.startswith("line "):
             offset = int(location.removeprefix("line ").partition(",")[0]) - 1
         else:  # something is unclosed: blame the last assignment that follows valid text
             starts = [i for i, line in enumerate(lines) if "=" in line] or [0]
             offset = starts[bisect_left(starts, True, key=lambda stop: isinstance(_parse_toml(lines[:stop]), str)) - 1]
+        boolean = _BOOLEAN_PATTERN.search("".join(lines[offset : offset + 1]))
+        advice = f"{boolean[1]} must be {boolean[1].lower()}, in lowercase" if boolean else "strings need quotes"
+        message = message.replace("Invalid value", f"Invalid value ({advice})")
         is_skippable = (
             0 < offset < len(lines)
             and bool(lines[offset].strip() and _REPAIRABLE_HEADER_PATTERN.match(lines[0]))
@@ -324,6 +329,10 @@ def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
             yield table.find_key_line(key), f"unknown key {key} in [[context]]{suggestion}"
         elif not _CONTEXT_SCHEMA[key].accepts(value):
             yield table.find_key_line(key), f"{key} must be {_CONTEXT_SCHEMA[key].expected}"
+    name, has_guard = entry.get("name"), any(entry.get(key) for key in _GUARD_KEYS)
+    if has_guard and isinstance(name, str) and name.strip() and (parts := split_name(name)) != [name]:
+        problem = "has a space at its start or end" if parts == [name.strip()] else "has a comma"
+        yield table.find_key_line("name"), f"name {problem}; each [[context]] section takes exactly one name or pattern"
     if "name" not in entry:
         yield table.find_key_line(table.name), f"[[context]] needs {_CONTEXT_SCHEMA['name'].expected}"
 

@@ -15,6 +15,7 @@ from zktui.cli.arguments import (
     parse_exec,
     parse_hold,
     parse_node_check,
+    parse_node_name,
     parse_non_negative_int,
     parse_until,
 )
@@ -41,7 +42,9 @@ def add_flags(parser: Parser) -> None:
     from zktui.maintenance.model.options import OPTION_SPECS
 
     add_global_flags(parser)
-    parser.add_argument("nodes", nargs="*", metavar="NODE", help="nodes to drain; zktui chooses the order")
+    parser.add_argument(
+        "nodes", nargs="*", type=parse_node_name, metavar="NODE", help="nodes to drain; zktui chooses the order"
+    )
     parser.add_argument(
         "-l", "--selector", default="", metavar="SELECTOR", help="select nodes by label, in addition to any NODE"
     )

@@ -38,7 +38,7 @@ from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.formats.render import format_size
 from zktui.znodes.paths import to_absolute
 from zktui.znodes.progress import Progress
-from zktui.znodes.transfer.diff import Difference, parse_side
+from zktui.znodes.transfer.diff import Difference, parse_side, suggest_file_prefix
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
 from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
@@ -88,7 +88,7 @@ class SubtreeEditor(ZnodeEditor):
                     theirs = stack.enter_context(load_export(str(_expand_path(other.removeprefix("file:")).absolute())))
                 else:
                     other_client = stack.enter_context(closing(open_other(side[0]))) if side[0] else client
-                    theirs = read_subtree(_sync_client(other_client), side[1], progress)
+                    theirs = suggest_file_prefix(other, read_subtree(_sync_client(other_client), side[1], progress))
                 return gather_differences(
                     path, client.chroot, read_subtree(_sync_client(client), path, progress), theirs
                 )

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import enum
+import os.path
+import shlex
 from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
+from zktui.core.interfaces.znodes import ZnodeError
 from zktui.znodes.acl import is_known_to_differ
 from zktui.znodes.paths import split_path
 from zktui.znodes.transfer.export_format import ZnodeRecord
@@ -69,3 +72,13 @@ def parse_side(text: str) -> tuple[str, str] | None:
         return "", text.rstrip("/") or "/"
     name, colon, path = text.partition(":/")
     return (name, f"/{path.rstrip('/')}") if colon and name != "file" else None
+
+
+def suggest_file_prefix(side: str, records: Iterable[ZnodeRecord]) -> Iterator[ZnodeRecord]:
+    """Yield the records. If `side` is no znode but a local file, the error says how to name that file."""
+    try:
+        yield from records
+    except ZnodeError as error:
+        if error.not_found and error.path == side and os.path.isfile(side):  # noqa: PTH113  # this one never raises
+            raise ZnodeError(side, error.code, f"for the file, write {shlex.quote(f'file:{side}')}") from None
+        raise

@@ -90,4 +90,7 @@ def _read_password_file(file: str) -> str:
         raise build_error(problem, "Put only the password on the first line.")
     if "\0" in password:  # UTF-32, and UTF-16 without a mark, decode without an error.
         raise encoding_error
+    if not password:
+        problem = "its first line is empty" if "".join(rest).strip() else "it is empty"
+        raise build_error(problem, "Put the password on the first line.")
     return password

@@ -15,7 +15,7 @@ from zktui.util.text import format_count, sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.formats.render import format_size
 from zktui.znodes.progress import DEFAULT_RATE
-from zktui.znodes.transfer.diff import Difference, DifferenceKind, diff_trees, parse_side
+from zktui.znodes.transfer.diff import Difference, DifferenceKind, diff_trees, parse_side, suggest_file_prefix
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
 from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
@@ -65,7 +65,7 @@ def _open_side(ctx: CommandContext, text: str, acls: bool) -> Generator[Iterable
         client = ctx.connect(side[0])
         if not client.is_read_only:
             client.sync()
-        yield read_subtree(client, side[1], ctx.start_progress(DEFAULT_RATE), acls=acls)
+        yield suggest_file_prefix(text, read_subtree(client, side[1], ctx.start_progress(DEFAULT_RATE), acls=acls))
         return
     with load_export(text.removeprefix("file:")) as records:
         yield records
