@@ -206,6 +206,10 @@ class _ConfigParser:
         if "name" not in valid:
             return
         settings = ContextSettings(**valid)
+        if (settings.read_only or settings.confirm) and (parts := split_name(settings.name)) != [settings.name]:
+            problem = "name has a comma, but each context or pattern needs its own [[context]] section"
+            problem = "name starts or ends with a space" if parts == [settings.name.strip()] else problem
+            self._reject(table.find_key_line("name"), problem, settings.name, only_parts=True)
         if settings.read_only:
             line = table.find_key_line("read_only")
             reason = (
@@ -225,12 +229,13 @@ class _ConfigParser:
             self._reject(table.find_key_line(key), f"{key} is outside a [[context]] section", EVERY_CONTEXT)
         return bool(key)
 
-    def _reject(self, line: int, problem: str, pattern: str) -> None:
+    def _reject(self, line: int, problem: str, pattern: str, *, only_parts: bool = False) -> None:
         """Warn about an error, and make the contexts that match `pattern` or a part of it read-only."""
         self._warnings.append(self._format_at_line(line, f"{problem}. {_describe_effect(pattern)}"))
         error = self._format_at_line(line, problem)
         reason = f"zktui is read-only because of an error in {error}; fix that line to make changes."
-        self._guard_errors += [ReadOnlyRule(part, reason) for part in dict.fromkeys((*split_name(pattern), pattern))]
+        patterns = dict.fromkeys(split_name(pattern) + ([] if only_parts else [pattern]))
+        self._guard_errors += [ReadOnlyRule(part, reason) for part in patterns]
 
     def _format_at_line(self, line: int, message: str) -> str:
         return _redact_and_sanitize(f"{self._file} line {line}: {message}")
@@ -329,10 +334,6 @@ def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
             yield table.find_key_line(key), f"unknown key {key} in [[context]]{suggestion}"
         elif not _CONTEXT_SCHEMA[key].accepts(value):
             yield table.find_key_line(key), f"{key} must be {_CONTEXT_SCHEMA[key].expected}"
-    name, has_guard = entry.get("name"), any(entry.get(key) for key in _GUARD_KEYS)
-    if has_guard and isinstance(name, str) and name.strip() and (parts := split_name(name)) != [name]:
-        problem = "has a space at its start or end" if parts == [name.strip()] else "has a comma"
-        yield table.find_key_line("name"), f"name {problem}; each [[context]] section takes exactly one name or pattern"
     if "name" not in entry:
         yield table.find_key_line(table.name), f"[[context]] needs {_CONTEXT_SCHEMA['name'].expected}"
 

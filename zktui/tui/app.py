@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar, cast
 
 from rich.console import RenderableType
@@ -27,7 +28,7 @@ from zktui.session import Session
 from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.operations.operation import OperationRun, OperationRunner
 from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice
-from zktui.tui.screens.main import MainScreen
+from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MainScreen
 from zktui.tui.screens.too_small import TooSmallScreen, is_too_small
 from zktui.tui.support import timezone
 from zktui.tui.support.repaint import Painter
@@ -36,6 +37,7 @@ from zktui.tui.support.terminal_diff import TerminalDiffFilter
 from zktui.tui.support.text import Span
 from zktui.tui.support.textual_internals import clear_styles_cache
 from zktui.tui.support.theme import ANSI_VARIABLES, DARK_THEME, THEMES, Tone, ensure_contrast
+from zktui.tui.widgets.command_palette import Palette, ViewCommand
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp, build_key_event
@@ -245,7 +247,7 @@ class ZktuiApp(OrderedKeysApp):
         if self._fault_injector is not None:
             self.push_screen(FaultMenuScreen(self._fault_injector))
 
-    def action_contexts(self) -> None:
+    def action_contexts(self, asks_namespace: bool = False) -> None:
         from zktui.tui.screens.contexts import ContextsScreen  # noqa: PLC0415  # see action_help
 
         def on_chosen(settings: Settings | None) -> None:
@@ -258,7 +260,7 @@ class ZktuiApp(OrderedKeysApp):
             message = "Cannot switch context during a run or an operation. Wait for it, or start a second zktui."
             self.notify(message, severity="warning")
         else:
-            self.push_screen(ContextsScreen(self.session, self.context_names), on_chosen)
+            self.push_screen(ContextsScreen(self.session, self.context_names, asks_namespace=asks_namespace), on_chosen)
 
     def on_run_screen_resume_requested(self, event: RunScreen.ResumeRequested) -> None:
         from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # see action_help
@@ -279,7 +281,9 @@ class ZktuiApp(OrderedKeysApp):
         alias_hints = [
             KeyHint(key, f"Same as {target}", key, True, "YourKeys", False) for key, target in self.aliases.items()
         ]
-        self.push_screen(HelpScreen([*build_key_hints(self.screen.active_bindings.values()), *alias_hints]))
+        self.push_screen(
+            HelpScreen([*build_key_hints(self.screen.active_bindings.values(), every_key=True), *alias_hints])
+        )
 
     async def action_quit(self) -> None:
         """Exit the app. If a run or an operation is in progress, first ask what to do with it."""
@@ -327,19 +331,36 @@ class ZktuiApp(OrderedKeysApp):
             severity = "information" if run.result.succeeded else "warning"
             self.notify(f"{run.operation.title}: {run.result.text}", severity=severity, markup=False)
 
+    def action_command_palette(self) -> None:
+        if not isinstance(self.screen, Palette):
+            self.push_screen(Palette(self.get_system_commands(self.screen)))
+
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Yield the palette's commands: the screen's key bindings, and the commands that have no key."""
+        commands: dict[str, SystemCommand] = {}
         for hint in build_key_hints(screen.active_bindings.values()):
-            if hint.enabled and (hint.show or hint.owner == MainScreen.__name__) and hint.description != "Command":
-                yield SystemCommand(
-                    hint.description, f"Key: {hint.keys}", lambda key=hint.click_key: self.simulate_key(key)
-                )
+            is_main = hint.owner == MainScreen.__name__
+            if hint.enabled and (hint.show or is_main) and hint.description != "Command":
+                kind = ViewCommand if is_main and hint.click_key not in CHANGING_KEYS else SystemCommand
+                press = partial(self.simulate_key, hint.click_key)
+                commands.setdefault(hint.description, kind(hint.description, f"Key: {hint.keys}", press))
+        yield from commands.values()
+        for title, action in () if screen.is_modal else MAIN_VIEWS.items():
+            if title not in commands and not (self.session.settings.served and action.startswith("app.contexts")):
+                yield ViewCommand(title, "", partial(self._run_on_main_screen, action))
         if isinstance(screen, MainScreen):
             yield from screen.get_palette_commands()
-        yield SystemCommand("Theme", "Change the color theme", self.action_change_theme)
+        yield ViewCommand("Theme", "Change the color theme", self.action_change_theme)
         yield SystemCommand(
             "Screenshot", "Save this screen as an SVG", lambda: self.set_timer(0.1, self._take_screenshot)
         )
+
+    async def _run_on_main_screen(self, action: str) -> None:
+        """Close the other screens, as Escape would. A run or an operation continues."""
+        for screen in reversed(self.screen_stack[1:]):
+            screen.dismiss()
+        if not await self.run_action(action, self._main):
+            self.notify("No PDB found." if action == "budget" else "No ensemble found.", severity="warning")
 
     def _take_screenshot(self) -> None:
         self.deliver_screenshot()

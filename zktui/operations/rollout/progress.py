@@ -97,7 +97,8 @@ class RolloutProgress:
         is_lasting = now - self._expected_at >= ANNOUNCE_AFTER
         if summary != self._quorum or is_lasting != self._is_announced:
             self._on_change(summary, "", ProgressKind.STEP if is_lasting or self._is_announced else ProgressKind.DETAIL)
-        self._quorum, self._leader, self._is_announced = summary, quorum.leader or self._leader, is_lasting
+        self._quorum, self._is_announced = summary, is_lasting
+        self._leader = quorum.leader or self._leader
 
     def _report_expiries(self) -> None:
         steps = self.count_sessions().steps

@@ -335,6 +335,11 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             frozenset() if index == 0 else frozenset(self._member_names) - {self._member_names[index - 1]}
         )
 
+    def show_member(self, name: str) -> None:
+        """Follow the lines of this member alone."""
+        self._set_hidden_members(frozenset(self._member_names) - {name})
+        self._log_view.set_follow(True)
+
     def action_toggle_polls(self) -> None:
         """Show or hide the lines about four-letter words, including those that zktui sends."""
         self._log_view.update_filter(show_polls=not self._log_view.line_filter.show_polls)

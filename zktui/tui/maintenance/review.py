@@ -71,7 +71,7 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "start_after_pause", "Start"),
         Binding("s", "start", "Start", show=False),
-        Binding(ACKNOWLEDGE_KEY, "acknowledge", "Acknowledge"),
+        Binding(ACKNOWLEDGE_KEY, "acknowledge", "Acknowledge", priority=True),
         Binding(FIX_KEY, "remediate", "Fix"),
         Binding(WORK_KEY, "work", "Reboot/replace"),
         Binding(DETAILS_KEY, "toggle_details", "Details"),

@@ -13,6 +13,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.session import Session
 from zktui.tui.operations.operation import Operation, OperationRunner
 from zktui.tui.support.repaint import Painter
+from zktui.tui.widgets.command_palette import ViewCommand
 
 if TYPE_CHECKING:
     from zktui.operations.drills.service import DrillService
@@ -31,7 +32,7 @@ def iter_operation_commands(
         )
 
     if runner.active_run is not None:
-        yield SystemCommand(
+        yield ViewCommand(
             f"Running: {runner.active_run.operation.title}", "Show its progress", lambda: open_operation(None)
         )
     if session.objects is not None and not session.settings.all_namespaces:
@@ -92,7 +93,7 @@ def _iter_rollout_commands(
     def format_command(*args: str) -> str:
         return command_hints.format_zktui(*args, ensemble.name, namespace=ensemble.namespace)
 
-    yield SystemCommand(
+    yield ViewCommand(
         HISTORY_TITLE, f"{format_command('rollout', 'status')}, {format_command('rollout', 'history')}", open_history
     )
     for action in UpdateAction:

@@ -39,8 +39,9 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
     ContextsScreen > #dialog { width: 96%; max-width: 110; height: 60%; border: heavy $primary; }
     """
 
-    def __init__(self, session: Session, names: ShortNames) -> None:
+    def __init__(self, session: Session, names: ShortNames, *, asks_namespace: bool = False) -> None:
         super().__init__()
+        self._asks_namespace = asks_namespace
         self._session = session
         self._grid = Grid((Column("CONTEXT", 20, 90), Column("", 9)), name_column=0, names=names)
 
@@ -56,6 +57,8 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
         self._grid.set_rows([TableRow(name, (build_cell(name), marks.get(name, build_cell("")))) for name in names])
         self._grid.move_to(current)
         self._grid.focus()
+        if self._asks_namespace:
+            self.action_namespace()
 
     def on_grid_row_chosen(self) -> None:
         self.action_choose()
@@ -66,7 +69,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
 
     def action_namespace(self) -> None:
         def on_chosen(settings: Settings | None) -> None:
-            if settings is not None:
+            if settings is not None or self._asks_namespace:
                 self.dismiss(settings)
 
         if context := self._grid.cursor_uid:

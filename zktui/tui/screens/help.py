@@ -18,6 +18,7 @@ from zktui.tui.support.text import Span, fit_to_width, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar, KeyHint
+from zktui.tui.widgets.page import SCROLL_BINDINGS
 
 MOVE_LABEL = "Move"
 MOVE_DESCRIPTIONS = frozenset(
@@ -43,7 +44,7 @@ MARK_LEGEND = (
 
 def render_help(hints: Sequence[KeyHint]) -> Content:
     """Render the keys grouped by widget, the focused widget first, and then the legend of marks."""
-    merged = merge_navigation_keys(hints)
+    merged = merge_hints(hints)
     lines: list[Content] = []
     for owner, owner_hints in groupby(merged, lambda hint: hint.owner):
         lines.append(to_content(Span(format_heading(owner), Tone.DIM)))
@@ -56,17 +57,15 @@ def render_help(hints: Sequence[KeyHint]) -> Content:
     return Content("\n").join(lines)
 
 
-def merge_navigation_keys(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
-    """Merge the navigation keys of each widget into one hint."""
-    merged: list[KeyHint] = []
+def merge_hints(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
+    """Merge the hints that describe the same action, and all those for navigation."""
+    merged: dict[str, KeyHint] = {}
     for hint in hints:
-        if hint.description.lower() not in MOVE_DESCRIPTIONS:
-            merged.append(hint)
-        elif merged and (merged[-1].owner, merged[-1].description) == (hint.owner, MOVE_LABEL):
-            merged[-1] = replace(merged[-1], keys=f"{merged[-1].keys} {hint.keys}")
-        else:
-            merged.append(replace(hint, description=MOVE_LABEL))
-    return tuple(merged)
+        label = MOVE_LABEL if hint.description.lower() in MOVE_DESCRIPTIONS else hint.description
+        first = merged.get(label, hint)
+        keys = dict.fromkeys((*first.keys.split(), *hint.keys.split()))
+        merged[label] = replace(first, description=label, keys=" ".join(keys))
+    return tuple(merged.values())
 
 
 def format_heading(class_name: str) -> str:
@@ -74,6 +73,10 @@ def format_heading(class_name: str) -> str:
     heading = "".join(f" {char.lower()}" if char.isupper() else char for char in class_name).strip()
     heading = heading.removesuffix(" screen") if heading != "main screen" else heading
     return {"zktui app": "global", "grid": "table"}.get(heading, heading).capitalize()
+
+
+class _HelpPage(VerticalScroll):
+    BINDINGS: ClassVar[list[BindingType]] = SCROLL_BINDINGS
 
 
 class HelpScreen(ErrorBoundaryMixin, ModalScreen[None]):
@@ -95,7 +98,7 @@ class HelpScreen(ErrorBoundaryMixin, ModalScreen[None]):
         self._hints = tuple(hints)
 
     def compose(self) -> ComposeResult:
-        with VerticalScroll() as scroll:
+        with _HelpPage() as scroll:
             scroll.border_title = "Keys and symbols"
             yield Static(render_help(self._hints))
         yield KeyBar()

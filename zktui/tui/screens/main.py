@@ -48,6 +48,7 @@ from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import render_only_changed_lines
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
+from zktui.tui.widgets.command_palette import ViewCommand
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes.pane import ZnodePane
@@ -64,6 +65,14 @@ WIDE_WIDTH = 160
 """The width from which the members' table has all of its columns, and leaves more room for the names of the nodes."""
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
+MAIN_VIEWS = {
+    **{name.capitalize(): f"focus_pane('{name}')" for name in ("ensemble", "nodes", "logs")},
+    "PDB details": "budget",
+    "Context, namespace": "app.contexts",
+    "Namespace": "app.contexts(True)",
+}
+"""The actions that the palette offers on every screen, by their titles."""
+CHANGING_KEYS = ("m", "exclamation_mark")
 
 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
@@ -79,7 +88,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("exclamation_mark", "lesson('trigger')", "Trigger incident", show=False),
         Binding("m", "maintain", "Maintain"),
         Binding("u", "unfinished", "Unfinished run"),
-        Binding("enter", "details", "Details", show=False),
+        Binding("enter", "details", "Details"),
+        Binding("d", "details", "Details", show=False),
+        Binding("l", "member_logs", "Member's logs", show=False),
         Binding("z", "zoom", "Zoom"),
         Binding("e", "ensembles", "Ensembles"),
         Binding("1", "focus_pane('ensemble')", "Ensemble", group=PANE_KEYS),
@@ -416,7 +427,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if action == "budget":
             return self.ensemble is not None and bool(self.ensemble.budgets)
         if action == "details":
-            return self._get_object_under_cursor() is not None
+            return self.focused in (self._ensemble_pane.grid, self._nodes_pane.grid)
+        if action == "member_logs":
+            return self.focused is self._ensemble_pane.grid
         if action in ("focus_pane", "zoom", "maintain", "history"):
             return self._empty_state is None
         return True
@@ -450,10 +463,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         key = self.ensemble.key if self.ensemble is not None else None
         flags = ("--ensemble", key.name) if key is not None else ()
         command = command_hints.format_zktui("check", *flags, namespace=key.namespace if key is not None else "")
-        yield SystemCommand("Run all checks", command, self._make_check_command())
+        yield ViewCommand("Run all checks", command, self._make_check_command())
         for chapter in Chapter:
             name = f"Run checks: {int(chapter)} {chapter.title}"
-            yield SystemCommand(name, f"{command} {int(chapter)}", self._make_check_command(chapter))
+            yield ViewCommand(name, f"{command} {int(chapter)}", self._make_check_command(chapter))
 
         yield from iter_operation_commands(
             get_app(self), self._session, self._painter, self._operation_runner, self.ensemble
@@ -534,6 +547,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def action_details(self) -> None:
         if (subject := self._get_object_under_cursor()) is not None:
             self._open_details(subject)
+
+    def action_member_logs(self) -> None:
+        if (pod := self._get_object_under_cursor()) is not None:
+            self._log_pane.show_member(pod.name)
+            self.action_focus_pane("logs")
 
     def action_budget(self) -> None:
         """Show the details of the ensemble's PDBs. If there are several, closing one reveals the next."""

@@ -48,8 +48,8 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "yes", "yes", show=False),
         Binding("n,escape", "no", "no", show=False),
-        Binding("up", "scroll_body(-1)", "Scroll up", show=False),
-        Binding("down", "scroll_body(1)", "Scroll down", show=False),
+        Binding("up,k", "scroll_body(-1)", "Scroll up", show=False),
+        Binding("down,j", "scroll_body(1)", "Scroll down", show=False),
         Binding("pageup", "page_body(-1)", "Page up", show=False),
         Binding("pagedown", "page_body(1)", "Page down", show=False),
     ]

@@ -67,7 +67,7 @@ def format_key(key: str) -> str:
     return KEY_LABELS.get(key, key)
 
 
-def build_key_hints(bindings: Iterable[ActiveBinding]) -> tuple[KeyHint, ...]:
+def build_key_hints(bindings: Iterable[ActiveBinding], *, every_key: bool = False) -> tuple[KeyHint, ...]:
     """Build one hint for each action, in the order of the bindings: the focused widget's come first."""
     by_action: dict[tuple[str, str], list[ActiveBinding]] = {}
     for active in bindings:
@@ -77,9 +77,8 @@ def build_key_hints(bindings: Iterable[ActiveBinding]) -> tuple[KeyHint, ...]:
     for (owner, _), group in by_action.items():
         # The app's ctrl+q binding is hidden, so prefer a binding with `show` to represent the action.
         first = next((active.binding for active in group if active.binding.show), group[0].binding)
-        names = first.key_display or " ".join(
-            dict.fromkeys(format_key(active.binding.key) for active in group if active.binding.show == first.show)
-        )
+        keys = (active.binding.key for active in group if every_key or active.binding.show == first.show)
+        names = first.key_display or " ".join(dict.fromkeys(map(format_key, keys)))
         group_name = first.group.description if first.group is not None else ""
         hints.append(KeyHint(names, first.description, first.key, group[0].enabled, owner, first.show, group_name))
     return tuple(hints)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import ClassVar
 
 from msgspec import Struct
+from textual.binding import Binding, BindingType
 from textual.content import Content
 from textual.geometry import Size
 from textual.strip import Strip
@@ -20,6 +22,11 @@ from zktui.util.document import TableColumn
 from zktui.util.short_names import ShortNames
 
 EMPTY_CONTENT = Content("")
+SCROLL_BINDINGS: list[BindingType] = [
+    Binding("k", "scroll_up", "Scroll up", show=False),
+    Binding("j", "scroll_down", "Scroll down", show=False),
+    Binding("G", "scroll_end", "Scroll end", show=False),
+]
 RowText = str | Span | Sequence[str | Span]
 
 
@@ -87,6 +94,7 @@ def wrap_row(row: PageRow, width: int, names: ShortNames = NO_NAMES) -> list[Con
 class Page(LineView):
     """Shows rows wrapped to the widget's width. With `follow`, it stays at the end until the user scrolls up."""
 
+    BINDINGS: ClassVar[list[BindingType]] = SCROLL_BINDINGS
     DEFAULT_CSS = """
     Page { height: 1fr; overflow-x: hidden; scrollbar-size-vertical: 1; scrollbar-gutter: stable; }
     """

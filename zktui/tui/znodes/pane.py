@@ -66,6 +66,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         Binding("y", "copy", "Copy path"),
         Binding("Y", "copy_value", "Copy value"),
         Binding("F", "tool('find')", "Search subtree"),
+        Binding("ctrl+f", "search", "Search subtree", show=False, priority=True),
         Binding("C", "tool('create')", "Create"),
         Binding("D,delete", "tool('delete')", "Delete", key_display="D"),
         Binding("U", "tool('undo')", "Undo"),
@@ -260,6 +261,9 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # overrides
+        if action == "search":
+            is_busy = self._prompt.is_open and self._prompt.purpose != "filter"
+            return not is_busy and self._session.make_znode_connector is not None
         if self._prompt.is_open:
             return False
         match action:
@@ -348,6 +352,15 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
 
     def action_copy_value(self) -> None:
         self._value_pane.action_copy_value()
+
+    def action_search(self) -> None:
+        """Search the subtree. A filter without a match becomes a search for its text below the filtered znode."""
+        branch, path, query = self._filtered_branch, self._tree.cursor, ""
+        if branch is not None and branch.filter and not len(branch):
+            path, query = branch.path, branch.filter
+            self._apply_filter("")
+        if self._view is not None:
+            self._tools.start("find", self._view, path, query)
 
     def action_tool(self, name: str) -> None:
         if self._view is not None:

@@ -63,7 +63,7 @@ class ZnodeTools:
         for client in self._held_clients:
             await run_in_daemon_thread(client.close, 1.0)
 
-    def start(self, name: str, view: EnsembleView, path: str) -> None:
+    def start(self, name: str, view: EnsembleView, path: str, query: str = "") -> None:
         if any(worker.group == WORKER_GROUP and not worker.is_finished for worker in self._app.workers):
             return
         editor, run = self._build_editor(view), partial(self._run_in_worker, path)
@@ -82,7 +82,7 @@ class ZnodeTools:
 
         match name:
             case "find":
-                ask(f"search {path}", "text in names or values", "", partial(self._find, view, path))
+                ask(f"search {path}", "text in names or values", query, partial(self._find, view, path))
             case "save" if self._value_pane.require_value("save"):
                 ask("save to", "new file", file, self._value_pane.save)
             case "pipe" if data := self._value_pane.require_value("pipe"):

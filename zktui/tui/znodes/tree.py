@@ -260,6 +260,8 @@ class ZnodeTree(VirtualLineView):
                 return f"⚠ {sanitize(branch.error)} (press r to retry)", Tone.BLOCKED
             case BranchState.TOO_MANY:
                 return f"{count} children: ⏎ to list all, g to go to one", Tone.WAITING
+            case BranchState.LISTED if branch.filter and not len(branch):
+                return "no match; ^f searches deeper", Tone.WAITING
             case BranchState.LISTED if branch.filter:
                 return f"{len(branch):,} of {len(branch.names):,} match “{sanitize(branch.filter)}”", Tone.KEY
             case BranchState.LISTED:

@@ -92,5 +92,5 @@ def _read_password_file(file: str) -> str:
         raise encoding_error
     if not password:
         problem = "its first line is empty" if "".join(rest).strip() else "it is empty"
-        raise build_error(problem, "Put the password on the first line.")
+        raise build_error(problem, f"Put the password on the first line. For an empty one, set {PASSWORD_ENV_VAR}=''.")
     return password
