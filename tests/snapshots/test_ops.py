@@ -35,7 +35,7 @@ from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -230,7 +230,7 @@ async def test_restart_on_screen(app, snapshot, monkeypatch):
         await pilot.press("y")
         await wait_until(pilot, lambda: operation.confirmations == [""])
         for number in range(30):
-            operation.on_progress(TIMESTAMP, f"{MEMBERS[2]}: line {number}")
+            operation.on_progress(ProgressEvent(TIMESTAMP, f"{MEMBERS[2]}: line {number}"))
         await wait_until(pilot, lambda: "line 29" in read_screen(pilot))
         operation.gate.set()
         await wait_until(pilot, lambda: "5m00s" in read_screen(pilot))

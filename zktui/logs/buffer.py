@@ -173,7 +173,7 @@ class LogBuffer:
         return [
             number
             for (number, line), offset in zip(lines, head_offsets, strict=True)
-            if number not in hidden and (passes[number - offset] if offset or number in heads else matches_line(line))
+            if (number not in hidden and passes[number - offset] if offset or number in heads else matches_line(line))
         ]
 
     # -- changing the filter

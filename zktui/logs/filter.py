@@ -29,7 +29,7 @@ _QUERY_PATTERN = re.compile(r"running stat$|The list of (?:known|enabled) four|T
 
 
 def is_poll(text: str) -> bool:
-    """Return whether a line only logs a four-letter word, an empty connection or one of zktui's own sessions.
+    """Return whether a line only logs a four-letter word, an empty connection or a session's bookkeeping.
 
     Readiness probes and monitors, including zktui, cause such lines every second (NettyServerCnxn and NIOServerCnxn,
     "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 also logs the opening and closing of each query's
@@ -43,7 +43,12 @@ def is_poll(text: str) -> bool:
         return _QUERY_PATTERN.match(parse_log_line(text).message) is not None
     if _NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text, text.index(_NO_DATA_TEXT)):
         return True
-    return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or mentions_own_session(text)
+    return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or mentions_own_session(text) or _is_bookkeeping(text)
+
+
+def _is_bookkeeping(text: str) -> bool:
+    """Return whether a line has only the id of a session that begins or ends. Every zktui command leaves several."""
+    return "ing global " in text and ("Committing global session 0x" in text or "Submitting global closeSess" in text)
 
 
 class PollTraceFinder:
@@ -108,7 +113,13 @@ class LogFilter(Struct, frozen=True):
             return False
         if self.level and LEVEL_RANKS[infer_level(line.text)] < LEVEL_RANKS[self.level]:
             return False
-        return self.show_polls or not is_poll(line.text)
+        return not self.hides_poll(line.text)
+
+    def hides_poll(self, text: str) -> bool:
+        """Return whether the line is hidden as a poll. A query still finds the start and end of a client's session."""
+        if self.show_polls or not is_poll(text):
+            return False
+        return not (_is_bookkeeping(text) and self.query.find_spans(text)) or mentions_own_session(text)
 
     def hides_source(self, line: LogLine) -> bool:
         """Return whether the member filter excludes a line. It keeps only the run steps that concern a shown member."""
@@ -133,7 +144,7 @@ class LogFilter(Struct, frozen=True):
             return False
         if self.query and not self.query.matches("\n".join(line.text for line in event), first.pod):
             return False
-        return self.show_polls or not is_poll(first.text)
+        return not self.hides_poll(first.text)
 
 
 @dataclass(slots=True)
@@ -177,7 +188,7 @@ class StreamFilter:
                 continue
             number, self._number = self._number, self._number + 1
             starts_event = self._grouper.find_head(number, line) == number
-            if starts_event and not (line.marker or self._filter.show_polls) and is_poll(line.text):
+            if starts_event and not line.marker and log_filter.hides_poll(line.text):
                 self._grouper.end_event(line.uid)
                 self._number = number
                 continue

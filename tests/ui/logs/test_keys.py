@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from pathlib import Path
 from typing import ClassVar
 
@@ -12,7 +13,7 @@ from textual.binding import Binding, BindingType
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
-from tests.ui.helpers import wait_for_paint
+from tests.ui.helpers import read_screen, wait_for_paint
 from tests.ui.logs.test_pane import LogPaneDriver, open_log_pane
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines, type_text, wait_until
 from zktui.core.deltas import SourceKind
@@ -128,7 +129,7 @@ async def test_level_and_text_filters_keep_stack_traces_intact(world: FakeWorld,
         await pilot.pause()
         assert "WARN" in driver.title
         await pilot.press("l")
-        assert driver.texts == [*texts[1:4], texts[4]], "an entry with an exception counts as an error"
+        assert driver.texts == [texts[4]], "a stack trace does not make a warning an error"
         await pilot.press("l")
         assert len(driver.texts) == 11
         await type_in_prompt(pilot, "slash", "foo.java", "enter")
@@ -373,3 +374,13 @@ async def test_random_input_never_breaks_rendering(seed: int) -> None:
 
 def test_marker_stamp_is_formatted_from_timestamp() -> None:
     assert format_log_stamp(TIMESTAMP) == "2026-09-21T14:13:20Z"
+
+
+@pytest.mark.parametrize("padding", ["x" * 300, "漢" * 90])
+async def test_match_beyond_the_right_edge_is_shown(world, session, padding):
+    async with open_log_pane(world, session) as (driver, pilot):
+        text = LINE_TEMPLATE.format("INFO", f"beginning {padding} needle7 {padding}")
+        await append_lines(driver, pilot, make_log_line(0, text=text))
+        await type_in_prompt(pilot, "slash", "needle", "enter")
+        await pilot.pause()
+        assert re.search("beginning.*….* needle7 ", read_screen(pilot))

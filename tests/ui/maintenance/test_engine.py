@@ -8,10 +8,11 @@ from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
 from tests.ui import fakes
-from tests.ui.helpers import list_notifications
+from tests.ui.helpers import list_notifications, read_screen
 from tests.ui.maintenance.driver import WIDE, WizardDriver
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
@@ -19,7 +20,7 @@ from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen
@@ -160,6 +161,8 @@ async def test_leader_node_is_maintained_from_selection_to_done(tmp_path: Path) 
         assert not world.nodes[node].unschedulable
         assert not wizard.view.cordoned
         assert "node-4" in wizard.read_page("now")
+        assert "Lease" not in wizard.read_page("journal")
+        await wizard.press("v")
         journal, texts = wizard.read_page("journal"), {event.kind: event.text for event in engine.journal.events}
         entries = [texts[kind] for kind in ("cordon", "evict", "gone", "uncordon")]
         assert [journal.index(entry) for entry in entries] == sorted(journal.index(entry) for entry in entries)
@@ -279,7 +282,7 @@ async def test_closing_wizard_does_not_stop_run(tmp_path: Path) -> None:
         await wizard.wait_for_screen(RunScreen)
         await wizard.wait_for_paint()
         assert wizard.banner_label == "DRAINED"
-        assert next(event.text for event in engine.journal.events if event.kind == "hold") in wizard.read_page(
+        assert next(event.text for event in engine.journal.events if event.kind == "rejoined") in wizard.read_page(
             "journal"
         )
 
@@ -296,3 +299,31 @@ async def test_no_message_outlives_the_run(tmp_path: Path) -> None:
         await clock.advance_until(lambda: engine.run.status.has_ended)
         await wizard.wait_for_paint()
         assert (wizard.view.notice, list_notifications(wizard.pilot)) == ("", [])
+
+
+@pytest.mark.parametrize("is_cordoned", [True, False])
+async def test_aborted_run_leads_to_its_report_and_its_resume(tmp_path, is_cordoned):
+    async with open_simulated_wizard(tmp_path) as wizard:
+        node, clock = wizard.leader.node, wizard.harness.clock
+        await wizard.review_node(node)
+        await wizard.start_run()
+        engine = wizard.engine
+        await clock.advance_until(lambda: engine.run.node.is_held)
+        engine.send_command(RunCommand(CommandKind.ABORT))
+        await clock.advance_until(wizard.harness.service.task.done)
+        wizard.harness.world.nodes[node].unschedulable = is_cordoned
+        await wizard.wait_for_paint()
+        await wizard.press("p")
+        await wizard.wait_until(lambda: f"Report  {engine.run.id} aborted" in read_screen(wizard.pilot))
+        await wizard.press("escape")
+        await wizard.wait_for_screen(RunScreen)
+        await wizard.press("R")
+        await wizard.harness.run_until_complete(clock.sleep(5))
+        await wizard.wait_for_screen(ConfirmScreen)
+        assert wizard.engine is engine
+        await wizard.press("y")
+        await clock.advance_until(lambda: wizard.engine is not engine)
+        await wizard.wait_for_screen(RunScreen)
+        assert wizard.engine.run.id == engine.run.id
+        wizard.engine.send_command(RunCommand(CommandKind.ABORT))
+        await clock.advance_until(wizard.harness.service.task.done)

@@ -175,7 +175,10 @@ def test_progress_bar_is_full_only_when_complete() -> None:
 
 
 def test_lease_renewals_are_hidden_from_journal() -> None:
-    assert journal.build_rows([JournalEvent(1, TIMESTAMP, "renew", "renew the lease")]) == []
+    assert (
+        journal.build_rows([JournalEvent(1, TIMESTAMP, "renew", "renew the lease", is_routine=True)], verbose=True)
+        == []
+    )
 
 
 def make_sample(at: float, allowed: int) -> BudgetSample:
@@ -209,5 +212,5 @@ def test_chart_scales_large_budget_and_reserves_bottom_line_for_zero() -> None:
 
 
 def test_journal_text_is_escaped() -> None:
-    lines = journal.build_rows([JournalEvent(1, TIMESTAMP, "reply", "429 [/red]\x1b[2J", "node-3")])
+    lines = journal.build_rows([JournalEvent(1, TIMESTAMP, "reply", "429 [/red]\x1b[2J", "node-3")], verbose=False)
     assert join_rows(lines).endswith("429 [/red]␛[2J")

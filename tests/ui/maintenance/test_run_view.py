@@ -198,7 +198,7 @@ async def test_only_steps_that_apply_are_listed(options, index, kinds):
     ],
 )
 async def test_node_check_is_done_only_if_it_passed(result, status):
-    run = work_states.update_node(work_states.STATES["running"](), checks=(CheckResult(VOLUMES, result, ""),))
+    run = work_states.update_node(work_states.STATES["running"](), checks=(CheckResult(VOLUMES, result, "detail"),))
     assert get_steps(build_view(run))[VOLUMES] is status
 
 

@@ -71,7 +71,7 @@ async def test_preview_applies_nothing_and_execute_applies_all_objects(session: 
     assert preview.can_start
     assert api.applied == []
     lines: list[str] = []
-    result = await operation.execute("", lambda _, line: lines.append(line))
+    result = await operation.execute("", lambda event: lines.append(event.text))
     assert result.succeeded, result
     assert api.applied == ["zk-hs", "zk-cs", "zk-pdb", "zk-scripts", "zk"]
     assert lines[0] == "service/zk-hs created"

@@ -118,7 +118,7 @@ async def test_process_drill_shows_preview_progress_and_result() -> None:
     assert (preview.confirmation, preview.can_start, preview.obstacles) == ("zk-0", True, ())
     assert OPEN_GATE.evidence in format_document(preview.document)
     assert not operation.can_stop
-    result = await operation.execute("zk-0", lambda timestamp, text: lines.append(text))
+    result = await operation.execute("zk-0", lambda event: lines.append(event.text))
     assert drills.confirmations == ["zk-0"]
     assert lines == ["zk-0 was started again (+2s)"]
     assert result.succeeded
@@ -138,7 +138,7 @@ async def test_failure_names_error_and_journal() -> None:
     drills.process_outcome = replace(OUTCOME, error="zk-0 did not rejoin within 300 s")
     operation = make_process_drill(drills)
     await operation.prepare()
-    result = await operation.execute("zk-0", lambda timestamp, text: None)
+    result = await operation.execute("zk-0", lambda event: None)
     assert not result.succeeded
     assert drills.process_outcome.error in result.text
     assert str(OUTCOME.journal) in format_document(result.document)
@@ -161,12 +161,12 @@ async def test_storage_drill_with_and_without_orphaning_pods(orphan: bool) -> No
     assert preview.confirmation == "zk"
     assert ("outage" in preview.summary) is not orphan
     assert "its volumes are Retain" in format_document(preview.document)
-    result = await operation.execute("zk", lambda timestamp, text: None)
+    result = await operation.execute("zk", lambda event: None)
     assert result.succeeded
     assert result.succeeded and "zk-2" in format_document(result.document)
     assert drills.accept_outage_flags == [not orphan, not orphan]
     drills.storage_outcome = replace(drills.storage_outcome, missing=("zk-2: no node /zktui",))
-    result = await operation.execute("zk", lambda timestamp, text: None)
+    result = await operation.execute("zk", lambda event: None)
     assert not result.succeeded
     assert all(text in format_document(result.document) for text in ("zk-2: no node /zktui", "/s/BY-HAND.txt"))
 
@@ -215,11 +215,11 @@ async def test_interrupted_drill_can_be_finished(tmp_path: Path) -> None:
     preview = await operation.prepare()
     assert (preview.confirmation, preview.can_start, preview.obstacles) == ("", True, ())
     assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in format_document(preview.document)
-    result = await operation.execute("", lambda timestamp, text: lines.append(text))
+    result = await operation.execute("", lambda event: lines.append(event.text))
     assert (drills.confirmations, lines) == (["zk"], ["zk is there again (+0.5s)"])
     assert result.succeeded and "zk-2" in format_document(result.document)
     drills.storage_outcome = replace(drills.storage_outcome, data_checked=False)
-    result = await operation.execute("", lambda timestamp, text: None)
+    result = await operation.execute("", lambda event: None)
     assert result.succeeded
     assert "zk-2" not in format_document(result.document), "nothing was verified"
     drills.read_only = True

@@ -20,7 +20,13 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction
-from zktui.operations.summary import Obstacle, ObstacleCode, OperationPreview, OperationResult
+from zktui.operations.summary import (
+    Obstacle,
+    ObstacleCode,
+    OperationPreview,
+    OperationResult,
+    ProgressEvent,
+)
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation import ProgressCallback
@@ -49,7 +55,7 @@ class FakeOperation:
         self.confirmations: list[str] = []
         self.gate = asyncio.Event()
         self.stopped = False
-        self.on_progress: ProgressCallback = lambda timestamp, text: None
+        self.on_progress: ProgressCallback = lambda event: None
 
     async def prepare(self) -> OperationPreview:
         self.prepare_count += 1
@@ -58,7 +64,7 @@ class FakeOperation:
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         self.confirmations.append(confirmation)
         self.on_progress = on_progress
-        on_progress(TIMESTAMP, "zk-2 goes.")
+        on_progress(ProgressEvent(TIMESTAMP, "zk-2 goes."))
         await self.gate.wait()
         return OperationResult(False, "stopped on request.") if self.stopped else self.result
 
@@ -96,7 +102,7 @@ async def test_operation_shows_preview_asks_and_reports_progress(session: Sessio
         await pilot.press("y")
         await wait_until(pilot, lambda: "zk-2 goes." in read_screen(pilot))
         assert "␛[2J" in read_screen(pilot)
-        operation.on_progress(TIMESTAMP + 1, "zk-2  Running, [b]Ready")
+        operation.on_progress(ProgressEvent(TIMESTAMP + 1, "zk-2  Running, [b]Ready"))
         await wait_until(pilot, lambda: "zk-2  Running, [b]Ready" in read_screen(pilot))
         operation.gate.set()
         await wait_until(pilot, lambda: "✓ 3 members were replaced." in read_screen(pilot))
@@ -231,7 +237,7 @@ def list_codes(preview: OperationPreview) -> list[str]:
 
 async def execute_operation(operation: UpdateOperation) -> tuple[OperationResult, list[str]]:
     lines: list[str] = []
-    return await operation.execute("", lambda timestamp, text: lines.append(text)), lines
+    return await operation.execute("", lambda event: lines.append(event.text)), lines
 
 
 async def test_restart_previews_then_replaces_all_members(session: Session) -> None:

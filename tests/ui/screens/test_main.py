@@ -15,7 +15,7 @@ from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, record_exits, wait_for_paint, wait_until
 from zktui.config.settings import UserConfig
 from zktui.core.deltas import Reset, SourceKind
-from zktui.core.kube.objects import StatefulSet
+from zktui.core.kube.objects import ContainerExit, StatefulSet
 from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
@@ -187,18 +187,19 @@ def test_member_is_flagged_as_unconfigured_only_if_config_is_known(world: FakeWo
 
 
 @pytest.mark.parametrize(
-    ("metrics_age", "report_age", "expected"),
-    [(0.0, 0.0, "srvr, just now"), (10.0, 0.0, "srvr, at most 10s ago"), (0.0, 3.0, "3s ago"), (10.0, 3.0, "13s ago")],
+    ("exit_age", "report_age", "expected"),
+    [
+        (30, 0, "zk-0  exited with code 137 (OOMKilled) 30s ago  myid 1  ZooKeeper"),
+        (7200, 0, "zk-0  myid 1  ZooKeeper"),
+        (7200, 3, "zk-0  myid 1  last response 3s ago"),
+    ],
 )
-def test_metrics_age_is_shown_as_upper_bound(
-    world: FakeWorld, metrics_age: float, report_age: float, expected: str
-) -> None:
+def test_detail_line_has_a_recent_exit_and_the_age_of_a_stale_report(world, exit_age, report_age, expected):
     view = world.store.get_view()
     member = view.ensembles[0].members[0]
-    member = replace(
-        member, report=replace(member.report, source="srvr", at=view.at - report_age, metrics_age=metrics_age)
-    )
-    assert expected in build_detail_line(member, view, config_known=True).render(120).plain
+    pod = replace(member.pod, exits=(ContainerExit("zk", 137, 0, view.timestamp - exit_age, "OOMKilled"),))
+    member = replace(member, pod=pod, report=replace(member.report, source="srvr", at=view.at - report_age))
+    assert build_detail_line(member, view, config_known=True, container="zk").render(120).plain.startswith(expected)
 
 
 def remove_budgets(world: FakeWorld) -> None:
@@ -324,7 +325,7 @@ async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         footer = read_screen(pilot).splitlines()[-1]
-        for expected in ("m maintain", "1 ensemble", "2 logs", "3 znodes", "/ filter", "? help", "q quit", "z zoom"):
+        for expected in ("m maintain", "1 ensemble", "2 logs", "3 znodes", "/ filter", "? help", "q quit", "⏎ details"):
             assert expected in footer
         assert "ensembles" not in footer  # there is only one ensemble
         await pilot.press("2")

@@ -79,7 +79,7 @@ async def test_edit_shows_diff_and_undo_restores_value(
         assert editor_inputs == ["red"]
         await wait_until(lambda: read_lines(driver.data_view)[0][1:] == "redder", "the new value")
         await pilot.press("U")
-        await wait_for_texts(driver, "Undo 'set /app/one'")
+        await wait_for_texts(driver, "Undo 'set /app/one'", "-redder", "+red")
         await pilot.press("y")
         await wait_until(lambda: memory.nodes["/app/one"].data == b"red", "the old value")
 
@@ -207,3 +207,11 @@ async def test_watched_subtree_updates_without_polling(
         memory.put("/app/three", b"")
         memory.fire_watch(WatchEventType.CREATED, "/app/three")
         await wait_until(lambda: "      three" in driver.read_rows(), "the new child")
+
+
+async def test_filter_without_a_match_leads_to_the_search(world, memory, tmp_path):
+    async with open_znode_pane(world, make_shared_session(world, memory, tmp_path)) as (driver, pilot):
+        await driver.press(pilot, "down", "slash", *"deep")
+        await wait_for_texts(driver, "no match; ^f")
+        await pilot.press("ctrl+f", "enter")
+        await wait_for_texts(driver, "/app/two/deep")

@@ -15,7 +15,7 @@ import zktui.tui
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "keys.md"
 SECTIONS = {
     "Everywhere": "ZktuiApp HelpScreen TooSmallScreen LogsScreen FaultMenuScreen",
-    "Tables, trees and text": "Grid GridPane FilterBar NodeTable LogView ZnodeTree DataView",
+    "Tables, trees and text": "Grid GridPane FilterBar NodeTable LogView ZnodeTree DataView Page _HelpPage",
     "Main screen": "MainScreen",
     "Details": "DetailsScreen",
     "History": "HistoryScreen",

@@ -134,3 +134,28 @@ def test_filter_applies_to_markers_in_command_and_pane(log_filter, expected):
     buffer.extend(lines)
     assert StreamFilter(log_filter).feed(lines) == [MARKERS[name] for name in expected]
     assert [buffer.get_line(row) for row in range(len(buffer))] == [MARKERS[name] for name in expected]
+
+
+ERRORS = LogFilter(level=LogLevel.ERROR)
+
+
+@pytest.mark.parametrize(
+    ("log_filter", "message", "is_shown"),
+    [
+        (LogFilter(), "running stat", False),
+        (LogFilter(), "Not in the running state", True),
+        (LogFilter(), "Committing global session 0x7e57", False),
+        (LogFilter(SearchQuery("!other")), "Committing global session 0x7e57", False),
+        (LogFilter(SearchQuery("0x7e57")), "Submitting global closeSession request for session 0x7e57", True),
+        (LogFilter(), "Expiring session 0x7e57, timeout of 4000ms exceeded", True),
+        (ERRORS, "cut\njava.io.EOFException: null\n\tat a.B(B.java:1)\nCaused by: a.BException: ERROR", False),
+        (ERRORS, 'cut\nException in thread "main" java.lang.IllegalStateException', True),
+        (ERRORS, "cut\njava.lang.OutOfMemoryError: Java heap space", True),
+    ],
+)
+def test_pane_and_command_hide_the_same_noise(log_filter, message, is_shown):
+    texts = f"2026-01-01 00:00:00,000 [myid:] - WARN  [main:Main@1] - {message}".split("\n")
+    lines, buffer = [LogLine("zk-0", "uid", "2026-01-01T00:00:00Z", text) for text in texts], LogBuffer(10)
+    buffer.set_filter(log_filter)
+    buffer.extend(lines)
+    assert len(buffer) == len(StreamFilter(log_filter).feed(lines)) == len(lines) * is_shown

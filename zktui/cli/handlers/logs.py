@@ -18,7 +18,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.logs.filter import LogFilter, PollTraceFinder, StreamFilter, is_poll
+from zktui.logs.filter import LogFilter, PollTraceFinder, StreamFilter
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import to_step_marker
 from zktui.logs.parser import LogLevel
@@ -104,7 +104,7 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     names = {member.pod.name for member in view.members}
     markers = [to_step_marker(time_range.run_id, step, names) for step in time_range.steps]
     async with aclosing(history.read(containers, log_range, markers)) as batches:
-        async for lines in _take_tail(batches, tail) if filter_tail and tail is not None else batches:
+        async for lines in _take_tail(batches, tail, pattern) if filter_tail and tail is not None else batches:
             if not printer.print_lines(lines):
                 break
     for name, reason in history.errors.items():
@@ -121,10 +121,12 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     return EXIT_FAILED if history.errors or pattern.has_timed_out else EXIT_OK
 
 
-async def _take_tail(batches: AsyncIterator[list[LogLine]], tail: int) -> AsyncIterator[list[LogLine]]:
+async def _take_tail(
+    batches: AsyncIterator[list[LogLine]], tail: int, query: SearchQuery
+) -> AsyncIterator[list[LogLine]]:
     """Yield the last `tail` lines of each member in merged order, leaving out health-check lines."""
-    drop_traces = PollTraceFinder().drop
-    lines = [line async for batch in batches for line in drop_traces(batch) if line.marker or not is_poll(line.text)]
+    drop_traces, is_hidden = PollTraceFinder().drop, LogFilter(query).hides_poll
+    lines = [line async for batch in batches for line in drop_traces(batch) if line.marker or not is_hidden(line.text)]
     remaining = dict[str, int]()
     selected: list[LogLine] = []
     for line in reversed(lines):

@@ -72,6 +72,7 @@ class ProgressPrinter:
 
     def print_line(self, timestamp: float, text: str) -> None:
         echo(f"{format_time(timestamp)}  {sanitize(text)}")
+        self._printed_topic = None
         self.begin_wait()
 
     def begin_wait(self) -> None:

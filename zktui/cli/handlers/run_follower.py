@@ -42,7 +42,7 @@ class RunFollower:
         self._engine = engine
         self._jsonl = jsonl
         self._verbose = verbose
-        self._printer = ProgressPrinter(asyncio.get_running_loop().time)
+        self._printer = ProgressPrinter()
         self._last_seq = last_seq
         self._output_position = ("", 0, 0)
         """The node, the attempt and the number of lines of the command's output that were printed."""
@@ -191,8 +191,10 @@ def format_status(run: Run) -> list[str]:
 def classify_wait(run: Run, *, is_asking: bool) -> tuple[Hashable, float]:
     """Return what identifies the run's wait within its step, and the seconds from which it is unusually long."""
     node, dwell = run.node, run.plan.options.dwell or 0.0
-    if run.status is RunStatus.PAUSED or (node is not None and node.is_held):
+    if run.status is RunStatus.PAUSED:
         return None, math.inf
+    if node is not None and node.is_held:  # No line has announced a hold that follows the work.
+        return None, math.inf if is_asking or node.work is None else LONG_WAIT
     if run.check_wait is not None:
         return run.check_wait.check, 0.0 if run.check_wait.is_overdue else math.inf
     if run.awaiting_node:

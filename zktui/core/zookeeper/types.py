@@ -113,8 +113,6 @@ class MemberReport(Struct, frozen=True):
     duration: float = 0.0
     """The seconds from the request to the reply."""
     detail: MemberDetail | None = None
-    metrics_age: float = 0.0
-    """How many seconds older than `mode` the metrics can be. Most polls of an idle member ask only for its role."""
     leader_synced_at: float | None = None
     """When a successful `sync` was sent through this follower. It is sent only while no leader replies directly."""
     separate: bool = False

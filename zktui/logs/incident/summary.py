@@ -138,7 +138,7 @@ def _describe_quorum(losses: Sequence[QuorumLoss], format_time: TimeFormatter) -
 def _format_period(start: float, end: float, format_time: TimeFormatter) -> str:
     """Format a period. `format_time` returns a date and a time, and the end omits the date if it is the same."""
     first, last = format_time(start), format_time(end)
-    if end == start:
-        return first
+    if first == last:
+        return first if end == start else f"{first} ({format_duration(end - start)})"
     date = f"{first.partition(' ')[0]} "
     return f"{first} to {last.removeprefix(date)} ({format_duration(end - start)})"

@@ -101,7 +101,7 @@ def _describe_node(node: NodeRun, now: float) -> str:
         parts += ["rebooted"] if health.has_rebooted else []
         parts.append("Ready" if health.ready else "NotReady")
         if health.heartbeat_at is not None:
-            parts.append(f"last heartbeat {format_duration(round(now - health.heartbeat_at))} earlier")
+            parts.append(f"last heartbeat {format_duration(max(1, round(now - health.heartbeat_at)))} earlier")
     return ", ".join(parts)
 
 

@@ -434,9 +434,6 @@ class JournalKind(enum.StrEnum):
 
 
 _POLL_KINDS = (JournalKind.RENEW, JournalKind.POLL)
-_ROUTINE_KINDS = frozenset(
-    {JournalKind.PLAN, JournalKind.RENEW, JournalKind.BUDGET, JournalKind.SCHEDULED, JournalKind.VERIFIED}
-)
 
 
 class JournalEvent(Struct, frozen=True):
@@ -452,13 +449,11 @@ class JournalEvent(Struct, frozen=True):
     uid: str = ""
     data: Mapping[str, JsonValue] = {}
     is_routine: bool = False
-    """Whether it is a wait or an ordinary step between two results. This is not stored."""
+    """Whether it is a wait or an ordinary step between two results."""
 
     def is_shown(self, *, verbose: bool) -> bool:
         """Return whether a run's progress lists the event. Polls and checks of nothing are only for programs."""
-        if not self.is_routine and self.kind not in _ROUTINE_KINDS:
-            return True
-        return verbose and self.kind not in _POLL_KINDS and self.data.get("detail") != ""
+        return not self.is_routine or (verbose and self.kind not in _POLL_KINDS and self.data.get("detail") != "")
 
     @property
     def is_outcome(self) -> bool:

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_text
 from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_work import describe_versions
-from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.cells import EMPTY_CELL, describe_events
 from zktui.maintenance.report.model import EvictionRecord, NodeTimeline, RunReport
@@ -28,6 +27,7 @@ from zktui.util.text import format_duration
 
 MAX_UNUSUAL = 8
 _ORDINARY_CODES = ("leader-changed", "protection", "awaiting-node")
+"""The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
 _COLUMNS = (
     *map(TableColumn, ("Node", "Result", "Members")),
     TableColumn("Other pods", align_right=True, drop_priority=3),
@@ -110,8 +110,6 @@ def _iter_unusual(report: RunReport) -> Iterator[Paragraph]:
 
 def _is_unusual(report: RunReport, event: JournalEvent) -> bool:
     """Return whether a healthy run lacks this event, and no other part of the short report has it."""
-    if event.code == "node-gone":
-        return get_text(report.plan, "options", "until") != Until.REPLACED
     if event.is_outcome:  # Only that of an earlier part adds to the verdict: it says why the run had to be resumed.
         return any("resumes" in later.data and later.timestamp >= event.timestamp for later in report.messages)
-    return event.code not in _ORDINARY_CODES and "note" not in event.data
+    return not event.is_routine and event.code not in _ORDINARY_CODES and "note" not in event.data

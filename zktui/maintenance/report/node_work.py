@@ -105,7 +105,7 @@ def describe_evidence(evidence: NodeEvidence) -> str:
     elif evidence.before is not None and evidence.after is not None:
         parts.append(describe_node(evidence.before, evidence.after, ready=evidence.ready is True))
     if evidence.heartbeat_age is not None:
-        parts.append(f"last heartbeat {format_duration(evidence.heartbeat_age)} earlier")
+        parts.append(f"last heartbeat {format_duration(max(0.1, evidence.heartbeat_age))} earlier")
     if evidence.outcome in _OUTCOME_TEXTS:
         parts.append(_OUTCOME_TEXTS[evidence.outcome])
     if passed := [r.check for r in evidence.checks if r.status is CheckStatus.PASSED and not r.is_moot]:

@@ -124,6 +124,8 @@ def to_json(event: JournalEvent) -> dict[str, JsonValue]:
     for name, value in (("node", event.node), ("pod", event.pod), ("uid", event.uid)):
         if value:
             fields[name] = value
+    if event.is_routine:
+        fields["routine"] = True
     if event.data:
         fields["data"] = dict(event.data)
     return fields
@@ -138,7 +140,9 @@ def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
         raise ValueError("missing kind or text")
     data = fields.get("data")
     node, pod, uid = (str(fields.get(name, "")) for name in ("node", "pod", "uid"))
-    event = JournalEvent(seq, float(timestamp), _KINDS.get(kind, JournalKind.UNKNOWN), text)
+    event = JournalEvent(
+        seq, float(timestamp), _KINDS.get(kind, JournalKind.UNKNOWN), text, is_routine=fields.get("routine") is True
+    )
     return replace(event, node=node, pod=pod, uid=uid, data=data if isinstance(data, dict) else {})
 
 

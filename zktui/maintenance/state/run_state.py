@@ -51,6 +51,7 @@ FAST_POLL_DURATION = 60.0
 """Seconds in one step of a move after which it counts as slow, and polling returns to `ACTIVE_POLL_INTERVAL`."""
 IDLE_POLL_INTERVAL = 2.0
 """Seconds between snapshots during a hold or a pause."""
+_ROUTINE_KINDS = (JournalKind.PLAN, JournalKind.BUDGET, JournalKind.SCHEDULED, JournalKind.VERIFIED)
 
 Intent = tuple[str, str]
 """A change that is about to be sent, as (verb, target), such as ("evict", UID) or ("cordon", node)."""
@@ -522,6 +523,7 @@ class StepContext:
     ) -> None:
         """Append a journal event about `node`, or else about the current node."""
         node_name = node or (self.run.node.name if self.run.node is not None else "")
+        routine = routine or kind in _ROUTINE_KINDS
         pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
         event = JournalEvent(
             0, 0.0, kind, text, node=node_name, pod=pod_name, uid=uid, data=data or {}, is_routine=routine

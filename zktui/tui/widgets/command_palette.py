@@ -11,6 +11,7 @@ from textual.markup import escape
 from textual.widgets import Input
 
 from zktui.tui.support.app_access import get_app
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
 K9S_WORDS = {
     "Ensemble": ("po", "pod", "pods"),
@@ -49,13 +50,15 @@ def rank_commands(commands: Iterable[SystemCommand], query: str) -> list[SystemC
 
 
 def _is_named(title: str, words: Sequence[str]) -> bool:
-    """Return whether the first word begins the title or the part after its colon, and the title has the others."""
+    """Return whether the first word begins the title, and the title has the others."""
     verb, title = words[0], title.lower()
-    is_verb = len(verb) >= MIN_VERB_LETTERS and (title.startswith(verb) or f": {verb}" in title)
+    is_verb = len(verb) >= MIN_VERB_LETTERS and title.startswith(verb)
     return is_verb and all(word in title for word in words)
 
 
-class Palette(CommandPalette):
+class Palette(ErrorBoundaryMixin, CommandPalette):
+    ERROR_SUBJECT = "The command palette"
+
     def __init__(self, commands: Iterable[SystemCommand]) -> None:
         self.commands = commands = tuple(commands)
 

@@ -40,7 +40,7 @@ KEY_LABELS = {
 }
 
 
-DROPPED_FIRST = ("Sort", "Copy name")
+DROPPED_FIRST = ("Sort", "Copy name", "Zoom")
 """The descriptions of the hints that are dropped first when space is short. Clicking a header also sorts."""
 
 

@@ -10,15 +10,15 @@ import pytest
 from zktui.cli.arguments import parse_duration
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import format_plan, get_plan_exit_code
-from zktui.cli.handlers.output import TextColumn, format_table
+from zktui.cli.handlers.output import ProgressPrinter, TextColumn, format_table
 from zktui.cli.handlers.plan_json import plan_to_json
-from zktui.cli.handlers.run_follower import format_event, get_exit_code
+from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.main import main
 from zktui.cli.parser import build_parser, normalize_bool_flags
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, NodePlan, Plan
-from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
 from zktui.util.text import format_age, format_count, sanitize
 
@@ -187,7 +187,8 @@ def test_plan_verdict_and_exit_code_follow_findings(
     assert plan_to_json(plan)["go"] is (code == 0)
 
 
-def test_journal_event_is_sanitized() -> None:
-    line = format_event(JournalEvent(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
+def test_journal_event_is_sanitized(capsys) -> None:
+    ProgressPrinter().print_line(1_700_000_000.0, "pod \x1b[2Jgone")
+    line = capsys.readouterr().out.removesuffix("\n")
     assert line.endswith("  pod ␛[2Jgone")
     assert len(line.split("  ")[0]) == len("10:21:02")

@@ -6,11 +6,14 @@ from msgspec.structs import replace
 from tests.ui.fakes import FakeWorld
 from tests.unit.logs.incident.test_incident import BASE_TIME, make_line, scan
 from zktui.cli.handlers.document import format_document
+from zktui.core.kube.objects import ContainerExit
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.logs.incident.collect import IncidentEvidence
+from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
+from zktui.logs.incident.from_events import convert_kube_events
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.quorum_loss import find_quorum_losses
 from zktui.logs.incident.summary import build_summary_document
+from zktui.util.text import format_rfc3339
 
 TEXTS = {
     "leads": "LEADING - LEADER ELECTION TOOK - 230 MS",
@@ -70,3 +73,29 @@ async def test_summaries(snapshot):
         "repeated": summarize(scan_script("5:1:down 6:2:leads 20:2:down 53:1:leads")),
         **{f"lost; now {health.value}": summarize(lost, health) for health in QuorumHealth},
     } == snapshot
+
+
+async def test_each_exit_in_the_period_is_named_once(tmp_path):
+    world = FakeWorld()
+    world.set_ensemble()
+    (view,) = world.store.get_view().ensembles
+    killed = ContainerExit(view.ensemble.container, 137, 0, BASE_TIME + 5, "OOMKilled")
+    states = (
+        {"exits": (killed,), "terminated": (killed,)},
+        {"exits": (replace(killed, finished_at=BASE_TIME - 5),)},
+        {"terminated": (ContainerExit("jmx", 1, 0, BASE_TIME + 9, "Error"),)},
+    )
+    pairs = zip(view.members, states, strict=True)
+    view = replace(view, members=tuple(replace(m, pod=replace(m.pod, phase="Unknown", **s)) for m, s in pairs))
+    evidence = await collect_evidence(IncidentSources(None, None, tmp_path, ""), view, BASE_TIME, BASE_TIME + 60)
+    assert [(event.kind, event.member) for event in evidence.timeline] == [("exited", "zk-0"), ("exited", "zk-2")]
+    summary = format_document(build_summary_document(view, evidence, str))
+    assert summary.count("zk-0 exited with code 137 (OOMKilled)") == 1
+    assert summary.count("zk-2 sidecar jmx exited with code 1 (Error)") == 1
+
+
+def test_event_that_began_before_the_period_is_dated_at_its_last_occurrence():
+    times = {"firstTimestamp": format_rfc3339(1000), "lastTimestamp": format_rfc3339(5030)}
+    document = {"involvedObject": {"kind": "Pod", "name": "zk-0"}, "reason": "Started", "count": 9, **times}
+    (event,) = convert_kube_events([document], {"zk-0"}, (), 5000, 5060)
+    assert (event.timestamp, event.count) == (5030, 1)

@@ -86,7 +86,7 @@ async def test_run_that_ends_soon_after_an_eviction_does_not_wait_and_gives_a_lo
     run = await wait_for_run_end(harness)
     count = read_count(harness)
     assert (count["expired"], count["atLeast"], count["pending"], count["partial"]) == (0, True, True, False)
-    assert "at least 0" in run.message
+    assert "none so far" in run.message
 
 
 async def test_count_without_a_source_is_unknown(tmp_path: Path) -> None:

@@ -18,12 +18,12 @@ from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch
 from zktui.operations.rollout.preconditions import find_obstacles
 from zktui.operations.rollout.rolling_update import (
     AbortCause,
-    ProgressEvent,
     RollingUpdate,
     RolloutResult,
     RolloutStatus,
 )
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
+from zktui.operations.summary import ProgressEvent, ProgressKind
 
 TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
 
@@ -178,7 +178,7 @@ async def test_eviction_is_retried_while_pdb_rejects_it() -> None:
     sim = RolloutSimulator("OnDelete", leader="zk-0", eviction_rejections=[rejection, rejection])
     result, events = await run_rollout(sim)
     assert (result.status, sim.evicted) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
-    assert sum(rejection.message in event.text for event in events) == 2
+    assert sum(rejection.message in event.text for event in events if event.kind is ProgressKind.STEP) == 2
 
 
 async def test_forbidden_eviction_blocks_rollout() -> None:

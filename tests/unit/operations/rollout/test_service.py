@@ -18,10 +18,10 @@ from zktui.operations.rollout.deploy_documents import build_deploy_preview
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
-from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutStatus
+from zktui.operations.rollout.rolling_update import RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
-from zktui.operations.summary import ObstacleCode
+from zktui.operations.summary import ObstacleCode, ProgressEvent
 
 DEPLOY_SPEC = DeploySpec("default", "zk", 3)
 

@@ -31,7 +31,7 @@ from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, R
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
-from zktui.operations.summary import ObstacleCode
+from zktui.operations.summary import ObstacleCode, ProgressKind
 
 UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
 SCRIPTS = RequiredObject("ConfigMap", "scripts")
@@ -146,7 +146,7 @@ async def test_repair_waits_for_manual_deletion_without_evict_permission() -> No
     sim.hooks.append(lambda s: setattr(s.servers["zk-1"], "deleted_at", s.time) if s.time == 1010 else None)
     result, events = await run_rollout(sim, UNDO_PATCH, rollback=True)
     assert (result.status, sim.evicted, sim.recreated) == (RolloutStatus.DONE, [], ["zk-1", "zk-2"])
-    assert sum("delete pod zk-1" in event.text for event in events) == 1
+    assert sum("delete pod zk-1" in event.text for event in events if event.kind is ProgressKind.STEP) == 1
 
 
 async def test_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:

@@ -15,13 +15,14 @@ from tests.unit.operations.rollout.test_service import (
     make_service_with_client,
 )
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.rollout_common import build_progress_printer, build_result_fields, get_exit_code
+from zktui.cli.handlers.rollout_common import ChangeOptions, build_progress_printer, build_result_fields, get_exit_code
 from zktui.core.interfaces import NoResponse, Success
 from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.rolling_update import RolloutStatus
 from zktui.operations.rollout.takeover import UNCHECKED_WARNING, ChangeOutcome
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
+from zktui.operations.summary import ProgressKind
 
 ALL = ("zk-2", "zk-1", "zk-0")
 
@@ -89,7 +90,7 @@ async def test_report_matches_the_cluster_whenever_control_is_lost(change, outco
             await sim.sleep(1.0)
         assert (list(takeover.restarted), result.elections) == (sim.recreated, sim.epoch - 1), second
         assert (result.outdated, result.min_serving) == ((), 2 if sim.recreated else 3)
-        warnings = [event for event in events if event.is_warning]
+        warnings = [event for event in events if event.kind is ProgressKind.WARNING]
         assert warnings[0].timestamp == 1_700_000_000.0 + moment[0], "the warning must come with the next poll"
         assert any(UNCHECKED_WARNING in event.text for event in warnings) is bool(takeover.unchecked)
         if change is not revert_template:
@@ -222,6 +223,6 @@ async def test_json_output_still_warns_at_once(capsys):
     sim = RolloutSimulator()
     interfere(sim, remove_partition, lambda: sim.recreated)
     for event in (await run_rollout(sim))[1]:
-        build_progress_printer("json")(event)
+        build_progress_printer(ChangeOptions(output="json"))(event)
     output = capsys.readouterr()
     assert (output.out, len(output.err.splitlines())) == ("", 2) and UNCHECKED_WARNING in output.err

@@ -23,7 +23,7 @@ from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.rolling_update import AbortCause, RollingUpdate, RolloutStatus
 from zktui.operations.rollout.takeover import ChangeOutcome
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import Obstacle, ObstacleCode, ProgressKind
 
 
 def reject(code, **fields):
@@ -364,7 +364,10 @@ async def test_addition_to_the_template(case, expected, delay):
     result, events = await run_rollout(sim, dwell=2.0)
     assert result.cause is expected
     if expected is not None:
-        assert next(event.timestamp for event in events if event.is_warning) == 1_700_000_000.0 + moment[0]
+        assert (
+            next(event.timestamp for event in events if event.kind is ProgressKind.WARNING)
+            == 1_700_000_000.0 + moment[0]
+        )
 
 
 def set_partition_and_revert(sim):

@@ -226,8 +226,6 @@ class PodMemberClient:
                 timeout = round(DEFAULT_TIMEOUT - elapsed, 1)  # Detect a hung server as early as a direct poll would.
         outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
         self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod))
-        if self._role_poller.is_polling(pod.key):  # Mark every report, so that the display does not alternate.
-            outcome = outcome._replace(report=replace(outcome.report, metrics_age=STATS_MAX_AGE))
         return outcome
 
     def _track(self, ensemble: Ensemble, pod: Pod) -> Endpoint:

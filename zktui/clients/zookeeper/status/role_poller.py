@@ -171,11 +171,6 @@ class RolePoller:
         ):
             member.connect_task = spawn_task(self._connect(pod, member, endpoint.admin_port), f"standing {pod.name}")
 
-    def is_polling(self, pod: PodKey) -> bool:
-        """Return whether the member is mostly polled for its role only."""
-        member = self._members.get(pod.uid)
-        return member is not None and member.idle and member.connection is not None
-
     async def confirm(self, pod: PodKey) -> MemberReport | None:
         """Return the member's last report with a fresh time if its role is unchanged, or None if `srvr` is needed."""
         member = self._members.get(pod.uid)
@@ -201,7 +196,7 @@ class RolePoller:
         if reply.is_leader is not (member.report.mode is ServerMode.LEADER) or previous not in (None, reply):
             member.idle = False
             return None
-        return replace(member.report, at=sent_at, duration=self._clock.now() - sent_at, metrics_age=STATS_MAX_AGE)
+        return replace(member.report, at=sent_at, duration=self._clock.now() - sent_at)
 
     def close(self) -> None:
         for member in self._members.values():

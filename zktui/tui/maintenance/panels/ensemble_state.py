@@ -173,6 +173,8 @@ def _describe_quorum(quorum: QuorumStatus, *, is_active: bool) -> str:
         return f"{count}. Tolerates {format_count(quorum.failure_tolerance, 'failure')}."
     if quorum.weighted is not None and (ids := quorum.weighted.removable_ids):
         return f"{count}. Tolerates 1 failure only of server {' or '.join(map(str, ids))}."
+    if quorum.weighted is None and quorum.serving > quorum.majority:  # A voter list differs, or is not read yet.
+        return f"{count}. No spare voter confirmed."
     return f"{count}. One more failure loses quorum."
 
 

@@ -25,10 +25,11 @@ EVENT_TONES = {
     JournalKind.EXEC: Tone.STRONG,
     JournalKind.UNCORDON: Tone.STRONG,
 }
+_SHOWN_ELSEWHERE = (JournalKind.HOLD, JournalKind.TOTALS)
 
 
 def build_rows(events: Sequence[JournalEvent], *, verbose: bool) -> list[PageRow]:
-    """Build a row for each event. Other panes have the outcome and the probe's totals."""
+    """Build a row for each event. Other panes have the hold, the outcome and the probe's totals."""
     return [
         build_row(
             [Span(f" {format_time(event.timestamp)} ", Tone.DIM)],
@@ -36,5 +37,5 @@ def build_rows(events: Sequence[JournalEvent], *, verbose: bool) -> list[PageRow
             shorten=True,
         )
         for event in events
-        if event.is_shown(verbose=verbose) and (verbose or not (event.is_outcome or event.kind is JournalKind.TOTALS))
+        if event.is_shown(verbose=verbose) and (verbose or not (event.is_outcome or event.kind in _SHOWN_ELSEWHERE))
     ]

@@ -117,7 +117,6 @@ async def test_idle_member_is_polled_over_one_connection_with_fresh_reports(
         report = await member.poll()
         assert (report.mode, report.znodes, report.source) == (ServerMode.LEADER, 5, "srvr")
         assert report.at >= started
-        assert report.metrics_age == STATS_MAX_AGE, "only the role was polled"
     assert member.srvr_count == srvr_count
     assert len(member.admin.connections) == 1
 
@@ -128,7 +127,7 @@ async def test_stats_are_refreshed_periodically_by_srvr(member: FakeMember) -> N
     member.clock.offset += STATS_MAX_AGE
     member.srvr = member.srvr.replace("Node count: 5", "Node count: 6")
     report = await member.poll()
-    assert (report.znodes, report.metrics_age) == (6, 0.0)
+    assert report.znodes == 6
     assert member.srvr_count == srvr_count + 1
     assert (await member.poll()).znodes == 6
     assert member.srvr_count == srvr_count + 2, "changing stats are read at every poll"

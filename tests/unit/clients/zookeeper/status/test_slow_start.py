@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import time
 from collections.abc import Sequence
 
 import pytest
@@ -15,7 +16,7 @@ from tests.unit.clients.zookeeper.fake_admin import FakePortDialer
 from tests.unit.clients.zookeeper.servers import RealClock, load_reply, make_ensemble, make_pod
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
-from zktui.clients.zookeeper.connection.endpoints import Endpoint
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.clients.zookeeper.membership.timing import TimingReader
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
@@ -124,3 +125,26 @@ async def test_leftover_tasks_finish_before_context_exits() -> None:
         await asyncio.sleep(0)
     assert (leftover.cancelled(), ended, older.done()) == (True, ["cleaned up"], False)
     older.cancel()
+
+
+@pytest.mark.parametrize(("is_ready", "age", "tries_tls"), [(False, 0, False), (True, 0, True), (False, 600, True)])
+async def test_starting_server_gets_no_tls_hello(is_ready, age, tries_tls):
+    dialer, server, ensemble = FakePortDialer(), FakeTlsServer({b"srvr": LEADER_SRVR}, None), make_ensemble()
+    pod = replace(make_pod("zk-0"), ready=is_ready, start_times=((ensemble.container, time.time() - age),))
+    members = PodMemberClient(dialer, RealClock())
+    dialer.addresses["zk-0", 2181] = server.address
+    try:
+        await members.poll(ensemble, pod, 0.5)
+    finally:
+        members.close(1.0)
+        server.close()
+    assert any(server.began_with_tls) == tries_tls
+
+
+@pytest.mark.parametrize(("is_ready", "age", "is_starting"), [(True, 0, True), (False, 600, True), (True, 600, False)])
+def test_successor_of_a_plaintext_server_has_longer_to_start(is_ready, age, is_starting):
+    cache, ensemble, old = EndpointCache(), make_ensemble(), make_pod("zk-0")
+    cache.get(ensemble, old).plaintext_ports.add(2181)
+    cache.forget(frozenset({old.uid}))
+    new = replace(old, uid="new", ready=is_ready, start_times=((ensemble.container, time.time() - age),))
+    assert cache.get(ensemble, new).is_starting == is_starting
