@@ -18,7 +18,6 @@ from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, CommandResult, ScenarioCluster, run_command, wait_for
 from tests.scenarios.node_work import (
-    CHOICE_PROMPT,
     NODES_PATH,
     EmptyNode,
     answer,
@@ -211,12 +210,12 @@ def test_exit_255_keeps_waiting_for_the_reboot(cluster: ScenarioCluster, empty_n
     assert empty_node.boot_id != boot_id and not empty_node.is_cordoned
 
 
-def test_exit_255_offers_retry_while_it_waits(cluster: ScenarioCluster, empty_node: EmptyNode, folder: Path) -> None:
+def test_exit_255_accepts_retry_while_it_waits(cluster: ScenarioCluster, empty_node: EmptyNode, folder: Path) -> None:
     boot_id, reachable = empty_node.boot_id, folder / "reachable"
     command = f"test -e {shlex.quote(str(reachable))} && {cluster.get_reboot_command()}; exit 255"
     arguments = ("--exec", command, "--until", "rebooted", "--yes")
     with open_terminal(cluster, "maintain", empty_node.name, *arguments) as terminal:
-        terminal.wait_for_text(CHOICE_PROMPT)
+        terminal.wait_for_text("its boot ID has not changed")
         reachable.touch()
         answer(terminal, "retry")
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0
@@ -276,12 +275,12 @@ def test_doubled_enter_does_not_release_the_next_node(
     cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
     first, second = empty_node.name, cluster.find_member("follower")["node"]
-    arguments = ("--exec", gated.build(gated=False), "--hold", "ask", "--yes", *SHORT_DWELL)
+    arguments = ("--exec", gated.build(gated=False), "--hold", "ask", "--yes", "--verbose", *SHORT_DWELL)
     with open_terminal(cluster, "maintain", first, second, *arguments) as terminal:
-        terminal.wait_for_text(f"{first} is ready for maintenance. Press Enter", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text(f"Press Enter to uncordon {first}", deadline=CLUSTER_DEADLINE)
         assert gated.started == [first]
         terminal.press("Enter", "Enter")
-        terminal.wait_for_text(f"{second} is ready for maintenance. Press Enter", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text(f"Press Enter to uncordon {second}", deadline=CLUSTER_DEADLINE)
         # A release would have been journaled long before the run prints its periodic status.
         terminal.wait_for_text(f"Holding {second}")
         assert (is_cordoned(api, first), is_cordoned(api, second)) == (False, True)

@@ -110,7 +110,7 @@ def assert_report_files(cluster: ScenarioCluster, report: Any) -> None:
     """Assert that the report is saved beside the journal, and matches the printed one."""
     runs = Path(cluster.build_env()["XDG_STATE_HOME"]) / "zktui" / "runs"
     text = (runs / f"{report['run']}.md").read_text()
-    assert text == cluster.zktui("runs", report["run"]).out
+    assert text == cluster.zktui("runs", report["run"], "--verbose").out
     assert report["notes"][0] in text and "Left cordoned: none" in text
     lines = [json.loads(line) for line in (runs / f"{report['run']}.report.jsonl").read_text().splitlines()]
     assert (lines[0]["run"], lines[0]["membersMoved"]) == (report["run"], 2)

@@ -84,7 +84,7 @@ def test_deploy_creates_ensemble_and_handles_redeploys(
     assert "--yes" in deploy(cluster, namespace, *SMALL_RESOURCES, code=2).err
     assert list_pod_uids(api, namespace) == {}
 
-    created = deploy(cluster, namespace, *SMALL_RESOURCES, "--yes")
+    created = deploy(cluster, namespace, *SMALL_RESOURCES, "--yes", "--verbose")
     assert find_lines_ending_with(created, "created") == [f"{name} created" for name in OBJECTS]
     assert re.search(r"^\d\d:\d\d:\d\d  zk-2  0/1  \w+", created.out, re.MULTILINE)
     assert re.search(rf"{namespace}/zk: 3/3 up, leader zk-\d\.$", created.out, re.MULTILINE)

@@ -70,7 +70,7 @@ def test_set_resources_rolls_out_and_pause_holds_next_update(cluster: ScenarioCl
     before = wait_for_healthy(cluster)
     strategy = api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"]
     numbers = [r["revision"] for r in run_rollout(cluster, "history", "-o", "json").json()["revisions"]]
-    result = cluster.zktui("set-resources", "zk", "--requests", "cpu=300m", "--yes", "--dwell", "2s")
+    result = cluster.zktui("set-resources", "zk", "--requests", "cpu=300m", "--yes", "--verbose", "--dwell", "2s")
     assert result.code == 0, result
     assert "requests.cpu: 500m -> 300m" in result.out
     assert "2/3 up" in result.out, "the progress must show the quorum"

@@ -172,7 +172,7 @@ def test_ensemble_across_two_namespaces_is_drained_one_member_at_a_time(
             # Neither the output nor the report calls both of them zk-0.
             assert all("st/zk-0" in event["text"] for event in moves), moves
             report = empty_cluster.zktui("-n", "west", "runs", "last").out
-            assert "| east/zk-0 |" in report and "| west/zk-0 |" in report, report
+            assert "east/zk-0 → " in report and "west/zk-0 → " in report, report
         finally:
             run_kubectl(empty_cluster, "delete", "namespace", "west", "--grace-period=1")
 

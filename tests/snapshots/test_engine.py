@@ -1,4 +1,4 @@
-"""The wording of a run: its journal as `zktui maintain` prints it, its status lines, its Events and its prompts."""
+"""The wording of a run: its journal as `maintain -v` prints it, its status lines, its Events and its prompts."""
 
 import re
 
@@ -30,7 +30,7 @@ def hide_run_id(text):
 
 
 def format_journal(engine):
-    events = (event for event in engine.journal.events if event.kind not in ("renew", "poll"))
+    events = (event for event in engine.journal.events if event.is_shown(verbose=True))
     lines = [f"{event.kind:9} {event.text}" for event in events]
     return hide_run_id("\n".join([*lines, "", engine.run.message]))
 

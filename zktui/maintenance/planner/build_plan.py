@@ -190,7 +190,7 @@ def _describe_savings(
     baseline = Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True)
     moves = len(baseline.run(len(simulation.evicted) + _MAX_COUNTED_SAVINGS).evicted) - len(simulation.evicted)
     is_by_name = list(requested) == sorted(requested, key=natural_sort_key)  # as a selector returns them
-    other = "name order" if is_by_name else "the listed order"
+    other = "draining by name" if is_by_name else "the listed order"
     if len(baseline.visits) < len(requested):
         return f"This order can save {_MAX_COUNTED_SAVINGS} or more evictions over {other}"
     baseline_elections = count_elections(snapshot, ensembles, baseline.evicted)

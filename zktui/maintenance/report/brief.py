@@ -66,7 +66,7 @@ def _build_row(report: RunReport, node: NodeTimeline) -> tuple[Text, ...]:
 
 
 def _describe_result(report: RunReport, node: NodeTimeline) -> Styled:
-    evidence, is_finished = node.evidence, node.name in report.outcome.finished
+    evidence, is_finished = node.evidence, node.name in report.outcome.finished or node.verified_at is not None
     if evidence is not None and (evidence.gone or evidence.boot_id_changed):
         parts = ["deleted" if evidence.gone else "rebooted"]
     elif node.drained_at is not None:
@@ -77,8 +77,10 @@ def _describe_result(report: RunReport, node: NodeTimeline) -> Styled:
         return Styled("not drained" + ", cordoned" * (node.name in report.cordoned), TextStyle.WARNING)
     if node.name in report.cordoned:
         parts.append("cordoned")
-    elif not is_finished or (evidence is not None and evidence.needs_attention):
-        parts.append("not verified")
+    elif not is_finished:
+        parts.append("not finished")
+    elif evidence is not None and evidence.needs_attention:
+        parts.append("with a warning")
     return Styled(", ".join(parts), TextStyle.WARNING if parts[1:] else TextStyle.GOOD)
 
 

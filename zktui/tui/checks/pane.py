@@ -53,7 +53,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         Binding("c", "run_chapter", "Chapter"),
         Binding("p", "toggle_passed", "Passed"),
         Binding("y", "copy", "Copy"),
-        Binding("enter", "toggle_zoom", "Zoom"),
+        Binding("enter", "toggle_zoom", "Open"),
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """

@@ -76,9 +76,9 @@ async def test_lasting_loss_of_quorum_and_its_end_are_printed(tmp_path, follow):
     harness = make_work_harness(tmp_path, seconds=200, reboots=False)
     engine = await start_run(harness, ("node-4",), replace(REBOOT, until=None))
     await harness.clock.advance_until(lambda: engine.run.has_running_command)
-    for node in (harness.world.nodes[f"node-{number}"] for number in (1, 2)):
-        node.ready = False
-        harness.clock.call_later(20, partial(setattr, node, "ready", True))
+    for node in ("node-1", "node-2"):
+        harness.world.kubectl_cordon(node)
+        harness.clock.call_later(30, partial(harness.world.kubectl_cordon, node, unschedulable=False))
     for name in ("zk-0", "zk-1"):
         harness.world.delete_pod(harness.world.find_pod(name))
     states = [line.partition(" ")[0] for line in await follow(harness, engine) if "/3 up" in line]
