@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import re
 from typing import Any
 
 import pytest
@@ -47,6 +48,13 @@ async def test_partition_releases_members_one_by_one_from_highest_ordinal() -> N
     output = "\n".join(event.text for event in events)
     assert "zk-2, zk-1, zk-0" in output
     assert "2/3" in output
+
+
+async def test_healthy_rollout_shows_only_restarts_rejoins_and_elections():
+    _, events = await run_rollout(RolloutSimulator())
+    steps = [" ".join(re.findall(r"[\w-]+", event.text)[:2]) for event in events if event.kind is ProgressKind.STEP]
+    expected = [step for number in (2, 1, 0) for step in (f"Restarting zk-{number}", f"zk-{number} rejoined")]
+    assert [step for step in steps if step != "Leader changed"] == expected
 
 
 async def test_template_change_and_hold_are_sent_in_one_patch() -> None:
