@@ -35,12 +35,13 @@ def is_poll(text: str) -> bool:
     "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 also logs the opening and closing of each query's
     connection. Hiding those loses no client address, because a client's session line includes it.
     """
-    if " command from /" in text:
-        return "Processing " in text
+    if " command" in text or "running stat" in text:
+        if " command from /" in text:
+            return "Processing " in text
+        if _QUERY_PATTERN.match(parse_log_line(text).message):
+            return True
     if " socket connection f" in text and ("Accepted socket connection from /" in text or _NO_SESSION_TEXT in text):
         return True
-    if "running stat" in text or " four letter word commands is " in text or "serving requests for command" in text:
-        return _QUERY_PATTERN.match(parse_log_line(text).message) is not None
     if _NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text, text.index(_NO_DATA_TEXT)):
         return True
     return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or mentions_own_session(text) or _is_bookkeeping(text)

@@ -14,15 +14,7 @@ from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus, WaitKind
 from zktui.maintenance.model.plan import ActionKind
-from zktui.maintenance.model.run import (
-    CommandKind,
-    JournalKind,
-    NodeStep,
-    PodStep,
-    Run,
-    RunCommand,
-    RunStatus,
-)
+from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodStep, Run, RunCommand, RunStatus
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.maintenance.state.next_steps import list_next_steps
@@ -185,7 +177,7 @@ def format_status(run: Run) -> list[str]:
         override = gate.action.text if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE else ""
         if gate.remedy not in ("", override):
             lines.append(f"    → {gate.remedy}")
-    return [sanitize(line) for line in lines]
+    return [sanitize(line) for line in dict.fromkeys(lines)]  # several checks can have one remedy
 
 
 def classify_wait(run: Run, *, is_asking: bool) -> tuple[Hashable, float]:

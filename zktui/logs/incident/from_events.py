@@ -43,7 +43,7 @@ def convert_kube_events(
         first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
         if reason in _ROUTINE_REASONS or last is None or first is None or last < since or first > until:
             continue
-        text = _describe_event(reason, " ".join(get_text(document, "message").split()))
+        text = _describe_event(reason, " ".join(get_text(document, "message").split()).removesuffix(":"))
         count = get_int(document, "series", "count") or get_int(document, "count") or 1
         warning = get_text(document, "type") == "Warning" or reason == "Killing"
         member = name if kind == "Pod" else ""

@@ -8,12 +8,7 @@ from datetime import datetime
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_strings
 from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
 from zktui.maintenance.report.brief import build_results_section, build_unusual_section, describe_work
-from zktui.maintenance.report.cells import (
-    EMPTY_CELL,
-    describe_events,
-    strip_session_counts,
-    to_time_cell,
-)
+from zktui.maintenance.report.cells import EMPTY_CELL, describe_events, strip_session_counts, to_time_cell
 from zktui.maintenance.report.client_section import build_probe_section, build_session_section, iter_session_rows
 from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.node_work import describe_evidence

@@ -11,6 +11,7 @@ from tests.unit.maintenance.engine.work_helpers import REBOOT, advance_time, mak
 from zktui.cli.handlers import run_follower
 from zktui.cli.handlers.output import ProgressPrinter, warn
 from zktui.cli.handlers.run_prompts import find_prompt
+from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.util import terminal
@@ -42,6 +43,21 @@ async def test_healthy_reboot_prints_each_action_and_result_once(tmp_path, follo
     report = to_markdown(build_report(engine.journal.events), verbose=False)
     assert report.count("\n") <= 45
     assert (report.count("| rebooted |"), report.count("Sessions expired")) == (4, 1)
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_announced"),
+    [
+        pytest.param({"exec": None}, True, id="someone else reboots it"),
+        pytest.param({"exec": None, "until": None, "hold": Hold(HoldKind.SECONDS, 9)}, True, id="timed hold"),
+        pytest.param({"exec": None, "until": None}, False, id="only a drain"),
+    ],
+)
+async def test_node_is_announced_as_ready_if_someone_waits_for_it(tmp_path, follow, changes, is_announced):
+    harness = make_work_harness(tmp_path)
+    lines = await follow(harness, await start_run(harness, ("node-4",), replace(REBOOT, hold_timeout=60, **changes)))
+    assert any("ready for maintenance" in line for line in lines) == is_announced
+    assert ("node-4 drained" in lines) != is_announced
 
 
 async def test_verbose_has_the_steps_but_no_check_of_nothing(tmp_path, follow):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
 from zktui.maintenance.model.run import PodRun, PodStep, RunStatus
@@ -38,9 +40,12 @@ def build_gate_rows(view: RunView, *, compact: bool) -> list[PageRow]:
     passing = [gate for gate in gates if gate.status is GateStatus.OK]
     rows = [_build_heading(pod, max(view.now - gate.at for gate in gates))] if is_checklist else []
     label_width = 0 if compact else max(len(gate.name.label) for gate in gates)
-    for gate in failing:
+    for index, gate in enumerate(failing):
         label = f"{gate.name.label:<{label_width}}  " if is_checklist and not (compact and gate.names_itself) else ""
-        rows += _iter_failing_rows(gate, label, view, " " * (3 + len(label)) if not compact else INDENT)
+        later_actions = (other.action for other in failing[index + 1 :] if other in view.run.blocked_gates)
+        is_shared = gate.action and gate.action.kind is not ActionKind.OVERRIDE and gate.action in later_actions
+        shown = replace(gate, action=None, remedy="") if is_shared else gate
+        rows += _iter_failing_rows(shown, label, view, " " * (3 + len(label)) if not compact else INDENT)
     if compact and passing:
         labels = ", ".join(gate.name.label for gate in passing)
         return [*rows, build_row([Span(f" {OK_MARK} ", Tone.SAFE)], [Span(labels, Tone.DIM)])]
