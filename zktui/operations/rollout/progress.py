@@ -25,7 +25,7 @@ class RolloutProgress:
         self._quorum = self._leader = ""
         self._expected_at: float | None = None
         """When the ensemble last had a quorum, and lacked no more than the member that was restarting."""
-        self._is_announced = False
+        self._is_announced: bool = False
         self._epoch: int | None = None
         self._polled_at: float | None = None
         self._pods: dict[str, PodKey] = {}

@@ -78,9 +78,7 @@ def _iter_failing_rows(gate: Gate, label: str, view: RunView, indent: str) -> It
     else:
         yield build_row([Span(f" {mark} ", tone)], [Span(label, tone), *body], shorten=True)
     if gate.progress is not None:
-        done, needed = gate.progress
-        bar = Span(format_progress_bar(done, needed, 16), Tone.WAITING)
-        yield build_row(indent, [bar, Span(f" {format_elapsed(done)} of {format_elapsed(needed)}", Tone.DIM)])
+        yield build_row(indent, [Span(format_progress_bar(*gate.progress, 16), Tone.WAITING)])
     elif gate.remedy and (gate.action is None or gate.action.text != gate.remedy):
         yield build_row(indent, gate.remedy, shorten=not gate.command)
     if gate.final:
