@@ -22,7 +22,7 @@ from zktui.demo.kubelet.container_log import format_rfc3339_nano
 
 MEMBER_COUNT, TICK_SECONDS, MAX_FOLLOW_SECONDS = 3, 0.05, 120
 LINE_TEMPLATE = "{} 2026-01-01 00:00:00,000 [myid:1] - INFO  [CommitProcessor:1:LeaderSessionTracker@104] - "
-LINE_TEMPLATE += "Committing global session 0x1000{:011x}\n"
+LINE_TEMPLATE += "Upgrading a local session 0x1000{:011x}\n"
 STAMP_LENGTH = 31
 
 

@@ -116,7 +116,7 @@ OWN_SESSION, OTHER_SESSION = 0x20000A1B2C0001, 0x300000000010002
         (f"Established session {OWN_SESSION:#x} with negotiated timeout 15000 for client /127.0.0.1:5", True),
         (f"Closed socket connection for client /127.0.0.1:5 which had sessionid {OWN_SESSION:#x}", True),
         (f"Processed session termination for sessionid: {OWN_SESSION:#x}", True),
-        (f"Committing global session {OTHER_SESSION:#x}", False),
+        (f"Committing global session {OTHER_SESSION:#x}", True),  # it may be that of another zktui process
         (f"Closed socket connection for client /10.0.0.7:5 which had sessionid {OTHER_SESSION:#x}", False),
         ("Exception causing close of session 0x0: ZooKeeperServer not running", False),
         (f"Notification: n.zxid:{OWN_SESSION:#x}, no session", False),
