@@ -9,6 +9,7 @@ import json
 import re
 import subprocess
 from collections.abc import Generator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -54,16 +55,29 @@ class TutorialKubectl:
 
         return wait_for(f"zkCli.sh {args} to succeed in {pod}", try_command).splitlines()
 
-    def spawn(self, *args: str) -> subprocess.Popen[str]:
-        """Start a long-running kubectl command. Terminate it to read its output."""
-        return subprocess.Popen(
-            [self._program, *args],
-            env=dict(self.cluster.build_env()),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
+    @contextmanager
+    def watch_pods(self, expected: list[tuple[str, str, str]]) -> Generator[None]:
+        """Run `get pods -w` around the block, and check that it prints the expected states in order."""
+        output, log = self.cluster.folder / "watch.out", self.cluster.folder / "watch.log"
+        with output.open("wb") as stdout, log.open("wb") as stderr:
+            watch = subprocess.Popen(
+                [self._program, "get", "pods", "-w", "-l", "app=zk", "-v=6"],  # This level logs each response.
+                env=dict(self.cluster.build_env()),
+                stdin=subprocess.DEVNULL,
+                stdout=stdout,
+                stderr=stderr,
+            )
+        try:
+            wait_for("the watch to start", lambda: "watch=true" in log.read_text(), DEADLINE)
+            yield
+            wait_for(
+                f"{expected} in {output}",
+                lambda: is_subsequence(expected, parse_pod_states(output.read_text())),
+                DEADLINE,
+            )
+        finally:
+            watch.terminate()
+            watch.wait(DEADLINE)
 
     def are_ready(self, *members: str) -> bool:
         states = {row[0]: row[1:3] for row in self.get_rows("get", "pods", "-l", "app=zk")}
@@ -79,9 +93,9 @@ def kubectl(tmp_path_factory: pytest.TempPathFactory) -> Generator[TutorialKubec
 
 
 def parse_pod_states(output: str) -> list[tuple[str, str, str]]:
-    """Return (pod, READY, STATUS) for each line of `get pods -w`, without consecutive duplicates."""
+    """Return (pod, READY, STATUS) for each complete line of `get pods -w`, without consecutive duplicates."""
     states: list[tuple[str, str, str]] = []
-    for line in output.splitlines():
+    for line in output.split("\n")[:-1]:
         pod, ready, status, *_ = line.split()
         if pod != "NAME" and states[-1:] != [(pod, ready, status)]:
             states.append((pod, ready, status))
@@ -98,8 +112,8 @@ def is_subsequence(expected: list[tuple[str, str, str]], states: list[tuple[str,
 
 @pytest.mark.sample
 def test_create_ensemble(kubectl: TutorialKubectl) -> None:
-    watch = kubectl.spawn("get", "pods", "-w", "-l", "app=zk")
-    try:
+    startup_states = [("0/1", "Pending"), ("0/1", "ContainerCreating"), ("0/1", "Running"), ("1/1", "Running")]
+    with kubectl.watch_pods([(pod, *state) for pod in MEMBERS for state in startup_states]):
         assert kubectl("apply", "-f", str(MANIFEST)).splitlines() == [
             "service/zk-hs created",
             "service/zk-cs created",
@@ -107,11 +121,6 @@ def test_create_ensemble(kubectl: TutorialKubectl) -> None:
             "statefulset.apps/zk created",
         ]
         wait_for("three ready members", kubectl.are_ready)
-    finally:
-        watch.terminate()
-    states = parse_pod_states(watch.communicate(timeout=DEADLINE)[0])
-    startup_states = [("0/1", "Pending"), ("0/1", "ContainerCreating"), ("0/1", "Running"), ("1/1", "Running")]
-    assert is_subsequence([(pod, *state) for pod in MEMBERS for state in startup_states], states), states
     assert [row[:3] for row in kubectl.get_rows("get", "pods", "-l", "app=zk")] == [
         [pod, "1/1", "Running"] for pod in MEMBERS
     ]
@@ -290,15 +299,9 @@ def test_process_failure(kubectl: TutorialKubectl) -> None:
     assert processes[0].split() == ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"]
     assert [line.split()[2] for line in processes[1:3]] == ["0", "1"]
     assert processes[1].split()[1] == "1"
-    watch = kubectl.spawn("get", "pod", "-w", "-l", "app=zk")
-    try:
+    with kubectl.watch_pods([("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")]):
         assert kubectl("exec", "zk-0", "--", "pkill", "java") == ""
         wait_for("zk-0 to have restarted", lambda: "1 (" in kubectl("get", "pod", "zk-0") and kubectl.are_ready())
-    finally:
-        watch.terminate()
-    states = parse_pod_states(watch.communicate(timeout=DEADLINE)[0])
-    restart_states = [("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")]
-    assert is_subsequence(restart_states, states), states
     restarts = {row[0]: row[3].split()[0] for row in kubectl.get_rows("get", "pods", "-l", "app=zk")}
     assert restarts == {"zk-0": "1", "zk-1": "0", "zk-2": "0"}
 
