@@ -52,6 +52,15 @@ def test_empty_password_file_is_reported(tmp_path, content):
         build_credentials("digest:ann", str(tmp_path / "password"), False, "", "", "", None)
 
 
+def test_remedy_for_an_empty_password_works(tmp_path, monkeypatch):
+    (tmp_path / "password").touch()
+    monkeypatch.setenv("ZKTUI_PASSWORD", "")
+    with pytest.raises(UsageError) as error:
+        build_credentials("digest:ann", str(tmp_path / "password"), False, "", "", "", None)
+    assert "omit --password-file and set ZKTUI_PASSWORD=''" in error.value.hint
+    assert build_credentials("digest:ann", "", False, "", "", "", None).login.password == ""
+
+
 @pytest.mark.parametrize("side", [__file__, "/no/such/file"])
 def test_missing_znode_that_is_a_file_suggests_the_prefix(side):
     def read():

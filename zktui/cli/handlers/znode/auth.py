@@ -92,5 +92,6 @@ def _read_password_file(file: str) -> str:
         raise encoding_error
     if not password:
         problem = "its first line is empty" if "".join(rest).strip() else "it is empty"
-        raise build_error(problem, f"Put the password on the first line. For an empty one, set {PASSWORD_ENV_VAR}=''.")
+        alternative = f"For an empty password, omit --password-file and set {PASSWORD_ENV_VAR}=''."
+        raise build_error(problem, f"Put the password on the first line. {alternative}")
     return password
