@@ -16,7 +16,7 @@ EMPTY_DEFAULT = re.compile(r'0|0\.0|b?""|\(\)|\{\}')
 """The last operand of `value or DEFAULT`, where it only stands in for None."""
 GUARD_CALL = re.compile(
     r"(await )?([\w.]+\.)?_?(acquire|announce|check|fail|hold|on_|pause|raise|release|renew|require|sleep_or_stop"
-    r"|stop|sync|verify|wait|watch|begin_batch|end_batch|defer)\w*\("
+    r"|start_wait_once|stop|sync|verify|wait|watch|begin_batch|end_batch|defer)\w*\("
 )
 
 

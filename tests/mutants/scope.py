@@ -52,6 +52,7 @@ SCOPE: dict[str, str] = {
     "maintenance/engine/until.py": WHOLE_MODULE,
     "maintenance/gates/exec_checks.py": WHOLE_MODULE,
     "maintenance/state/node_annotations.py": WHOLE_MODULE,
+    "maintenance/state/run_state.py": r"StepContext\.(start_wait_once|end_wait)$",
     # The node order
     "maintenance/planner/node_order.py": WHOLE_MODULE,
     # The Lease

@@ -20,6 +20,7 @@ from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodStep, RunStatus
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.tui.maintenance.panels import details, header, pdb
 from zktui.tui.maintenance.panels.move_state import MoveStatus
 from zktui.tui.maintenance.panels.node_state import Status, StepKind
@@ -161,7 +162,9 @@ class TimedWorkSchedule(WorkSchedule):
         engine, clock = self.harness.service.engine, self.harness.clock
         inputs = RunInputs(engine.run, read_cluster(self.world), clock.now(), clock.timestamp())
         view = build_run_view(replace(inputs, timeout_started=find_timeout_start(engine.journal.events)))
-        started = engine._state.wait_started.get(f"{engine.run.node.name} work") if engine.run.node else None
+        started = (
+            engine._state.wait_started.get(WaitKey(Awaited.WORK, engine.run.node.name)) if engine.run.node else None
+        )
         if view.time_left is not None and started is not None and not self.harness.service.task.done():
             self.comparisons += 1
             assert view.time_left == pytest.approx(max(0, self.options.hold_timeout - (clock.now() - started)), abs=1)

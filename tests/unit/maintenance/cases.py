@@ -36,6 +36,7 @@ from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state import effects
 from zktui.maintenance.state.run_state import LeaseState, MachineState, StepContext
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 NOW, TIMESTAMP = 1000.0, 1_700_000_000.0
 RUN_ID, HOLDER = "run-1", "ann@laptop/7 (run-1)"
@@ -221,7 +222,12 @@ class Case:
     def run(self, **fields):
         return self.change(run_fields={**self.run_fields, **fields})
 
-    def waited(self, key, seconds):
+    def pod_waited(self, name, seconds):
+        """Let the pod have been at its step for this long."""
+        return self.waited(Awaited.POD_STEP, seconds, f"uid-{name}")
+
+    def waited(self, awaited, seconds, subject="node-1"):
+        key = WaitKey(awaited, "" if awaited in (Awaited.RESUME, Awaited.FINAL_RECOVERY) else subject)
         return self.state(wait_started={**self.state_fields.get("wait_started", {}), key: NOW - seconds})
 
     def at(self, step=None, name="node-1", **fields):

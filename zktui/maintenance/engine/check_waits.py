@@ -17,6 +17,7 @@ from zktui.maintenance.model.options import CheckPhase, NodeCheck
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
+from zktui.maintenance.state.waits import WaitKey
 from zktui.util.text import format_age
 
 VOLUMES_TIMEOUT = 120.0
@@ -67,11 +68,6 @@ def _wait_for_phases(ctx: StepContext, node: NodeRun, *phases: CheckPhase) -> bo
     return any(_wait(ctx, node.name, _evaluate(ctx, node, check)) for check in _list_due(ctx, node, *phases))
 
 
-def _get_wait_key(name: str, check: NodeCheck) -> str:
-    """Return the wait's key in `wait_started`. It cannot collide with a node name."""
-    return f"{name} {check}"
-
-
 def _get_node(ctx: StepContext, name: str) -> NodeRun:
     return next(node for node in ctx.run.nodes if node.name == name)
 
@@ -85,7 +81,7 @@ def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
     if old != result:
         ctx.update_named_node(name, checks=(*(other for other in node.checks if other is not old), result))
     if result.status is not CheckStatus.UNMET:
-        ctx.end_wait(_get_wait_key(name, result.check))
+        ctx.end_wait(WaitKey(result.check, name))
         if wait is not None and (wait.node, wait.check) == (name, result.check):
             ctx.update_run(check_wait=None)
 
@@ -103,7 +99,7 @@ def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
     check, phase = result.check, result.check.spec.phase
     is_on_node = phase in (CheckPhase.BEFORE_COMMAND, CheckPhase.BEFORE_UNCORDON)
     moment = f"on {name}" if is_on_node else f"before {ctx.node.name}"
-    since = ctx.state.wait_started.get(_get_wait_key(name, check), ctx.now)
+    since = ctx.state.wait_started.get(WaitKey(check, name), ctx.now)
     routine = ROUTINE_WAIT + (agent_check.STABLE_SECONDS if phase is CheckPhase.BEFORE_UNCORDON else 0.0)
     return CheckWait(check, name, f"{check} {moment}", result.detail, since, ctx.now - since >= routine)
 
@@ -115,9 +111,8 @@ def _wait(ctx: StepContext, name: str, result: CheckResult | None) -> bool:
     _set_result(ctx, name, result)
     if result.status is not CheckStatus.UNMET:
         return False
-    key, wait = _get_wait_key(name, result.check), _build_wait(ctx, name, result)
-    if key not in ctx.state.wait_started:
-        ctx.start_wait(key)
+    key, wait = WaitKey(result.check, name), _build_wait(ctx, name, result)
+    ctx.start_wait_once(key)
     ctx.update_run(check_wait=wait, message=wait.message)
     if 0 < (limit := ctx.run.plan.options.hold_timeout) <= ctx.now - wait.since:
         _journal_result(ctx, name, result)
@@ -173,7 +168,7 @@ def wait_for_ready_counts(ctx: StepContext) -> bool:
     if failures := [read.reason for read in reads if read is not None]:
         return _wait(ctx, ctx.node.name, node_checks.build_result(NodeCheck.WORKLOADS, failures, ""))
     if not reads:
-        ctx.end_wait(_get_wait_key(ctx.node.name, NodeCheck.WORKLOADS))
+        ctx.end_wait(WaitKey(NodeCheck.WORKLOADS, ctx.node.name))
         ctx.update_node(checks=tuple(result for result in ctx.node.checks if result.check is not NodeCheck.WORKLOADS))
         ctx.update_run(check_wait=None)
     return bool(reads)
@@ -192,7 +187,7 @@ def _check_volumes(ctx: StepContext, name: str) -> CheckResult | None:
     if observed is not None and not observed.volumes_in_use and (last is None or last.is_moot):
         return node_checks.build_result(NodeCheck.VOLUMES, (), "")
     result = observed and node_checks.check_volumes(ctx.snapshot, observed, pods)
-    is_late = ctx.get_wait_time(_get_wait_key(name, NodeCheck.VOLUMES)) >= VOLUMES_TIMEOUT
+    is_late = ctx.get_wait_time(WaitKey(NodeCheck.VOLUMES, name)) >= VOLUMES_TIMEOUT
     if result is None or result.status is not CheckStatus.UNMET or not is_late:
         return result
     detail = f"after {format_age(VOLUMES_TIMEOUT)}, {result.detail}. Its detach may take six minutes"
@@ -261,7 +256,7 @@ def _find_previous(ctx: StepContext) -> tuple[NodeRun, Baseline] | None:
 def _get_cordons(ctx: StepContext, name: str) -> Cordons:
     if ctx.run.node is None:
         return Cordons(frozenset(), is_settled=True)  # nothing is awaited, so nothing has to be exempt
-    is_settled = ctx.get_wait_time(_get_wait_key(name, NodeCheck.WORKLOADS)) >= ROUTINE_WAIT
+    is_settled = ctx.get_wait_time(WaitKey(NodeCheck.WORKLOADS, name)) >= ROUTINE_WAIT
     return Cordons(frozenset(ctx.run.cordoned), is_settled)
 
 

@@ -27,6 +27,7 @@ from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration
 
 GRACE_MARGIN = 30.0
@@ -381,7 +382,7 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
     if grace is None:
         grace = observed.spec.grace_period if observed is not None else 30
     time_limit = grace + GRACE_MARGIN
-    waited = ctx.get_wait_time(pod.pod.uid)
+    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
     node = find_node(ctx.snapshot, ctx.node.name)
     not_ready = node is not None and node.ready is not True
     node_hint = f": {ctx.node.name} is NotReady" if not_ready else ""
@@ -414,4 +415,5 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
 
 
 def _fail_on_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:
-    fail_on_timeout(ctx, pod.pod.uid, f" waiting {awaited}. {detail}" if detail else f" waiting {awaited}")
+    key = WaitKey(Awaited.POD_STEP, pod.pod.uid)
+    fail_on_timeout(ctx, key, f" waiting {awaited}. {detail}" if detail else f" waiting {awaited}")

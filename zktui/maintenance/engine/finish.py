@@ -20,6 +20,7 @@ from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
 from zktui.maintenance.state.lease_record import build_lease_annotations
 from zktui.maintenance.state.run_state import PauseReason, StepContext
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration, summarize_names
 
 MAX_RELEASE_CHECKS = 3
@@ -32,13 +33,12 @@ FINAL_ELECTION_TIMEOUT = 75.0
 """Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
 PROTECTION_TIMEOUT = 20.0
 """Seconds that a closing run spends on its nodes' annotations, well within the duration of its Lease."""
-_FINAL_WAIT_KEY = "the end"
+_FINAL_WAIT_KEY = WaitKey(Awaited.FINAL_RECOVERY)
 
 
 def complete_run(ctx: StepContext) -> None:
     """End the run as done after a short wait for its ensembles, so that it does not end on a slow read or election."""
-    if _FINAL_WAIT_KEY not in ctx.state.wait_started:
-        ctx.start_wait(_FINAL_WAIT_KEY)
+    ctx.start_wait_once(_FINAL_WAIT_KEY)
     waited = ctx.get_wait_time(_FINAL_WAIT_KEY)
     for ensemble, condition in zip(ctx.state.ensembles, ctx.state.observed.conditions, strict=True):
         if condition.has_accepted_outage:
@@ -77,7 +77,7 @@ def fail_run(ctx: StepContext, code: str, reason: str) -> None:
     close_run(ctx, RunStatus.FAILED, reason, code)
 
 
-def fail_on_timeout(ctx: StepContext, key: str, suffix: str) -> None:
+def fail_on_timeout(ctx: StepContext, key: WaitKey, suffix: str) -> None:
     """Fail the run if the wait with this key has lasted longer than --timeout. `suffix` ends the message."""
     if 0 < (limit := ctx.run.plan.options.timeout) < ctx.get_wait_time(key):
         fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout){suffix}")

@@ -21,6 +21,7 @@ from zktui.maintenance.snapshot.scope import UNSCHEDULED, SnapshotScope
 from zktui.maintenance.state.effects import CordonNode
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import StepContext, find_node
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 GIVE_BACK_AFTER = 30.0
 """The seconds for which a reason must last."""
@@ -85,13 +86,17 @@ def _lost_quorum_reason(ctx: StepContext) -> str:
 
 
 def _find_lasting_reason(ctx: StepContext) -> str:
-    for kind, reason in (("quorum", _lost_quorum_reason(ctx)), ("pod", _missing_pod_reason(ctx))):
-        key = f"{ctx.node.name} needed for {kind}"
-        if not reason:
+    reasons = {
+        Awaited.GIVE_BACK_FOR_QUORUM: _lost_quorum_reason(ctx),
+        Awaited.GIVE_BACK_FOR_POD: _missing_pod_reason(ctx),
+    }
+    for awaited, reason in reasons.items():
+        key = WaitKey(awaited, ctx.node.name)
+        if reason:
+            ctx.start_wait_once(key)
+        else:
             ctx.end_wait(key)
-        elif key not in ctx.state.wait_started:
-            ctx.start_wait(key)
-        elif ctx.get_wait_time(key) >= GIVE_BACK_AFTER:
+        if ctx.get_wait_time(key) >= GIVE_BACK_AFTER:
             return reason
     return ""
 

@@ -15,6 +15,7 @@ from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, PodStep
 from zktui.maintenance.state.run_state import Heartbeat, MachineState, StepContext
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 UNREADABLE_TIMEOUT = 15.0
 """Seconds for which failed reads of the Lease are retried before the Ready condition alone decides."""
@@ -111,12 +112,13 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
     reason = _waiting_reason(ctx, node)
     if reason and reason != ctx.run.awaiting_node:
         ctx.note("awaiting-node", reason, routine=True)
-    is_overdue = is_renewal_overdue(ctx.get_wait_time(node.name), max(1, _get_required_renewals(ctx)))
+    key = WaitKey(Awaited.NODE_STEP, node.name)
+    is_overdue = is_renewal_overdue(ctx.get_wait_time(key), max(1, _get_required_renewals(ctx)))
     ctx.update_run(awaiting_node=reason, is_wait_routine=node.ready is True and not is_overdue)
     if not reason:
         return False
     ctx.set_message(reason)
-    fail_on_timeout(ctx, node.name, f". {reason}")
+    fail_on_timeout(ctx, key, f". {reason}")
     return True
 
 

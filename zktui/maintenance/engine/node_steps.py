@@ -49,6 +49,7 @@ from zktui.maintenance.state.run_state import (
     find_pod,
     is_node_gone,
 )
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration, summarize_names
 
 MAX_CORDON_ATTEMPTS = 5
@@ -111,21 +112,20 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
 def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
     """Return True while someone else's cordon would keep the command from starting, so that a drain is pointless."""
     name, options, observed = ctx.node.name, ctx.run.plan.options, find_node(ctx.snapshot, ctx.node.name)
-    key = f"{name} cordoned"
+    key = WaitKey(Awaited.FOREIGN_UNCORDON, name)
     if options.exec is None or observed is None or not observed.unschedulable or ctx.has_own_cordon(observed):
         ctx.end_wait(key)
         return False
     whose = "the" if ctx.node.has_unknown_cordon else "someone else's"
     reason = f"Waiting for {whose} cordon of {name} to be lifted. The command runs only under this run's cordon"
     ctx.set_message(reason)
-    if key not in ctx.state.wait_started:
-        ctx.start_wait(key)
+    if ctx.start_wait_once(key):
         ctx.note("already-cordoned", reason)
     _fail_at_limit(ctx, key, reason)
     return True
 
 
-def _fail_at_limit(ctx: StepContext, key: str, reason: str) -> None:
+def _fail_at_limit(ctx: StepContext, key: WaitKey, reason: str) -> None:
     options = ctx.run.plan.options
     limit, flag = (options.timeout, "--timeout") if options.timeout > 0 else (options.hold_timeout, "--hold-timeout")
     if 0 < limit <= ctx.get_wait_time(key):
@@ -171,14 +171,13 @@ def _prepare_node(ctx: StepContext) -> bool:
 
 def _wait_until_ready(ctx: StepContext, observed: Node) -> bool:
     """Return True while the node is NotReady. The run fails after `NOT_READY_TIMEOUT`, or a shorter --timeout."""
-    key, reason = f"{observed.name} not ready", describe_not_ready_node(observed.name)
+    key, reason = WaitKey(Awaited.NODE_READY, observed.name), describe_not_ready_node(observed.name)
     if observed.ready is True:
         ctx.end_wait(key)
         return False
     limit = min(NOT_READY_TIMEOUT, ctx.run.plan.options.timeout or NOT_READY_TIMEOUT)
     ctx.set_message(f"{reason}. Waiting up to {format_duration(limit)} for it to become Ready")
-    if key not in ctx.state.wait_started:
-        ctx.start_wait(key)
+    if ctx.start_wait_once(key):
         ctx.note("awaiting-node", ctx.run.message)
     if ctx.get_wait_time(key) >= limit:
         fail_run(ctx, "node-not-ready", reason)
@@ -206,7 +205,7 @@ def _refresh_pods(ctx: StepContext) -> bool:
         else:
             _wait_for_snapshot(ctx, listing.text)
         return False
-    ctx.end_wait(_get_snapshot_wait_key(ctx))
+    ctx.end_wait(WaitKey(Awaited.NODE_READ, ctx.node.name))
     _record_new_pods(ctx, listing)
     ctx.update_node(pods=listing.pods)
     record_baseline(ctx)
@@ -367,7 +366,7 @@ def _step_drain(ctx: StepContext) -> None:
         # The cordon may have been removed, so an evicted pod could be scheduled here again.
         _wait_for_snapshot(ctx, "node data is stale; refreshing")
         return
-    ctx.end_wait(_get_snapshot_wait_key(ctx))
+    ctx.end_wait(WaitKey(Awaited.NODE_READ, ctx.node.name))
     if not check_waits.wait_for_ready_counts(ctx) and evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
         ctx.record(JournalKind.DRAINED, f"{node.name} drained", routine=_is_awaited(ctx))
@@ -378,14 +377,9 @@ def _step_drain(ctx: StepContext) -> None:
 def _wait_for_snapshot(ctx: StepContext, reason: str) -> None:
     """Wait for a snapshot that is good enough to decide on, under the same --timeout as a pod."""
     ctx.set_message(f"Waiting to drain {ctx.node.name}: {reason}")
-    if (key := _get_snapshot_wait_key(ctx)) not in ctx.state.wait_started:
-        ctx.start_wait(key)
+    key = WaitKey(Awaited.NODE_READ, ctx.node.name)
+    ctx.start_wait_once(key)
     fail_on_timeout(ctx, key, f" waiting to drain {ctx.node.name}: {reason}")
-
-
-def _get_snapshot_wait_key(ctx: StepContext) -> str:
-    """Return this wait's key in `wait_started`. It cannot collide with a node name."""
-    return f"{ctx.node.name} unread"
 
 
 def _skip_remaining_pods(ctx: StepContext) -> None:
@@ -429,7 +423,7 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
 def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
     """The node's note marks this wait, and the next step clears it."""
     name = ctx.node.name
-    key, text = f"{name} quorum", f"{name} is not ready for maintenance: {reason}"
+    key, text = WaitKey(Awaited.QUORUM, name), f"{name} is not ready for maintenance: {reason}"
     if any(pod.step is PodStep.UNSCHEDULABLE for pod in ctx.node.pods) and not give_back.is_allowed(ctx):
         uncordon = command_hints.format_kubectl("uncordon", name)
         text += f". A member waits for this node. If nobody is working on it: {uncordon}"
@@ -522,7 +516,7 @@ def _enter_rejoin(ctx: StepContext) -> None:
     ctx.enter_node_step(NodeStep.REJOIN)
     awaited = _list_awaited_pods(ctx)
     for pod in awaited:
-        ctx.start_wait(pod.pod.uid)  # the hold does not count toward its timeout
+        ctx.start_wait(WaitKey(Awaited.POD_STEP, pod.pod.uid))  # the hold does not count toward its timeout
     if not awaited:
         _step_rejoin(ctx)  # all members have already rejoined
 
@@ -558,7 +552,7 @@ def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
     status = f"{ctx.name_pod(pod.pod)} is {pod.note}" if pod.note else f"Waiting for {ctx.name_pod(pod.pod)} to rejoin"
     ctx.set_message(status)
     _offer_discard(ctx, pod)
-    fail_on_timeout(ctx, pod.pod.uid, f" waiting for {ctx.name_pod(pod.pod)} to rejoin")
+    fail_on_timeout(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid), f" waiting for {ctx.name_pod(pod.pod)} to rejoin")
 
 
 def _offer_discard(ctx: StepContext, pod: PodRun) -> None:

@@ -9,12 +9,12 @@ from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, Wo
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, is_node_gone
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_age
 
 
-def _get_wait_key(ctx: StepContext) -> str:
-    """Return the key of --hold-timeout in `wait_started`. It cannot collide with a node name."""
-    return f"{ctx.node.name} work"
+def _get_wait_key(ctx: StepContext) -> WaitKey:
+    return WaitKey(Awaited.WORK, ctx.node.name)
 
 
 def begin_work(ctx: StepContext) -> None:
@@ -31,8 +31,7 @@ def begin_work(ctx: StepContext) -> None:
 
 def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
     """Take the next step of the current node's work, which must be in progress."""
-    if _get_wait_key(ctx) not in ctx.state.wait_started:
-        ctx.start_wait(_get_wait_key(ctx))
+    ctx.start_wait_once(_get_wait_key(ctx))
     if exec_steps.is_start_due(ctx.state) and _advance_start(ctx, has_leases=has_leases):
         return
     work = ctx.work
@@ -51,9 +50,8 @@ def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
 
 
 def _wait_for_condition(ctx: StepContext, work: NodeWork, reason: str, *, has_leases: bool) -> None:
-    key = f"{ctx.node.name} until {work.attempts}"
-    if key not in ctx.state.wait_started:
-        ctx.start_wait(key)
+    key = WaitKey(Awaited.UNTIL, ctx.node.name, work.attempts)
+    ctx.start_wait_once(key)
     kind = until.classify_wait(ctx, work, ctx.get_wait_time(key))
     if kind is WaitKind.NOT_REBOOTING:
         reason = f"{ctx.node.name} is still up, with the same boot ID. Its command may not have reached it"

@@ -27,6 +27,7 @@ from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 UNSCHEDULABLE_AFTER = 5.0
 """Seconds that a successor may remain unscheduled before it counts as UNSCHEDULABLE."""
@@ -203,7 +204,7 @@ def _track_successor(ctx: StepContext, pod: PodRun) -> None:
         requeued = replace(requeued, tracker=build_replacement_tracker(successor))
         pods = tuple(requeued if p.pod == pod.pod else p for p in ctx.node.pods)
         ctx.update_node(pods=pods)
-        ctx.start_wait(successor.uid)
+        ctx.start_wait(WaitKey(Awaited.POD_STEP, successor.uid))
     else:
         _track_scheduled(ctx, pod, successor, ensemble)
 
@@ -212,7 +213,8 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
     planned = ctx.state.find_planned_member(pod, ctx.node.name)
     expected = planned is not None and planned.placement.needs_uncordon
     step = pod.step if pod.step is PodStep.UNSCHEDULABLE else PodStep.DELETED
-    if expected or (successor.is_unschedulable and ctx.get_wait_time(pod.pod.uid) >= UNSCHEDULABLE_AFTER):
+    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
+    if expected or (successor.is_unschedulable and waited >= UNSCHEDULABLE_AFTER):
         step = PodStep.UNSCHEDULABLE
     note = f"Pending{': ' + successor.message if successor.message else ''}"
     if step is PodStep.UNSCHEDULABLE and pod.step is not PodStep.UNSCHEDULABLE:

@@ -10,12 +10,13 @@ from zktui.maintenance.model.options import ELECTIONS_CODE
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunStatus
 from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node, is_node_gone
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration
 
 FOREIGN_UNCORDON_CODE = "foreign-uncordon"
 NOT_EVICTABLE_CODE = "pod-not-evictable"
 _UPDATE_CODE = UnplannedKind.UPDATE.value
-_PAUSE_WAIT_KEY = "the pause"
+_PAUSE_WAIT_KEY = WaitKey(Awaited.RESUME)
 
 
 def pause_run(ctx: StepContext, cause: PauseReason, next_action: str, code: str = "") -> None:
@@ -41,8 +42,7 @@ def resume_run(ctx: StepContext, text: str) -> None:
 def advance_pause(ctx: StepContext) -> None:
     """End the pause if that needs no user, or fail the run at --timeout if there is none."""
     cause, limit = ctx.state.pause.cause, ctx.run.plan.options.timeout
-    if _PAUSE_WAIT_KEY not in ctx.state.wait_started:
-        ctx.start_wait(_PAUSE_WAIT_KEY)
+    ctx.start_wait_once(_PAUSE_WAIT_KEY)
     if cause is not None and cause.code == _UPDATE_CODE and _has_waiting_member(ctx):
         _resume_by_itself(ctx, cause, f"a member is waiting for {ctx.node.name}, so that node is finished first")
     elif ctx.state.pause.has_terminal:

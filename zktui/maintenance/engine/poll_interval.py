@@ -16,6 +16,7 @@ from zktui.maintenance.state.run_state import (
     IDLE_POLL_INTERVAL,
     StepContext,
 )
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 MIN_POLL_DELAY = 0.05
 """Seconds before a snapshot that is already due."""
@@ -67,5 +68,5 @@ def _iter_member_delays(ctx: StepContext, pod: PodRun) -> Iterator[float]:
     if period is not None and ensemble is not None:
         remaining = period.since + get_stabilization_period(ctx, ensemble) - ctx.now
         yield remaining if remaining > 0 else FAST_POLL_INTERVAL
-    elif ctx.get_wait_time(pod.pod.uid) < FAST_POLL_DURATION:
+    elif ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid)) < FAST_POLL_DURATION:
         yield FAST_POLL_INTERVAL

@@ -42,6 +42,7 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 ACTIVE_POLL_INTERVAL = 0.5
 """Seconds between snapshots while a change in the cluster is expected."""
@@ -320,8 +321,8 @@ class MachineState(Struct, frozen=True):
     """The read or change in flight. There is at most one."""
     intent: Intent | None = None
     """The change that is about to be sent. It is recorded in the Lease first."""
-    wait_started: Mapping[str, float] = {}
-    """The start of the current wait, by pod UID or node name. `Options.timeout` counts from here."""
+    wait_started: Mapping[WaitKey, float] = {}
+    """The start of each wait. Its time limit counts from here."""
     closing: RunStatus | None = None
     """The final status that the run takes once it has released its Leases."""
     start: StartState = StartState()
@@ -489,7 +490,7 @@ class StepContext:
             durations = (*durations, (node.step, self.now - node.since))
         self._replace_node(replace(node, step=step, since=self.now, durations=durations, note=note))
         self.update_run(check_wait=None)
-        self.start_wait(node.name)
+        self.start_wait(WaitKey(Awaited.NODE_STEP, node.name))
 
     def update_pod(self, uid: str, **fields: Any) -> PodRun:
         """Update the current node's pod with this original UID. A new step restarts its timer, unless it is a retry."""
@@ -499,17 +500,24 @@ class StepContext:
         self._replace_node(replace(node, pods=tuple(new if pod is old else pod for pod in node.pods)))
         retried = {old.step, new.step} == {PodStep.GATE, PodStep.EVICT}
         if new.step is not old.step and not retried:
-            self.start_wait(uid)
+            self.start_wait(WaitKey(Awaited.POD_STEP, uid))
         return new
 
-    def start_wait(self, name: str) -> None:
-        self.update(wait_started={**self.state.wait_started, name: self.now})
+    def start_wait(self, key: WaitKey) -> None:
+        self.update(wait_started={**self.state.wait_started, key: self.now})
 
-    def end_wait(self, name: str) -> None:
-        self.update(wait_started={key: at for key, at in self.state.wait_started.items() if key != name})
+    def start_wait_once(self, key: WaitKey) -> bool:
+        """Start the wait unless it has begun, and return whether it is new."""
+        is_new = key not in self.state.wait_started
+        if is_new:
+            self.start_wait(key)
+        return is_new
 
-    def get_wait_time(self, name: str) -> float:
-        return self.now - self.state.wait_started.get(name, self.now)
+    def end_wait(self, key: WaitKey) -> None:
+        self.update(wait_started={other: at for other, at in self.state.wait_started.items() if other != key})
+
+    def get_wait_time(self, key: WaitKey) -> float:
+        return self.now - self.state.wait_started.get(key, self.now)
 
     def record(
         self,

@@ -117,20 +117,20 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
         "which does not hold up the next": (WEB_BLOCKED.track("job-1"), "evict job-1"),
         "which is too old to judge": (WEB_BLOCKED.read("budgets", STALE), "evict web-1"),
         "other pod on a NotReady node": (WEB.node(ready=False), "drain"),
-        "at --timeout": (NO_QUORUM.track("zk-0", PodStep.GATE).given(timeout=9).waited("uid-zk-0", 9), "drain"),
-        "past it": (NO_QUORUM.track("zk-0", PodStep.GATE).given(timeout=9).waited("uid-zk-0", 10), "fail timeout"),
-        "without one": (NO_QUORUM.track("zk-0", PodStep.GATE).waited("uid-zk-0", 10), "drain"),
-        "retry past it": (rejected(MEMBER, "zk-0", "1").given(timeout=9).waited("uid-zk-0", 10), "fail timeout"),
+        "at --timeout": (NO_QUORUM.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 9), "drain"),
+        "past it": (NO_QUORUM.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
+        "without one": (NO_QUORUM.track("zk-0", PodStep.GATE).pod_waited("zk-0", 10), "drain"),
+        "retry past it": (rejected(MEMBER, "zk-0", "1").given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
         "other pod past it": (
-            WEB_BLOCKED.track("web-1", PodStep.GATE).given(timeout=9).waited("uid-web-1", 10),
+            WEB_BLOCKED.track("web-1", PodStep.GATE).given(timeout=9).pod_waited("web-1", 10),
             "fail timeout",
         ),
         "termination past it ends the drain": (
-            WEB.track("job-1", PodStep.TERMINATING).given(timeout=9).waited("uid-job-1", 10),
+            WEB.track("job-1", PodStep.TERMINATING).given(timeout=9).pod_waited("job-1", 10),
             "fail timeout",
         ),
         "pod that stays has no timeout": (
-            MEMBER.track("web-1", PodStep.IGNORED).given(timeout=9).waited("uid-web-1", 10),
+            MEMBER.track("web-1", PodStep.IGNORED).given(timeout=9).pod_waited("web-1", 10),
             "evict zk-0",
         ),
         "unknown server after a bare one": (AFTER_BARE_SERVER, "drain"),
@@ -140,21 +140,21 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
         ),
         "other pod without the gates' reads": (WEB.scoped(for_gates=False, uncached=False), "evict web-1"),
         "in doubt, PDB unreadable": (
-            MEMBER.track("zk-0", PodStep.EVICT).read("budgets", FAILED).given(timeout=9).waited("uid-zk-0", 10),
+            MEMBER.track("zk-0", PodStep.EVICT).read("budgets", FAILED).given(timeout=9).pod_waited("zk-0", 10),
             "fail timeout",
         ),
         "in doubt, but listed in the PDB": (
             WEB.change(budgets=(replace(WEB_BUDGET, disrupted_pods={"web-1": TIMESTAMP}),))
             .track("web-1", PodStep.EVICT)
             .given(timeout=9)
-            .waited("uid-web-1", 10),
+            .pod_waited("web-1", 10),
             "drain",
         ),
         "retry past it, beside a member that shows no gates": (
             rejected(rejected(PAIR, "zk-0", "1"), "zk-2", "1")
             .track("zk-1", PodStep.SKIPPED, gates=(CLOSED,))
             .given(timeout=9)
-            .waited("uid-zk-0", 10),
+            .pod_waited("zk-0", 10),
             "fail timeout",
         ),
     }
@@ -331,7 +331,7 @@ def test_eviction_in_doubt_is_repeated_only_if_it_took_no_effect(case, expected)
 
 
 def terminating(name, seconds):
-    case = EMPTY.track(name, PodStep.TERMINATING).waited(f"uid-{name}", seconds)
+    case = EMPTY.track(name, PodStep.TERMINATING).pod_waited(name, seconds)
     return case.pod(name, deleting_since=TIMESTAMP - seconds, spec=PodSpec(grace_period=10))
 
 

@@ -17,6 +17,7 @@ from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Until
 from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 from zktui.maintenance.state.run_state import PauseReason, QuorumObservation
+from zktui.maintenance.state.waits import Awaited
 
 
 def with_health(case, health=QuorumHealth.NO_QUORUM, *, late=False):
@@ -25,14 +26,14 @@ def with_health(case, health=QuorumHealth.NO_QUORUM, *, late=False):
 
 DRAINED = THREE.own_cordon(NodeStep.DRAINED).given(hold=Hold(HoldKind.ASK))
 WAITING = DRAINED.track("zk-0", PodStep.UNSCHEDULABLE)
-LOST = with_health(WAITING).waited("node-1 needed for quorum", 30)
+LOST = with_health(WAITING).waited(Awaited.GIVE_BACK_FOR_QUORUM, 30)
 PENDING_DNS = make_other_pod("dns-2", node="", reason="Unschedulable", spec=PodSpec(node_affinity=bind_to("node-1")))
 EVICTED_DNS = (
     THREE.own_cordon(NodeStep.DRAIN)
     .add(PENDING_DNS, make_other_pod("dns-1"))
     .track("dns-1", PodStep.DELETED, deleted_at=NOW - 40)
     .drain_state(evicted_owners=frozenset({"uid-dns"}))
-    .waited("node-1 needed for pod", 30)
+    .waited(Awaited.GIVE_BACK_FOR_POD, 30)
 )
 NO_NAMES = with_paths(EVICTED_DNS, "1 2 name", was_open=True)
 GIVEN_BACK = "uncordon node-1"
@@ -41,7 +42,7 @@ GIVEN_BACK = "uncordon node-1"
 @for_each(
     {
         "quorum is lost": (LOST, GIVEN_BACK),
-        "not for long enough": (LOST.waited("node-1 needed for quorum", 29), "drained"),
+        "not for long enough": (LOST.waited(Awaited.GIVE_BACK_FOR_QUORUM, 29), "drained"),
         "only by timeouts": (with_health(LOST, late=True), "drained"),
         "only unknown": (with_health(LOST, QuorumHealth.UNKNOWN), "drained"),
         "the member is on another node": (LOST.track("zk-0", PodStep.SCHEDULED), "drained"),
@@ -117,7 +118,7 @@ def test_unscheduled_pods_are_read_only_once_the_members_lack_something():
         "no hold, and uncordoned": (with_health(WAITING).given(hold=NO_HOLD).node(unschedulable=False), "annotate"),
         "the node was replaced": (with_health(WAITING).node(uid="new", unschedulable=False), "hold"),
         "at --timeout": (
-            with_health(WAITING).given(timeout=9).at(note="a").waited("node-1 quorum", 9),
+            with_health(WAITING).given(timeout=9).at(note="a").waited(Awaited.QUORUM, 9),
             "block timeout",
         ),
         "uncordoned meanwhile": (with_health(WAITING, QuorumHealth.QUORUM).node(unschedulable=False), "pause"),
@@ -136,7 +137,7 @@ def test_node_is_ready_only_with_quorum(case, expected):
     }
 )
 def test_wait_for_quorum_suggests_an_uncordon_only_if_that_is_the_way_out(case, expected):
-    ctx = with_health(case).waited("node-1 quorum", 9999).apply(node_steps.advance_node, has_leases=True)
+    ctx = with_health(case).waited(Awaited.QUORUM, 9999).apply(node_steps.advance_node, has_leases=True)
     assert ("kubectl" in ctx.run.message, summarize(ctx)) == (expected, "drained")
 
 

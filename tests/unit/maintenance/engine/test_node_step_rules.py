@@ -34,6 +34,7 @@ from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state import node_annotations
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
+from zktui.maintenance.state.waits import Awaited, WaitKey
 
 COMMAND = ExecCommand("reboot")
 NEXT = THREE.at(NodeStep.ACQUIRE)
@@ -63,12 +64,12 @@ def advance(case):
         "no scope": (NEXT.change(scope=None), "claim"),
         "drain filters not read": (NEXT.scoped(for_drain_filters=False), "claim"),
         "node unreadable": (NEXT.read("target_nodes", FAILED), "claim"),
-        "at --timeout": (NEXT.read("target_nodes", FAILED).given(timeout=9).waited("node-1 unread", 9), "claim"),
-        "past it": (NEXT.read("target_nodes", FAILED).given(timeout=9).waited("node-1 unread", 10), "fail timeout"),
-        "without one": (NEXT.read("target_nodes", FAILED).waited("node-1 unread", 10), "claim"),
+        "at --timeout": (NEXT.read("target_nodes", FAILED).given(timeout=9).waited(Awaited.NODE_READ, 9), "claim"),
+        "past it": (NEXT.read("target_nodes", FAILED).given(timeout=9).waited(Awaited.NODE_READ, 10), "fail timeout"),
+        "without one": (NEXT.read("target_nodes", FAILED).waited(Awaited.NODE_READ, 10), "claim"),
         "pods unreadable": (NEXT.read("pods_by_node", FAILED), "claim"),
         "for too long": (
-            NEXT.read("pods_by_node", FAILED).given(timeout=9).waited("node-1 unread", 10),
+            NEXT.read("pods_by_node", FAILED).given(timeout=9).waited(Awaited.NODE_READ, 10),
             "fail timeout",
         ),
         "pod that the drain refuses": (NEXT.add(BARE), "pause pod-not-evictable"),
@@ -83,21 +84,21 @@ def advance(case):
         "deleted with a member down": (NEXT.remove("node-1").track("zk-0", PodStep.DELETED).track("zk-2"), "rejoin"),
         "with a member up": (NEXT.remove("node-1").track("zk-0"), "skipped"),
         "with another pod down": (NEXT.remove("node-1").add(BARE).track("bare", PodStep.DELETED), "skipped"),
-        "NotReady": (NEXT.remove("zk-0").node(ready=False).waited("node-1 not ready", 179), "claim"),
-        "for three minutes": (NEXT.node(ready=None).waited("node-1 not ready", 180), "fail node-not-ready"),
-        "for --timeout": (NEXT.node(ready=False).given(timeout=9).waited("node-1 not ready", 9), "fail node-not-ready"),
+        "NotReady": (NEXT.remove("zk-0").node(ready=False).waited(Awaited.NODE_READY, 179), "claim"),
+        "for three minutes": (NEXT.node(ready=None).waited(Awaited.NODE_READY, 180), "fail node-not-ready"),
+        "for --timeout": (NEXT.node(ready=False).given(timeout=9).waited(Awaited.NODE_READY, 9), "fail node-not-ready"),
         "already cordoned": (FOREIGN, "drain"),
         "with a command": (FOREIGN.given(exec=COMMAND), "claim"),
         "by this run": (NEXT.cordoned_by(RUN_ID).given(exec=COMMAND), "drain"),
         "for --hold-timeout": (
-            FOREIGN.given(exec=COMMAND, hold_timeout=9).waited("node-1 cordoned", 9),
+            FOREIGN.given(exec=COMMAND, hold_timeout=9).waited(Awaited.FOREIGN_UNCORDON, 9),
             "block timeout",
         ),
         "for a shorter --timeout": (
-            FOREIGN.given(exec=COMMAND, timeout=9).waited("node-1 cordoned", 9),
+            FOREIGN.given(exec=COMMAND, timeout=9).waited(Awaited.FOREIGN_UNCORDON, 9),
             "block timeout",
         ),
-        "without a limit": (FOREIGN.given(exec=COMMAND, hold_timeout=0).waited("node-1 cordoned", 9), "claim"),
+        "without a limit": (FOREIGN.given(exec=COMMAND, hold_timeout=0).waited(Awaited.FOREIGN_UNCORDON, 9), "claim"),
         "control plane not ready": (
             NEXT.given(exec=COMMAND).node(labels=ROLE).node("node-3", labels=ROLE, ready=False),
             "claim",
@@ -114,7 +115,7 @@ def advance(case):
             "cordon node-1",
         ),
         "pods unreadable, command due": (
-            FOREIGN.given(exec=COMMAND).read("target_nodes", FAILED).waited("node-1 cordoned", 1800),
+            FOREIGN.given(exec=COMMAND).read("target_nodes", FAILED).waited(Awaited.FOREIGN_UNCORDON, 1800),
             "claim",
         ),
     }
@@ -139,9 +140,9 @@ def test_wait_before_the_cordon_is_journaled_once_and_times_out(case, expected):
     assert ctx.state.closing is RunStatus.FAILED
 
 
-@pytest.mark.parametrize("key", ["node-1 not ready", "node-1 cordoned", "node-1 unread"])
+@pytest.mark.parametrize("key", [Awaited.NODE_READY, Awaited.FOREIGN_UNCORDON, Awaited.NODE_READ])
 def test_wait_before_the_cordon_starts_over_once_its_cause_is_gone(key):
-    assert key not in advance(NEXT.waited(key, 5)).state.wait_started
+    assert WaitKey(key, "node-1") not in advance(NEXT.waited(key, 5)).state.wait_started
 
 
 def test_run_pauses_once_for_the_same_excess_of_elections():
@@ -275,12 +276,12 @@ def test_first_eviction_is_announced_after_the_cordon(case, expected):
         "node not requested": (DRAINING.read("target_nodes", UNREAD), "drain"),
         "unreadable": (MOVED.read("target_nodes", FAILED), "drain"),
         "for too long": (
-            MOVED.read("target_nodes", FAILED).given(timeout=9).waited("node-1 unread", 10),
+            MOVED.read("target_nodes", FAILED).given(timeout=9).waited(Awaited.NODE_READ, 10),
             "fail timeout",
         ),
         "stale node": (DRAINING.read("target_nodes", STALE).track("zk-2", PodStep.SKIPPED), "drain"),
         "stale for too long": (
-            DRAINING.read("target_nodes", STALE).given(timeout=9).waited("node-1 unread", 10),
+            DRAINING.read("target_nodes", STALE).given(timeout=9).waited(Awaited.NODE_READ, 10),
             "fail timeout",
         ),
         "stale, nothing to evict": (MOVED.read("target_nodes", STALE), "uncordon node-1"),
@@ -329,13 +330,13 @@ UNKNOWN_SERVER = {"unknown_server": ReplacementTracker("owner")}
         "even without the Lease": ((REJOINING, False), "verified"),
         "not for another pod there": (REJOINING.track("bare", PodStep.DELETED), "verified"),
         "but for an unknown server": (REJOINING.track("bare", PodStep.DELETED, **UNKNOWN_SERVER), "rejoin"),
-        "at --timeout": (REJOINING.track("zk-0", PodStep.DELETED).given(timeout=9).waited("uid-zk-0", 9), "rejoin"),
-        "past it": (REJOINING.track("zk-0", PodStep.DELETED).given(timeout=9).waited("uid-zk-0", 10), "fail timeout"),
+        "at --timeout": (REJOINING.track("zk-0", PodStep.DELETED).given(timeout=9).pod_waited("zk-0", 9), "rejoin"),
+        "past it": (REJOINING.track("zk-0", PodStep.DELETED).given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
         "before the hold too": (
-            DRAINED.track("zk-0", PodStep.DELETED).given(timeout=9).waited("uid-zk-0", 10),
+            DRAINED.track("zk-0", PodStep.DELETED).given(timeout=9).pod_waited("zk-0", 10),
             "fail timeout",
         ),
-        "without one": (REJOINING.track("zk-0", PodStep.DELETED).waited("uid-zk-0", 10), "rejoin"),
+        "without one": (REJOINING.track("zk-0", PodStep.DELETED).pod_waited("zk-0", 10), "rejoin"),
         "deferred agents": (
             REJOINING.at(baseline=Baseline((Agent("default", "cni"),), agents_deferred=True)),
             "rejoin",
@@ -431,9 +432,9 @@ def needed(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):
         "but NotReady": (renewed(RETURNING, 1).node(ready=None), "uncordon"),
         "overridden": (renewed(RETURNING, 0, overridden=True).node(ready=False), "uncordon node-1"),
         "Lease unavailable": (renewed(RETURNING, 0, unavailable=True), "uncordon node-1"),
-        "at --timeout": (RETURNING.given(timeout=9).waited("node-1", 9), "uncordon"),
-        "past it": (RETURNING.given(timeout=9).waited("node-1", 10), "fail timeout"),
-        "without one": (RETURNING.waited("node-1", 10), "uncordon"),
+        "at --timeout": (RETURNING.given(timeout=9).waited(Awaited.NODE_STEP, 9), "uncordon"),
+        "past it": (RETURNING.given(timeout=9).waited(Awaited.NODE_STEP, 10), "fail timeout"),
+        "without one": (RETURNING.waited(Awaited.NODE_STEP, 10), "uncordon"),
         "command, one heartbeat": (renewed(AFTER_COMMAND, 1), "uncordon"),
         "command, two": (renewed(AFTER_COMMAND, 2), "uncordon node-1"),
         "command never started": (renewed(AFTER_COMMAND.at(work=replace(SUCCEEDED, attempts=0)), 1), "uncordon node-1"),
@@ -478,8 +479,8 @@ def test_cordon_that_the_run_does_not_lift_is_not_reported_as_its_own(case, expe
 
 def test_hold_does_not_count_toward_the_timeout_of_a_server():
     case = UNHELD.add(BARE).track("bare", PodStep.DELETED, **UNKNOWN_SERVER).track("zk-0", PodStep.UNSCHEDULABLE)
-    ctx = advance(case.cordoned_by("").waited("uid-bare", 99).waited("uid-zk-0", 99))
-    assert (ctx.get_wait_time("uid-bare"), ctx.get_wait_time("uid-zk-0")) == (0, 0)
+    ctx = advance(case.cordoned_by("").pod_waited("bare", 99).pod_waited("zk-0", 99))
+    assert not any(ctx.get_wait_time(WaitKey(Awaited.POD_STEP, uid)) for uid in ("uid-bare", "uid-zk-0"))
 
 
 @for_each(
@@ -563,9 +564,9 @@ def test_time_of_the_last_heartbeat(case, expected):
 
 @for_each(
     {
-        "within an interval": (RETURNING.waited("node-1", 14), True),
-        "overdue": (RETURNING.waited("node-1", 15), False),
-        "second heartbeat": (renewed(AFTER_COMMAND, 1).waited("node-1", 24), True),
+        "within an interval": (RETURNING.waited(Awaited.NODE_STEP, 14), True),
+        "overdue": (RETURNING.waited(Awaited.NODE_STEP, 15), False),
+        "second heartbeat": (renewed(AFTER_COMMAND, 1).waited(Awaited.NODE_STEP, 24), True),
         "NotReady": (RETURNING.node(ready=False), False),
     }
 )
@@ -646,5 +647,5 @@ def test_gates_are_not_evaluated_for_a_node_that_cannot_be_read():
 
 
 def test_hold_timeout_of_the_work_is_not_restarted_by_each_snapshot():
-    case = HELD.given(until=Until.REPLACED, hold_timeout=9).at(work=NodeWork()).waited("node-1 work", 9)
+    case = HELD.given(until=Until.REPLACED, hold_timeout=9).at(work=NodeWork()).waited(Awaited.WORK, 9)
     assert summarize(advance((case, False))) == "block hold-timeout"

@@ -38,6 +38,7 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.lease_record import encode_record
 from zktui.maintenance.state.run_state import PauseReason, QuorumObservation, StepContext, Surroundings
+from zktui.maintenance.state.waits import Awaited
 
 NEXT = THREE.at(NodeStep.ACQUIRE)
 WEB = make_other_pod("web-1", namespace="web")
@@ -148,11 +149,11 @@ STILL_TAINTED = paused(NEXT.node("node-2", **AUTOSCALED), *TAINT)
         "which needs no fresh list": (paused(NEXT.read("nodes", STALE), *TAINT), "claim"),
         "at a terminal": (paused(NEXT, *TAINT, has_terminal=True), "pause"),
         "which has no limit": (
-            paused(NEXT, *TAINT, has_terminal=True).given(timeout=9).waited("the pause", 9),
+            paused(NEXT, *TAINT, has_terminal=True).given(timeout=9).waited(Awaited.RESUME, 9),
             "pause",
         ),
-        "cause remains": (STILL_TAINTED.waited("the pause", 9), "pause"),
-        "until --timeout": (STILL_TAINTED.given(timeout=9).waited("the pause", 9), "block timeout"),
+        "cause remains": (STILL_TAINTED.waited(Awaited.RESUME, 9), "pause"),
+        "until --timeout": (STILL_TAINTED.given(timeout=9).waited(Awaited.RESUME, 9), "block timeout"),
         "nodes unreadable": (paused(NEXT.read("nodes", FAILED), *TAINT), "pause"),
         "pods unreadable": (paused(NEXT.read("pods", FAILED), *TAINT), "pause"),
         "cordon lifted": (paused(NEXT, "cordon"), "claim"),
@@ -408,7 +409,7 @@ UNPROTECTED = HELD.given(until=Until.REBOOTED).at(work=NodeWork("a"))
         "done": (FINISHED, "done"),
         "last node's checks are read first": (UNRECOVERED, "verified"),
         "protection does not hold up the timeout": (
-            without_lease(UNPROTECTED).waited("node-1 work", 1800),
+            without_lease(UNPROTECTED).waited(Awaited.WORK, 1800),
             "block hold-timeout",
         ),
         "nor does another node hold up a member": (without_lease(EXTRA).at(NodeStep.REJOIN), "verified"),

@@ -46,6 +46,7 @@ from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunComma
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
 from zktui.maintenance.state.effects import AttachExec, StopExec
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
+from zktui.maintenance.state.waits import Awaited
 
 OLD_BOOT, NEW_BOOT = NodeInfo("a"), NodeInfo("b")
 QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
@@ -105,7 +106,7 @@ def with_successor(case, step=PodStep.REJOINED):
         "without the Lease": ((DUE, False), "wait"),
         "unannounced": (DUE.unannounced, "wait"),
         "without a quorum": (DUE.observed_state(quorums={}), "wait"),
-        "for too long": (DUE.observed_state(quorums={}).waited("node-1 work", 1800), "block hold-timeout"),
+        "for too long": (DUE.observed_state(quorums={}).waited(Awaited.WORK, 1800), "block hold-timeout"),
         "node unreadable": (DUE.read("target_nodes", FAILED), "wait"),
         "uncordoned": (DUE.node(unschedulable=False), "pause foreign-uncordon"),
         "a pod has landed": (LANDED.drain_state(repeats=2), "drain"),
@@ -116,13 +117,13 @@ def with_successor(case, step=PodStep.REJOINED):
             "exec node-1",
         ),
         "which does not matter on a worker": (DUE.node("node-2", labels=ROLE, ready=False), "exec node-1"),
-        "volume in use": (VOLUME_IN_USE.waited("node-1 volumes", 119), "wait"),
-        "for two minutes": (VOLUME_IN_USE.waited("node-1 volumes", 120), "exec node-1"),
+        "volume in use": (VOLUME_IN_USE.waited(NodeCheck.VOLUMES, 119), "wait"),
+        "for two minutes": (VOLUME_IN_USE.waited(NodeCheck.VOLUMES, 120), "exec node-1"),
         "volumes not checked": (VOLUME_IN_USE.given(no_wait_for={NodeCheck.VOLUMES}), "exec node-1"),
         "node deleted first": (DUE.remove("node-1"), "node-gone"),
-        "running": (RUNNING.waited("node-1 work", 1799), "wait"),
-        "for --hold-timeout": (RUNNING.waited("node-1 work", 1800), "block hold-timeout"),
-        "without one": (RUNNING.given(hold_timeout=0).waited("node-1 work", 1800), "wait"),
+        "running": (RUNNING.waited(Awaited.WORK, 1799), "wait"),
+        "for --hold-timeout": (RUNNING.waited(Awaited.WORK, 1800), "block hold-timeout"),
+        "without one": (RUNNING.given(hold_timeout=0).waited(Awaited.WORK, 1800), "wait"),
         "succeeded": (SUCCEEDED, "completed"),
         "failed": (COMMAND_FAILED, "ask"),
         "and accepted": (ended(DUE, ExecStatus.FAILED, 1, failure_accepted=True), "overridden"),
@@ -171,7 +172,7 @@ def test_work(case, expected):
 
 
 def test_command_records_the_boot_id_of_its_start_and_gets_the_whole_hold_timeout():
-    ctx = advance(DUE.node(info=NEW_BOOT).waited("node-1 work", 1800).drain_state(repeats=2))
+    ctx = advance(DUE.node(info=NEW_BOOT).waited(Awaited.WORK, 1800).drain_state(repeats=2))
     assert (ctx.work.boot_id, ctx.work.attempts, ctx.state.drain.repeats, ctx.state.closing) == ("b", 1, 0, None)
     assert list_events(ctx) == ["check", "exec"]
 
@@ -181,12 +182,12 @@ def test_drain_that_is_repeated_lists_the_pods_again():
 
 
 def test_node_check_does_not_use_up_the_hold_timeout_of_the_command():
-    assert node_work.get_time_left(advance(VOLUME_IN_USE.waited("node-1 work", 900))) == 1800
+    assert node_work.get_time_left(advance(VOLUME_IN_USE.waited(Awaited.WORK, 900))) == 1800
 
 
 @for_each(
     {
-        "waiting": (RUNNING.waited("node-1 work", 800), 1000),
+        "waiting": (RUNNING.waited(Awaited.WORK, 800), 1000),
         "no limit": (RUNNING.given(hold_timeout=0), None),
         "asking": (ended(DUE, ExecStatus.FAILED, 1, problem="failed"), None),
     }
@@ -211,7 +212,7 @@ def test_reboot_is_awaited_publicly_only_once_the_lease_has_the_boot_id():
 
 
 def test_hold_timeout_waits_for_a_lease_write_in_flight():
-    ctx = REBOOTING.waited("node-1 work", 1800).context
+    ctx = REBOOTING.waited(Awaited.WORK, 1800).context
     node_work.advance_work(ctx, has_leases=True)
     assert ctx.state.pending_effect is not None and ctx.state.closing is None
 
@@ -229,7 +230,7 @@ def test_boot_id_that_has_to_change(case, expected):
 
 
 def test_second_drain_keeps_the_work_and_restarts_its_timeout():
-    ctx = COMMAND_FAILED.waited("node-1 work", 900).apply(node_work.begin_work)
+    ctx = COMMAND_FAILED.waited(Awaited.WORK, 900).apply(node_work.begin_work)
     assert (ctx.work.attempts, node_work.get_time_left(ctx)) == (1, 1800)
 
 
@@ -402,9 +403,9 @@ def observe_wait(wait, case):
 
 @for_each(
     {
-        "missing": (RETURNED.waited("node-1 agents", 1799), "wait unmet"),
-        "for --hold-timeout": (RETURNED.waited("node-1 agents", 1800), "wait unmet block check-timeout"),
-        "without one": (RETURNED.given(hold_timeout=0).waited("node-1 agents", 1800), "wait unmet"),
+        "missing": (RETURNED.waited(NodeCheck.AGENTS, 1799), "wait unmet"),
+        "for --hold-timeout": (RETURNED.waited(NodeCheck.AGENTS, 1800), "wait unmet block check-timeout"),
+        "without one": (RETURNED.given(hold_timeout=0).waited(NodeCheck.AGENTS, 1800), "wait unmet"),
         "back": (waiting_for(RETURNED, NodeCheck.AGENTS).add(make_other_pod("cni-1", "DaemonSet")), "go passed"),
         "turned off": (RETURNED.given(no_wait_for={NodeCheck.AGENTS}), "go"),
         "a DaemonSet without a pod is read before it is reported": (RETURNED.also_read(daemonsets={}), "wait"),
@@ -477,15 +478,15 @@ def test_workload_is_counted_only_before_its_first_eviction():
 
 @for_each(
     {
-        "no volume": (DUE.waited("node-1 volumes", 120), "go passed"),
-        "given up": (VOLUME_IN_USE.waited("node-1 volumes", 120), "go gave-up"),
+        "no volume": (DUE.waited(NodeCheck.VOLUMES, 120), "go passed"),
+        "given up": (VOLUME_IN_USE.waited(NodeCheck.VOLUMES, 120), "go gave-up"),
         "node unreadable": (DUE.read("target_nodes", FAILED), "go"),
         "pods unreadable": (DUE.read("pods_by_node", FAILED), "go"),
         "during a wait": (waiting_for(DUE, NodeCheck.VOLUMES).read("target_nodes", FAILED), "wait unmet"),
         "control plane": (CONTROL_PLANE, "go passed passed"),
         "its pods not requested": (CONTROL_PLANE.read("pods_by_node", UNREAD, "node-2"), "wait passed"),
         "until --hold-timeout": (
-            waiting_for(DUE, NodeCheck.VOLUMES).read("target_nodes", FAILED).waited("node-1 volumes", 1800),
+            waiting_for(DUE, NodeCheck.VOLUMES).read("target_nodes", FAILED).waited(NodeCheck.VOLUMES, 1800),
             "wait unmet block check-timeout",
         ),
     }
@@ -523,8 +524,8 @@ LEFT_CORDONED = counts(RECOVERING.at(cordoned_by_us=True).add(PENDING_WEB), 2)
             ).run(current=1),
             "go unmet",
         ),
-        "scheduler may not have retried": (LEFT_CORDONED.waited("node-1 workloads", 14), "wait unmet"),
-        "scheduler has retried": (LEFT_CORDONED.waited("node-1 workloads", 15), "go passed"),
+        "scheduler may not have retried": (LEFT_CORDONED.waited(NodeCheck.WORKLOADS, 14), "wait unmet"),
+        "scheduler has retried": (LEFT_CORDONED.waited(NodeCheck.WORKLOADS, 15), "go passed"),
     }
 )
 def test_wait_for_recovery(case, expected):

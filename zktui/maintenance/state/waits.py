@@ -1,0 +1,38 @@
+"""The keys of the timers that limit a run's waits."""
+
+from __future__ import annotations
+
+import enum
+
+from msgspec import Struct
+
+from zktui.maintenance.model.options import NodeCheck
+
+
+class Awaited(enum.Enum):
+    """What a timer measures the wait for."""
+
+    NODE_STEP = enum.auto()
+    POD_STEP = enum.auto()
+    NODE_READY = enum.auto()
+    NODE_READ = enum.auto()
+    """A read of the node and its pods that is good enough to decide on."""
+    FOREIGN_UNCORDON = enum.auto()
+    """The end of someone else's cordon."""
+    QUORUM = enum.auto()
+    """Quorum after the drain."""
+    GIVE_BACK_FOR_QUORUM = enum.auto()
+    GIVE_BACK_FOR_POD = enum.auto()
+    WORK = enum.auto()
+    """The end of both --exec and --until."""
+    UNTIL = enum.auto()
+    """The condition of --until, from the end of one attempt of the command."""
+    RESUME = enum.auto()
+    FINAL_RECOVERY = enum.auto()
+
+
+class WaitKey(Struct, frozen=True):
+    awaited: Awaited | NodeCheck
+    subject: str = ""
+    """The pod's UID for `POD_STEP`, nothing for `RESUME` and `FINAL_RECOVERY`, and otherwise the node's name."""
+    attempt: int = 0
