@@ -71,11 +71,13 @@ pythons: need-python ## the portable unit tests on every other installed Python 
 	test -n "$$tested" || { echo "No other Python from 3.11 on is installed, so nothing was tested."; exit 2; }; \
 	test -z "$$failed" || { echo "Failed on Python$$failed"; exit 1; }
 
+# Only for Python 3.13 does pyright check the fields in a change to a Struct (zktui/util/structs.py).
 lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
 	@$(VENV)/bin/ruff check zktui tests
 	@$(VENV)/bin/ruff format --check zktui tests
 	@$(VENV)/bin/lint-imports
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright
+	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright --pythonversion 3.13
 
 format: $(VENV)/.dev ## format the code with ruff
 	@$(VENV)/bin/ruff format zktui tests

@@ -19,8 +19,6 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from msgspec import structs
-
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
 from zktui.core import command_hints
 from zktui.core.cache.store import Store
@@ -28,7 +26,7 @@ from zktui.core.deltas import SourceFailure, SourceKind
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, FaultInjector
 from zktui.core.interfaces.clock import SystemClock
 from zktui.session import Session
-from zktui.util import debug_log, gc_tuning, terminal
+from zktui.util import debug_log, gc_tuning, structs, terminal
 from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
 from zktui.util.crash_report import CrashReporter
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.zookeeper.types import Ensemble, Member, MemberReport
+from zktui.util.structs import replace
 
 RECOUNT_DELAYS = (0.0, 0.15, 0.3, 0.7)
 """Seconds before each attempt. A server counts a connection for up to a second after zktui has closed it."""

@@ -8,8 +8,6 @@ from contextlib import AbstractAsyncContextManager, closing
 from functools import partial
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView
 from zktui.core.client_count import recount_clients
@@ -85,6 +83,7 @@ from zktui.maintenance.state.lease import generate_run_id, unfinished_run_reason
 from zktui.maintenance.state.lease_record import find_plan_size_error
 from zktui.maintenance.state.out_of_service import check_out_of_service
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.structs import replace
 
 
 class MaintenanceService:

@@ -6,12 +6,11 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import BrowserConnector, BrowserSession
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, ZnodeClient, ZnodeConnector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
+from zktui.util.structs import replace
 from zktui.znodes.acl import format_login_hint
 from zktui.znodes.browser_session import FailoverSession, order_pods
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
@@ -38,6 +37,7 @@ from zktui.util.errors import (
     ConnectionFailedError,
     UsageError,
 )
+from zktui.util.structs import replace
 from zktui.util.text import format_count, sanitize, to_sentence
 
 

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from typing import Literal
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.cli.handlers.console import is_interactive, read_line
 from zktui.cli.handlers.document import format_document
@@ -39,6 +38,7 @@ from zktui.util.errors import (
     UsageError,
 )
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
+from zktui.util.structs import replace
 from zktui.util.terminal import display_width
 from zktui.util.text import sanitize, summarize_names
 

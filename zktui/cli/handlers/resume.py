@@ -6,7 +6,6 @@ import asyncio
 from typing import Literal
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.cli.handlers.console import is_interactive, read_line
 from zktui.cli.handlers.document import format_document
@@ -28,6 +27,7 @@ from zktui.maintenance.resume.takeover import PERMISSION_HINT, describe_active_r
 from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, sanitize, summarize_names
 
 

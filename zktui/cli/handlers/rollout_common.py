@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Literal, TypeVar
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, warn
@@ -45,6 +44,7 @@ from zktui.util.errors import (
     UsageError,
     ZktuiError,
 )
+from zktui.util.structs import replace
 from zktui.util.text import join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "json"]

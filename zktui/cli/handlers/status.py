@@ -7,8 +7,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
@@ -36,6 +34,7 @@ from zktui.util.errors import (
     NotPermittedError,
     ZktuiError,
 )
+from zktui.util.structs import replace
 from zktui.util.text import format_age, join_names, sanitize, summarize_names
 
 if TYPE_CHECKING:

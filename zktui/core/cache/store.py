@@ -13,8 +13,6 @@ from functools import lru_cache
 from itertools import compress
 from typing import cast
 
-from msgspec.structs import replace
-
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState, SourceStatus, find_covering_budgets
 from zktui.core.deltas import (
     Batch,
@@ -39,6 +37,7 @@ from zktui.core.kube.owners import is_statefulset
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport
+from zktui.util.structs import replace
 
 ObjectsByUid = dict[str, WatchedObject]
 

@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.diagnosis.log_causes import read_logged_cause
 from zktui.core.interfaces import ApiResource, Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
@@ -21,6 +20,7 @@ from zktui.core.kube.unstructured import Document, find_timestamp, get_text
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode
 from zktui.util.concurrency import report_handled_error
+from zktui.util.structs import replace
 from zktui.util.text import sanitize
 
 LOOKUP_TIMEOUT = 5.0

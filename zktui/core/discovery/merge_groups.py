@@ -11,13 +11,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import compress, groupby, takewhile
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from zktui.core.kube.labels import Labels, Selector
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.server_address import is_wildcard_host, normalize_host
 from zktui.core.zookeeper.timing import find_slowest_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Server, ServerRole, VoterView
+from zktui.util.structs import replace
 
 _INSTANCE_LABEL = "app.kubernetes.io/instance"
 

@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
 
-from msgspec.structs import replace
-
 from zktui.core.discovery.detect import detect_server
 from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.workloads import build_ensemble
@@ -18,6 +16,7 @@ from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet
 from zktui.core.kube.owners import is_same_owner, is_statefulset, resolve_owner
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
+from zktui.util.structs import replace
 
 _VOLATILE_LABELS = frozenset(
     {

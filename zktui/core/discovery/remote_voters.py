@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.discovery.merge_groups import MergedEnsemble, is_same_ensemble, merge_configs
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.quorum_verifier import compute_margin
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, Server, VoterView
+from zktui.util.structs import replace
 from zktui.util.text import join_names
 
 

@@ -9,10 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, MemberReport, ServerMode
+from zktui.util.structs import replace
 
 _LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
 INFERRED_LEADER_NOTE = "leader inferred from its followers, and accepts no clients (leaderServes=no)"

@@ -10,7 +10,6 @@ import enum
 from collections.abc import Collection, Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.leader_inference import infer_leader
@@ -24,6 +23,7 @@ from zktui.core.zookeeper.quorum_verifier import (
 )
 from zktui.core.zookeeper.standalone import find_separate_servers, mark_standalone
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, VoterView, Zxid
+from zktui.util.structs import replace
 from zktui.util.text import format_count
 
 _LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)

@@ -8,11 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, ServerMode
+from zktui.util.structs import replace
 from zktui.util.text import join_names
 
 

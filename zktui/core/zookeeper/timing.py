@@ -10,7 +10,8 @@ import re
 from collections.abc import Iterable
 
 from msgspec import Struct
-from msgspec.structs import replace
+
+from zktui.util.structs import replace
 
 DEFAULT_TICK_TIME, DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT = 3000, 10, 5
 

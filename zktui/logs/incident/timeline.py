@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from operator import attrgetter
 
-from msgspec.structs import replace
-
 from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, get_problem_label
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 CAUSE_WINDOW = 30.0

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import math
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Node
 from zktui.maintenance.gates import agent_check
 from zktui.maintenance.gates.capacity_check import find_pool
@@ -17,6 +15,7 @@ from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
+from zktui.util.structs import replace
 
 _DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
 

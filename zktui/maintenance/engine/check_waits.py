@@ -6,8 +6,6 @@ from collections.abc import Iterable
 from functools import partial
 from typing import assert_never
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates import agent_check, capacity_check, node_checks, workload_check
@@ -18,6 +16,7 @@ from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, RunComma
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 from zktui.maintenance.state.waits import WaitKey
+from zktui.util.structs import replace
 from zktui.util.text import format_age
 
 VOLUMES_TIMEOUT = 120.0

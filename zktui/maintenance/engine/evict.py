@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import Pod, PodKey
@@ -28,6 +26,7 @@ from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 GRACE_MARGIN = 30.0

@@ -5,12 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
 from zktui.maintenance.model.node_work import ExecOutput, ExecResult, ExecStatus
 from zktui.maintenance.state.effects import AttachExec, ExecEffect, StartExec, StopExec
 from zktui.maintenance.state.exec_output import MAX_LINES_PER_READ
 from zktui.maintenance.state.exec_process import ExecLauncher, ExecProcess
+from zktui.util.structs import replace
 
 MAX_OUTPUT_LINES = 2 * MAX_LINES_PER_READ
 

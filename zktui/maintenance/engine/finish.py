@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -21,6 +19,7 @@ from zktui.maintenance.state.effects import UpdateLease
 from zktui.maintenance.state.lease_record import build_lease_annotations
 from zktui.maintenance.state.run_state import PauseReason, StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
 MAX_RELEASE_CHECKS = 3

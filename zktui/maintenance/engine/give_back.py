@@ -5,8 +5,6 @@ This is the only uncordon that nobody asked for. It is safe only while nobody ca
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import list_failures
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -22,6 +20,7 @@ from zktui.maintenance.state.effects import CordonNode
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import StepContext, find_node
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.structs import replace
 
 GIVE_BACK_AFTER = 30.0
 """The seconds for which a reason must last."""

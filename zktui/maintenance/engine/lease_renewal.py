@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import json
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail_run
@@ -28,6 +26,7 @@ from zktui.maintenance.state.lease import (
 from zktui.maintenance.state.lease_record import build_lease_annotations, encode_record, find_record_size_error
 from zktui.maintenance.state.run_history import archive_previous_run
 from zktui.maintenance.state.run_state import StepContext
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
 RETRY_DELAY = 1.0

@@ -9,8 +9,6 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Protocol
 
-from msgspec.structs import replace
-
 from zktui.core.diagnosis.absences import CauseFinder, CauseMonitor, find_absences
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
@@ -26,6 +24,7 @@ from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.debug_log import GateLog
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.run_state import StablePeriod
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 GATE_TIMEOUT = 60.0

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.maintenance.model.node_work import NodeHealth, describe_node
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.lease_format import node_info_to_json
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
+from zktui.util.structs import replace
 
 TRACKED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON)
 

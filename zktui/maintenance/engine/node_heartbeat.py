@@ -6,8 +6,6 @@ change after the hold has ended. Clocks are never compared for that.
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine.finish import fail_on_timeout
@@ -16,6 +14,7 @@ from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, PodStep
 from zktui.maintenance.state.run_state import Heartbeat, MachineState, StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.structs import replace
 
 UNREADABLE_TIMEOUT = 15.0
 """Seconds for which failed reads of the Lease are retried before the Ready condition alone decides."""

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
@@ -50,6 +48,7 @@ from zktui.maintenance.state.run_state import (
     is_node_gone,
 )
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
 MAX_CORDON_ATTEMPTS = 5

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.maintenance.engine.protection import is_temporary
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
@@ -11,6 +9,7 @@ from zktui.maintenance.model.options import CheckPhase
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, EnsembleCondition, RunOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
 MAX_CONDITION_AGE = 15.0

@@ -9,7 +9,6 @@ from __future__ import annotations
 import enum
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import EnsembleKey
@@ -23,6 +22,7 @@ from zktui.maintenance.snapshot.collect import discover_ensembles
 from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, DrainSelection, classify_pods
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.structs import replace
 
 
 class ListingFailure(enum.Enum):

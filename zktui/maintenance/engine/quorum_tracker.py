@@ -9,8 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from msgspec.structs import replace
-
 from zktui.core.crowding import find_crowded_nodes
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
@@ -18,6 +16,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 JOURNAL_POLL_INTERVAL = 2.0

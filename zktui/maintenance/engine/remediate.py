@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import lease_renewal
@@ -32,6 +30,7 @@ from zktui.maintenance.state.lease import OperationKind, format_holder, generate
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.out_of_service import find_in_service_action
 from zktui.maintenance.state.run_state import MachineState, PauseReason, StepContext, find_node
+from zktui.util.structs import replace
 
 REMEDIATION_KINDS = (
     ActionKind.OUT_OF_SERVICE,

@@ -6,8 +6,6 @@ import asyncio
 import math
 from collections.abc import Callable, Collection, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import ClientProbe, Clock, LogSource, MemberClient
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.model.client_sessions import JSON_KEY, ExpiryStep, SessionCount
@@ -15,6 +13,7 @@ from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeStep, Pod
 from zktui.maintenance.report.session_counts import collect_session_counts
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.structs import replace
 from zktui.util.text import format_count
 
 JOURNAL_INTERVAL = 5.0

@@ -13,7 +13,6 @@ from collections.abc import AsyncGenerator, Callable, Collection, Hashable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.absences import AbsenceCause, CauseFinder, CauseMonitor, find_absences
@@ -71,6 +70,7 @@ from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
 from zktui.util.debug_log import log_crash
+from zktui.util.structs import replace
 
 
 class StoreWatch(Struct, frozen=True):

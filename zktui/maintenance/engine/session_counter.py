@@ -12,8 +12,6 @@ from collections.abc import AsyncGenerator, Callable, Collection, Coroutine
 from contextlib import aclosing
 from typing import cast
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Clock, LogBatch, LogSource, MemberClient
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, is_own_session, list_unconfirmed_sessions
 from zktui.core.zookeeper.types import Ensemble
@@ -21,6 +19,7 @@ from zktui.maintenance.engine.expiry_ledger import ExpiryLedger, ExpirySource, S
 from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.concurrency import report_handled_error, spawn_task
+from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
 
 LEADER_INTERVAL, FOLLOWER_INTERVAL = 1.0, 5.0

@@ -10,8 +10,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
@@ -75,6 +73,7 @@ from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 HELD_STEPS = (NodeStep.HOLD, NodeStep.UNCORDON)

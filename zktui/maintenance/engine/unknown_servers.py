@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.discovery.workloads import build_pod_ensemble
 from zktui.core.kube.objects import Pod, StatefulSet
@@ -22,6 +21,7 @@ from zktui.maintenance.model.unknown_servers import ReplacementTracker, is_relat
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.run_state import MachineState, StepContext
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 MIN_READY_SECONDS = 10.0
@@ -114,7 +114,7 @@ def track_servers(ctx: StepContext) -> None:
         if not _get_namespace_pods(ctx.snapshot, pod.pod.namespace).is_fresh(ctx.now):
             continue
         if pod.step.awaits_eviction:
-            _update_pod(ctx, node, pod, unknown_server=_update_tracker(ctx, pod, tracker))
+            _set_pod(ctx, node, replace(pod, unknown_server=_update_tracker(ctx, pod, tracker)))
         elif pod.step is PodStep.DELETED:
             _track_successor(ctx, node, pod, tracker)
 
@@ -160,7 +160,7 @@ def _get_time_since_deletion(ctx: StepContext, uid: str) -> float:
 def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: ReplacementTracker) -> None:
     if (shortfall := _find_shortfall(ctx, pod, tracker)) is not None:
         note = shortfall.reason if shortfall.name == pod.pod.name else f"not replaced yet: {shortfall}"
-        _update_pod(ctx, node, pod, note=note)
+        _set_pod(ctx, node, replace(pod, note=note))
         return
     successors = [
         p for p in _list_siblings(ctx.snapshot, pod, tracker) if p.uid not in tracker.siblings and p.uid != pod.pod.uid
@@ -173,13 +173,12 @@ def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: Repl
     ctx.note(code, f"{pod.pod.name} replaced by {successor} ({evidence})", pod.pod)
     key = successors[0].key if successors else None
     successor_node = successors[0].node if successors else ""
-    _update_pod(ctx, node, pod, step=PodStep.REJOINED, successor=key, successor_node=successor_node, note="")
+    _set_pod(ctx, node, replace(pod, step=PodStep.REJOINED, successor=key, successor_node=successor_node, note=""))
 
 
-def _update_pod(ctx: StepContext, node: NodeRun, pod: PodRun, **fields: object) -> None:
+def _set_pod(ctx: StepContext, node: NodeRun, pod: PodRun) -> None:
     current = next(n for n in ctx.run.nodes if n.name == node.name)
-    changed = replace(pod, **fields)  # pyright: ignore[reportArgumentType]  # checked by the struct
-    ctx.update_named_node(node.name, pods=tuple(changed if p.pod == pod.pod else p for p in current.pods))
+    ctx.update_named_node(node.name, pods=tuple(pod if p.pod == pod.pod else p for p in current.pods))
 
 
 class _Shortfall(Struct, frozen=True):

@@ -5,8 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, ServerMode
@@ -16,6 +14,7 @@ from zktui.maintenance.gates.rollout_in_progress import find_outdated_pods
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.report.outages import TIMEOUT_OUTAGE_SECONDS
 from zktui.maintenance.state.run_state import OpenOutage, StepContext, WatchedMember
+from zktui.util.structs import replace
 
 DOWN_AFTER = 5.0
 """Seconds for which a running member must be out of its ensemble to count as down. One slow poll proves nothing."""

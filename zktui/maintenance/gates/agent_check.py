@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Node, Pod, PodSpec
 from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
 from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
@@ -17,6 +15,7 @@ from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, Ch
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.node_filters import node_affinity_reason, taint_reason
+from zktui.util.structs import replace
 from zktui.util.text import format_age
 
 STABLE_SECONDS, STABLE_SECONDS_AFTER_EXIT = 10.0, 60.0

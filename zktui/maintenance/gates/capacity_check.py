@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node
 from zktui.maintenance.gates.agent_check import list_other_daemonsets
@@ -14,6 +13,7 @@ from zktui.maintenance.gates.node_checks import build_result
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, PoolRecord
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
+from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
 POOL_LABELS = (

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.kube.objects import Lease, Pod, PodKey
@@ -30,6 +29,7 @@ from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.placement import find_uncordon_candidates
+from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration
 
 RECENT_START_WINDOW = 60.0

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_caught_up
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, ServerMode
@@ -17,6 +15,7 @@ from zktui.maintenance.gates.phrases import describe_mode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.state.run_state import StablePeriod
+from zktui.util.structs import replace
 
 MAX_REPLY_GAP = 5.0
 """The longest time between two replies, in seconds, that still counts as continuous serving."""

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathStatus
@@ -24,6 +22,7 @@ from zktui.maintenance.snapshot.node_filters import node_affinity_reason, volume
 from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.util.structs import replace
 from zktui.util.text import group_names, join_names
 
 UNINSPECTED_CODE = "storage-unchecked"

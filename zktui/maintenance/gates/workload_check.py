@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
@@ -16,6 +15,7 @@ from zktui.maintenance.snapshot.node_filters import capacity_reason
 from zktui.maintenance.snapshot.placement import find_unfit_nodes
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 from zktui.maintenance.snapshot.scope import UNSCHEDULED
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 

@@ -7,10 +7,9 @@ and write for its full grace period. For other pods, zero means the same as in k
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
+from zktui.util.structs import replace
 
 ZERO_GRACE_MESSAGE = (
     "--grace-period 0 is unsafe for ZooKeeper. The pod is deleted while its server still runs, "

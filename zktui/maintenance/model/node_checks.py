@@ -10,10 +10,10 @@ import zlib
 from collections.abc import Collection, Iterable
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.model.options import NodeCheck
+from zktui.util.structs import replace
 
 CLOCK_MARGIN = 300.0
 """Seconds by which the clocks of a cluster's API servers may differ."""

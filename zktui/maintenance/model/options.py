@@ -12,7 +12,8 @@ from collections.abc import Callable
 from typing import Self
 
 from msgspec import Struct
-from msgspec.structs import replace
+
+from zktui.util.structs import replace
 
 ELECTIONS_CODE = "elections"
 """The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""

@@ -10,8 +10,6 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Node
@@ -50,6 +48,7 @@ from zktui.maintenance.snapshot.drain_filters import KEEPER_CODE, DrainSelection
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.util.structs import replace
 from zktui.util.text import format_count, join_names, summarize_names
 
 _ADD_NODE_REMEDY = "add a node, or uncordon one that is not in this plan"

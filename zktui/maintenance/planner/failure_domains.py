@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.crowding import SPREAD_ACTION, find_crowded_nodes
@@ -18,6 +17,7 @@ from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import Ensemble, VoterView
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.planner.simulation import Simulation
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 NODE_QUORUM_CODE = "node-quorum"

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
@@ -31,6 +29,7 @@ from zktui.maintenance.model.plan import (
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
+from zktui.util.structs import replace
 
 LATER_GATE_CLOSED_CODE = "later-gate-closed"
 _SIMULATED_HOLDER = "this run"

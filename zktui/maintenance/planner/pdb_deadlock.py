@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import DisruptionBudget, Pod
 from zktui.core.kube.pdb import predict_eviction
 from zktui.maintenance.model.options import Options
@@ -14,6 +12,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
 from zktui.maintenance.snapshot.placement import find_first_node, iter_preemption_nodes, may_preempt
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState
+from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
 DEADLOCK_CODE = "pdb-deadlock"

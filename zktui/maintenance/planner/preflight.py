@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
@@ -24,6 +22,7 @@ from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLev
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.recreation import list_recreation_findings
+from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, summarize_names
 
 SNAPSHOT_BYTES_PER_SECOND = 20_000_000

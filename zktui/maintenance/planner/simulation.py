@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.crowding import CrowdedNode, find_crowded_nodes
 from zktui.core.kube.objects import DisruptionBudget, Pod
@@ -22,6 +21,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
 from zktui.maintenance.snapshot.placement import find_placement
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
+from zktui.util.structs import replace
 
 
 class SimulatedMove(Struct, frozen=True):

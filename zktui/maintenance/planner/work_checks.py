@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
@@ -32,6 +30,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import classify_pods
 from zktui.maintenance.snapshot.scope import CheckScope
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 CONTROL_PLANE_CODE = "control-plane"

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import cast
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.report.as_json import to_jsonl
@@ -25,6 +24,7 @@ from zktui.maintenance.state.journal import (
     parse_journal_name,
 )
 from zktui.util.errors import UsageError
+from zktui.util.structs import replace
 from zktui.util.text import sanitize, summarize_names
 
 STATUS_RUNNING = "running"

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import ProbeGap, ProbeSession
 from zktui.core.kube.unstructured import get_text
 from zktui.maintenance.model.client_impact import PROBE_LIMITS, LingerCoverage
@@ -14,6 +12,7 @@ from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_c
 from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.report.repeats import group_repeats, mask_durations
 from zktui.util.document import Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 _SCOPE = (

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
@@ -33,6 +32,7 @@ from zktui.maintenance.report.outages import (
     split_parts,
 )
 from zktui.maintenance.report.session_counts import collect_session_counts
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
 STATUS_UNATTENDED = "unattended"
@@ -249,10 +249,12 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
                 not_back=get_strings(data, "notBack"),
                 crowded=tuple(map(_read_crowded_node, get_objects(data, "crowdedNodes"))),
                 is_resumable=data.get("resumable", inferred.is_resumable and status != RunStatus.DONE) is True,
+                # Earlier releases recorded only the cordoned nodes, or none of these.
+                cordoned=get_strings(data, "cordoned") if "cordoned" in data else inferred.cordoned,
+                finished=get_strings(data, "finished") if "finished" in data else inferred.finished,
+                remaining=get_strings(data, "remaining") if "remaining" in data else inferred.remaining,
             )
-            # Earlier releases recorded only the cordoned nodes, or none of these.
-            lists = {key: get_strings(data, key) for key in ("cordoned", "finished", "remaining") if key in data}
-            return status, _drop_cordons(replace(outcome, **lists), uncordoned, get_string(data, "cordonText"))
+            return status, _drop_cordons(outcome, uncordoned, get_string(data, "cordonText"))
         if event.kind == JournalKind.PLAN:
             break
     return STATUS_UNATTENDED, inferred

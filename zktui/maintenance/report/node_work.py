@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import NodeInfo
 from zktui.core.kube.unstructured import get_string
@@ -13,6 +12,7 @@ from zktui.maintenance.model.node_checks import CheckResult, CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 

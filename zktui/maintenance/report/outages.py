@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.unstructured import Document, get_float, get_items, get_string
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 BELOW_MAJORITY = "below majority"

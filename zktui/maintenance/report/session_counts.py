@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from msgspec.structs import replace
-
 from zktui.core.kube.unstructured import get_objects
 from zktui.maintenance.model.client_sessions import JSON_KEY, SessionCount
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.util.structs import replace
 
 
 def collect_session_counts(events: Iterable[JournalEvent]) -> tuple[SessionCount, ...]:

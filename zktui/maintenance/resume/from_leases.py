@@ -14,7 +14,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
@@ -61,6 +60,7 @@ from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, 
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION, format_protection_removal, format_uncordon_commands
 from zktui.maintenance.state.node_annotations import may_have_run_cordon
 from zktui.maintenance.state.stored_ensemble import list_workloads
+from zktui.util.structs import replace
 
 MAX_LOCAL_RUNS = 5
 """The number of recent runs whose journals are searched for namespaces, and for the state of a deleted Lease."""

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
@@ -32,6 +31,7 @@ from zktui.maintenance.state.run_state import (
     StartState,
     UserRequests,
 )
+from zktui.util.structs import replace
 from zktui.util.text import format_duration, join_names
 
 IN_DOUBT_TIMEOUT = 60.0

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec.structs import replace
-
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
 from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, NodeStep
 from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
 from zktui.maintenance.state.lease_format import EXEC_INTENT
 from zktui.maintenance.state.lease_record import LeaseRecord
+from zktui.util.structs import replace
 
 
 def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEvent]) -> NodeWork | None:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
@@ -13,6 +11,7 @@ from zktui.maintenance.model.run import STATE_ANNOTATION, NodeRun, NodeStep, Run
 from zktui.maintenance.resume.restore import list_remaining_nodes, may_be_cordoned_by_run
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 from zktui.maintenance.state.run_history import find_finished_since, list_maintained_nodes
+from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
 REPEAT_CODE = "repeats-stopped-run"

@@ -8,8 +8,6 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
@@ -40,6 +38,7 @@ from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.past_evictions import collect_evictions
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, get_statefulset_names, list_namespaces
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 PERMISSION_HINT = "Ask a cluster administrator for the missing permission."

@@ -12,7 +12,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, islice
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.interfaces import KubeClient
 from zktui.core.kube.objects import Pod
@@ -21,6 +20,7 @@ from zktui.maintenance.snapshot.node_filters import get_csi_volumes
 from zktui.maintenance.snapshot.placement import find_placement, iter_candidate_nodes
 from zktui.maintenance.snapshot.pod_affinity import list_required_queries
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
+from zktui.util.structs import replace
 
 NODE_BATCH_SIZE = 24
 """The number of nodes whose pods are read concurrently, with one request per node."""

@@ -5,12 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import KubeClient
 from zktui.maintenance.model.node_checks import Workload
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods, gather_by_key, observe
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.util.structs import replace
 
 MAX_LISTED_REPLICAS = 500
 """The pods of a larger workload are not listed only to say why one of them is not Ready."""

@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from itertools import islice
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient
@@ -45,6 +44,7 @@ from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
 from zktui.maintenance.snapshot.placement import may_preempt
 from zktui.maintenance.snapshot.restart_facts import RestartFacts, refresh_storage
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
+from zktui.util.structs import replace
 
 MAX_DELAY = 0.8
 """The seconds by which an unresponsive member may delay a snapshot before everything else is read again."""

@@ -5,8 +5,6 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable
 
-from msgspec.structs import replace
-
 from zktui.core.diagnosis.absences import EVENTS, parse_event_time
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Success
 from zktui.core.kube.objects import Pod
@@ -14,6 +12,7 @@ from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.kube.unstructured import get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key, observe
+from zktui.util.structs import replace
 
 EVENT_MAX_AGE = 600.0
 """The seconds for which a FailedMount Event counts. A kubelet repeats one at least every five minutes."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.discovery.detect import KEEPER_REASON, runs_keeper
 from zktui.core.kube.labels import Selector, parse_selector
@@ -21,6 +20,7 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
 from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, OwnerKey
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 _DAEMONSET_API_VERSION = "apps/v1"

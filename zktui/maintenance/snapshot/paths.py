@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import (
@@ -21,6 +19,7 @@ from zktui.core.zookeeper.peer_paths import (
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.util.structs import replace
 
 PATH_MAX_AGE = 30.0
 """The seconds until a connection is repeated. Each one leaves a warning in the log of the server that accepts it."""

@@ -10,8 +10,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.model.plan import Placement
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -26,6 +24,7 @@ from zktui.maintenance.snapshot.node_filters import (
 )
 from zktui.maintenance.snapshot.pod_affinity import AffinityState, build_affinity_state, is_constrained_by
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
+from zktui.util.structs import replace
 
 
 def find_placement(pod: Pod, state: SchedulingState, *, preempts: bool = True) -> Placement:

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.kube.manager_profiles import STRIMZI, STRIMZI_ROLL_ANNOTATION
 from zktui.core.kube.objects import Pod, PodKey
@@ -17,6 +15,7 @@ from zktui.core.kube.owners import BARE_POD_KIND
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, Gate, GateName, GateStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker, create_tracker, is_related
+from zktui.util.structs import replace
 
 
 def describe_update_in_progress(group: Ensemble, pods: Sequence[Pod]) -> str:

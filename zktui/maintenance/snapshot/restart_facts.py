@@ -13,7 +13,6 @@ import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.exec_batch import BatchingExecutor
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
@@ -27,6 +26,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Depende
 from zktui.maintenance.snapshot.dependencies import find_failed_mounts, refresh_dependencies
 from zktui.maintenance.snapshot.paths import list_due, list_paths, try_paths
 from zktui.maintenance.snapshot.server_files import check_server_files
+from zktui.util.structs import replace
 
 STORAGE_MAX_AGE = 5.0
 """The seconds between two reads of a member's data directories and dependencies while a gate waits."""

@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod, Taint
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, PodQuery, Pods
+from zktui.util.structs import replace
 
 UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
 NOT_READ_REASON = "its pods were not read"

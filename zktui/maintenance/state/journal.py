@@ -15,13 +15,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
+from zktui.util.structs import replace
 
 _KINDS = {kind.value: kind for kind in JournalKind}
 JOURNAL_ERROR_HINT = (

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Lease
@@ -24,6 +22,7 @@ from zktui.maintenance.state.lease import (
     observe_lease,
     unfinished_run_reason,
 )
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 POLL_INTERVAL = 2.0

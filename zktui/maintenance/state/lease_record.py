@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from msgspec import UNSET, Struct, ValidationError, convert, to_builtins
-from msgspec.structs import asdict, astuple, replace
+from msgspec.structs import asdict, astuple
 
 from zktui.core.kube.objects import Lease, NodeInfo, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
@@ -45,6 +45,7 @@ from zktui.maintenance.state.lease_format import (
 )
 from zktui.maintenance.state.run_state import Intent, MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
+from zktui.util.structs import replace
 
 RECORD_VERSION = 1
 WORK_RECORD_VERSION = 2

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.util.structs import replace
 
 
 class PastEviction(Struct, frozen=True):

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import BudgetSample
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.util.structs import replace
 
 MAX_SAMPLES = 4000
 """The limit for each PDB. The oldest samples are dropped first."""

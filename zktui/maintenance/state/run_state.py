@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
@@ -43,6 +42,7 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.structs import replace, takes_fields_of, takes_key_and_fields_of
 
 ACTIVE_POLL_INTERVAL = 0.5
 """Seconds between snapshots while a change in the cluster is expected."""
@@ -429,30 +429,39 @@ class StepContext:
         """Prefix a message about an ensemble with its name, if the run affects more than one."""
         return f"{ensemble.namespace}/{ensemble.name}: {text}" if len(self.state.ensembles) > 1 else text
 
-    def update(self, **fields: Any) -> None:  # Any: the fields are checked by the struct that receives them
+    @takes_fields_of(MachineState)
+    def update(self, **fields: Any) -> None:
         self.state = replace(self.state, **fields)
 
+    @takes_fields_of(Run)
     def update_run(self, **fields: Any) -> None:
         self._update_group("run", fields)
 
+    @takes_fields_of(LeaseState)
     def update_leases(self, **fields: Any) -> None:
         self._update_group("leases", fields)
 
+    @takes_fields_of(CordonState)
     def update_cordon(self, **fields: Any) -> None:
         self._update_group("cordon", fields)
 
+    @takes_fields_of(DrainState)
     def update_drain(self, **fields: Any) -> None:
         self._update_group("drain", fields)
 
+    @takes_fields_of(HoldState)
     def update_hold(self, **fields: Any) -> None:
         self._update_group("hold", fields)
 
+    @takes_fields_of(PauseState)
     def update_pause(self, **fields: Any) -> None:
         self._update_group("pause", fields)
 
+    @takes_fields_of(UserRequests)
     def update_requests(self, **fields: Any) -> None:
         self._update_group("requests", fields)
 
+    @takes_fields_of(ObservedState)
     def update_observed(self, **fields: Any) -> None:
         self._update_group("observed", fields)
 
@@ -461,10 +470,12 @@ class StepContext:
         if any(getattr(group, key) != value for key, value in fields.items()):  # most snapshots change nothing
             self.state = replace(self.state, **{name: replace(group, **fields)})
 
+    @takes_fields_of(NodeRun)
     def update_node(self, **fields: Any) -> None:
         """Update the current node."""
         self._replace_node(replace(self.node, **fields))
 
+    @takes_fields_of(NodeWork)
     def update_work(self, **fields: Any) -> None:
         """Update the current node's work."""
         self.update_node(work=replace(self.work, **fields))
@@ -473,6 +484,7 @@ class StepContext:
         self.update_run(current=self.run.current + 1)
         self.update_drain(pods_listed=False, repeats=0)
 
+    @takes_key_and_fields_of(NodeRun)
     def update_named_node(self, name: str, **fields: Any) -> None:
         """Update the run's node with this name."""
         self.update_run(nodes=tuple(replace(n, **fields) if n.name == name else n for n in self.run.nodes))
@@ -492,6 +504,7 @@ class StepContext:
         self.update_run(check_wait=None)
         self.start_wait(WaitKey(Awaited.NODE_STEP, node.name))
 
+    @takes_key_and_fields_of(PodRun)
     def update_pod(self, uid: str, **fields: Any) -> PodRun:
         """Update the current node's pod with this original UID. A new step restarts its timer, unless it is a retry."""
         node = self.node

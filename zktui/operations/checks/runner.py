@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.command_hints import format_zktui
 from zktui.core.zookeeper.standalone import describe_separate_data
 from zktui.maintenance.gates.data_loss import format_data_loss_code
@@ -35,6 +33,7 @@ from zktui.operations.checks.rules.process_failure import check_process_failure
 from zktui.operations.checks.rules.sanity import check_sanity, list_skipped_write_checks
 from zktui.operations.checks.rules.storage import check_storage
 from zktui.operations.checks.tutorial_commands import adapt_command
+from zktui.util.structs import replace
 from zktui.util.text import to_sentence
 
 STEPWISE_FIX_ADVICE = " Each command restarts members. Wait for them to rejoin before you run the next."

@@ -7,8 +7,6 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Protocol
 
-from msgspec.structs import replace
-
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
@@ -16,6 +14,7 @@ from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer,
 from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import Chapter, CheckReport
 from zktui.operations.checks.runner import run_checks
+from zktui.util.structs import replace
 
 ProgressCallback = Callable[[Ensemble, str], None]
 """Receives an ensemble and the step that starts for it."""

@@ -11,8 +11,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
@@ -35,6 +33,7 @@ from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
 from zktui.operations.drills.restart_watch import RestartWatcher
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 COMMAND_TIMEOUT = 5.0

@@ -8,8 +8,6 @@ from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Pod
@@ -29,6 +27,7 @@ from zktui.operations.drills.model import DrillClients, DrillEventCallback, Stor
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.drills.storage_review import build_kubectl_prefix, evaluate_storage_drill, is_applied_by_zktui
 from zktui.util.concurrency import await_despite_cancellation
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 POLL_INTERVAL = 0.5

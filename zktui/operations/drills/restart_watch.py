@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Protocol
-
-from msgspec.structs import replace
+from typing import Any, Protocol
 
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import Pod
@@ -22,6 +20,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.operations.checks.inventory.collect import PODS
 from zktui.operations.checks.rules.exit_status import describe_termination
 from zktui.operations.drills.model import DrillClients, ProcessOutcome
+from zktui.util.structs import replace, takes_fields_of
 from zktui.util.text import format_duration
 
 POLL_INTERVAL = 0.2
@@ -110,8 +109,9 @@ class RestartWatcher:
     def _get_elapsed(self) -> float:
         return self._clients.clock.now() - self._started_at
 
-    def _update_outcome(self, **changes: object) -> None:
-        self._outcome = replace(self._outcome, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
+    @takes_fields_of(ProcessOutcome)
+    def _update_outcome(self, **changes: Any) -> None:
+        self._outcome = replace(self._outcome, **changes)
 
     async def _read_pod(self) -> Document | None:
         reply = await self._clients.objects.read(PODS, self._pod.namespace, self._pod.name)

@@ -9,8 +9,6 @@ from __future__ import annotations
 
 import shlex
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext, Success, failure_reason
 from zktui.core.kube.objects import FIELD_MANAGER, Pod
@@ -30,6 +28,7 @@ from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, StorageReview
+from zktui.util.structs import replace
 
 MAX_POLLS, POLL_INTERVAL = 10, 1.0
 """How often the members are polled while their state is unknown, and the seconds between the polls."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
@@ -32,6 +31,7 @@ from zktui.operations.rollout.rolling_update import (
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.util.structs import replace
 from zktui.util.text import format_count
 
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, describe_warnings
@@ -17,6 +15,7 @@ from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.preconditions import Waivers, format_rollout_command, list_resume_obstacles
 from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.util.document import FAILED, Fields, Paragraph, Styled, TextStyle, build_section
+from zktui.util.structs import replace
 from zktui.util.text import to_sentence
 
 STATUS_MARKS = {

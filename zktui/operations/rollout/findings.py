@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
 from zktui.core.kube.unstructured import Document
@@ -17,6 +15,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.restart_facts import InspectionClients, read_restart_facts
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot
+from zktui.util.structs import replace
 
 
 async def review_replacements(

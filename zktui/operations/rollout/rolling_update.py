@@ -17,7 +17,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success, failure_reason
@@ -74,6 +73,7 @@ from zktui.operations.rollout.takeover import (
     watch_restarts,
 )
 from zktui.operations.summary import ObstacleCode, ProgressEvent, ProgressKind
+from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names
 
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")

@@ -7,7 +7,6 @@ import math
 from collections.abc import Callable
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.kube.unstructured import Document, get_mapping
@@ -54,6 +53,7 @@ from zktui.operations.rollout.update_plan import (
     is_update_open,
 )
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 PAUSE_WATCH_SECONDS = 10.0

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import StatefulSet
@@ -14,6 +13,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_o
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.lease import LeaseObservations
+from zktui.util.structs import replace
 
 POLL_INTERVAL = 1.0
 READ_ATTEMPTS, READ_RETRY_DELAY = 3, 0.5

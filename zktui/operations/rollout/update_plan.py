@@ -5,7 +5,6 @@ from __future__ import annotations
 import enum
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success
@@ -26,6 +25,7 @@ from zktui.operations.rollout.resources import (
 from zktui.operations.rollout.revisions import Revision, is_rollback, select_undo_target
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.util.structs import replace
 from zktui.util.text import format_rfc3339
 
 RESTARTED_AT_ANNOTATION = "kubectl.kubernetes.io/restartedAt"

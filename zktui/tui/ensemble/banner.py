@@ -6,8 +6,6 @@ import enum
 from collections.abc import Mapping
 from textwrap import wrap
 
-from msgspec.structs import replace
-
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.quorum_loss import QuorumAdvice
@@ -26,6 +24,7 @@ from zktui.tui.support.text import Span, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import PART_GAP, StatusBar, StatusLine, StatusPart, chain_parts
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 MAX_ALERT_LINES = 8

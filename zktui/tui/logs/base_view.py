@@ -5,9 +5,8 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
-from msgspec.structs import replace
 from rich.segment import Segment
 from textual.message import Message
 from textual.style import Style
@@ -25,6 +24,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.util.concurrency import spawn_task
+from zktui.util.structs import replace, takes_fields_of
 
 MAX_LINES = 200_000
 """The number of lines that are buffered for all members together."""
@@ -168,11 +168,11 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         self._position = position
         self._refilter()
 
-    def update_filter(self, query: SearchQuery | None = None, **changes: object) -> None:
-        """Change the filter. `changes` sets any of its fields by name."""
-        line_filter = replace(self.line_filter, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
-        if query is not None and query.text != line_filter.query.text:
-            line_filter = replace(line_filter, query=query)
+    @takes_fields_of(LogFilter)
+    def update_filter(self, **changes: Any) -> None:
+        line_filter = replace(self.line_filter, **changes)
+        if line_filter.query.text == self.line_filter.query.text:  # queries compare by identity
+            line_filter = replace(line_filter, query=self.line_filter.query)
         if line_filter != self.line_filter:
             self._apply_filter(line_filter)
 

@@ -285,7 +285,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._prompt.ask("filter", "/", QUERY_PLACEHOLDER, self._log_view.line_filter.query.text)
 
     def action_clear_filter(self) -> None:
-        self._log_view.update_filter(SearchQuery(), level=LogLevel.NONE)
+        self._log_view.update_filter(query=SearchQuery(), level=LogLevel.NONE)
         self._set_hidden_members(frozenset())
 
     def action_find(self) -> None:
@@ -398,7 +398,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._update_title()
             return
         if purpose == "filter":
-            self._log_view.update_filter(query)
+            self._log_view.update_filter(query=query)
         elif self._log_view.search_query is None or query.text != self._log_view.search_query.text:
             self._log_view.find(query)
         self._update_title()

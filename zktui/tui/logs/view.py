@@ -7,7 +7,6 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Sequence
 from typing import ClassVar
 
-from msgspec.structs import replace
 from rich.segment import Segment
 from textual import events
 from textual.binding import Binding, BindingType
@@ -22,6 +21,7 @@ from zktui.tui.logs.base_view import BaseLogView
 from zktui.tui.logs.line_renderer import LineRenderer
 from zktui.tui.support.theme import Tone
 from zktui.util.concurrency import spawn_task
+from zktui.util.structs import replace
 
 MIN_MESSAGE_WIDTH = 20
 """The minimum width of a wrapped message in cells. With less room, continuation lines are not indented."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.labels import parse_selector
 from zktui.maintenance.model.options import (
@@ -21,6 +20,7 @@ from zktui.maintenance.model.options import (
 from zktui.maintenance.planner.document.overview import format_hold
 from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
 from zktui.util.redact import redact_command
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 
@@ -67,7 +67,7 @@ def _build_flag_editor(field: str, *, danger: bool = True) -> OptionEditor:
         return "yes" if getattr(options, field) else "no"
 
     def list_presets(options: Options) -> Sequence[Options]:
-        return [replace(options, **{field: False}), replace(options, **{field: True})]
+        return [replace(options, **{field: value}) for value in (False, True)]  # pyright: ignore[reportArgumentType]  # a flag by name
 
     return OptionEditor(field, format_value, list_presets, danger=danger)
 

@@ -9,7 +9,6 @@ from functools import partial
 from typing import ClassVar
 
 from msgspec import Struct
-from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
@@ -45,6 +44,7 @@ from zktui.tui.widgets.page import Page, PageRow, build_row, wrap_row
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.document import Block, Command, Hint, Paragraph, Section, Styled, TextStyle, build_section
 from zktui.util.redact import redact_command
+from zktui.util.structs import replace
 from zktui.util.text import format_count
 
 WORK_KEY, COPY_KEY = "x", "y"

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar, Protocol
 
-from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.message import Message
@@ -48,6 +47,7 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
+from zktui.util.structs import replace
 from zktui.util.text import format_time
 
 MAX_PAINTS_PER_SECOND = 10

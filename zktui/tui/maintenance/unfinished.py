@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import ClassVar
 
-from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
@@ -45,6 +44,7 @@ from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 from zktui.util.document import Hint
 from zktui.util.short_names import COMPACT_WIDTH
+from zktui.util.structs import replace
 from zktui.util.text import format_age, format_count
 
 SCAN_INTERVAL = 2.0

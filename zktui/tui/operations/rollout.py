@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.rollout.documents import (
@@ -19,6 +17,7 @@ from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, Updat
 from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.tui.operations.operation import ProgressCallback
 from zktui.util.document import WARNING, Paragraph, build_section
+from zktui.util.structs import replace
 
 ACTION_TITLES = {
     UpdateAction.RESTART: "Restart all members",

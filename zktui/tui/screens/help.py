@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import ClassVar
 
-from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
@@ -19,6 +18,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar, KeyHint
 from zktui.tui.widgets.page import SCROLL_BINDINGS
+from zktui.util.structs import replace
 
 MOVE_LABEL = "Move"
 MOVE_DESCRIPTIONS = frozenset(

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from typing import cast
 
 from msgspec import Struct
-from msgspec.structs import replace
 from textual import events
 from textual.binding import ActiveBinding
 from textual.content import Content
@@ -17,6 +16,7 @@ from textual.widget import Widget
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, measure_width, to_content
 from zktui.tui.support.theme import Tone
+from zktui.util.structs import replace
 
 KEY_LABELS = {
     "slash": "/",

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 from textual.content import Content
 from textual.widget import Widget
 
 from zktui.tui.support.app_access import NO_NAMES, get_short_names
 from zktui.tui.support.text import Span, fit_spans, measure_width, sanitize, shorten_names, to_content
 from zktui.util.short_names import ShortNames
+from zktui.util.structs import replace
 
 
 class StatusPart(Struct, frozen=True):

@@ -12,7 +12,6 @@ from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import warn
@@ -43,6 +42,7 @@ from zktui.util.errors import (
     UsageError,
     ZktuiError,
 )
+from zktui.util.structs import replace
 from zktui.util.text import join_names, sanitize
 from zktui.znodes.acl import format_login_hint
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError

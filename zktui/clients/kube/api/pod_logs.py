@@ -13,7 +13,6 @@ from contextlib import aclosing
 from itertools import chain
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.clients.kube.api.batch_queue import BatchQueue
 from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
@@ -25,6 +24,7 @@ from zktui.core.interfaces import LogBatch, LogRange, NoResponse, Rejection
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.util.concurrency import report_handled_error
+from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
 
 READ_SIZE = 262_144

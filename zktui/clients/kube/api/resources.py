@@ -6,13 +6,13 @@ from collections.abc import Callable, Sequence
 from typing import Generic, TypeVar
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.clients.kube.codec import decode, structs
 from zktui.clients.kube.rest.transport import join_path
 from zktui.core.discovery.detect import detect_server
 from zktui.core.kube import objects
 from zktui.core.kube.overrides import NO_OVERRIDE, OverrideRule, apply_override_rules
+from zktui.util.structs import replace
 
 W = TypeVar("W", bound=structs.KubeObject)
 F_co = TypeVar("F_co", covariant=True)
@@ -99,7 +99,7 @@ def with_overrides(rules: Sequence[OverrideRule], resource: Resource[W, Workload
         override = apply_override_rules(rules, converted.namespace, *converted.workload)
         if override is NO_OVERRIDE:
             return converted
-        return replace(converted, override=override.merge_over(converted.override))
+        return replace(converted, override=override.merge_over(converted.override))  # pyright: ignore[reportArgumentType]  # it cannot solve a signature for each constraint
 
     return replace(resource, convert=convert) if rules else resource
 

@@ -10,7 +10,6 @@ from functools import partial
 from typing import Any, TypeVar, cast
 
 import msgspec
-from msgspec.structs import replace
 
 from zktui.clients.kube.api.list_cache import ListCache, ListResult
 from zktui.clients.kube.api.resources import (
@@ -52,6 +51,7 @@ from zktui.core.kube.objects import (
 )
 from zktui.core.kube.overrides import OverrideRule
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.structs import replace
 
 T = TypeVar("T")
 W = TypeVar("W", bound=structs.KubeObject)

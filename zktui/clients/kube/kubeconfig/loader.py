@@ -9,8 +9,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-import msgspec
-
 from zktui.clients.kube.kubeconfig.schema import (
     ClusterEntry,
     ContextEntry,
@@ -23,6 +21,7 @@ from zktui.clients.kube.net.hostname import is_valid_host
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
 from zktui.util.errors import UsageError
+from zktui.util.structs import replace
 
 IN_CLUSTER_CONTEXT = "in-cluster"
 SERVICE_ACCOUNT_DIR = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -214,7 +213,7 @@ def _resolve_cluster(file: KubeconfigFile, name: str) -> ClusterEntry:
         raise UsageError(reason, "Remove insecure-skip-tls-verify.")
     if cluster.tls_server_name and not is_valid_host(cluster.tls_server_name):
         raise UsageError(f"{label} has a tls-server-name that is not a valid host name.", FIX_KUBECONFIG_HINT)
-    return msgspec.structs.replace(cluster, certificate_authority=_resolve_path(file, cluster.certificate_authority))
+    return replace(cluster, certificate_authority=_resolve_path(file, cluster.certificate_authority))
 
 
 def _resolve_user(file: KubeconfigFile, name: str) -> UserEntry:
@@ -237,7 +236,7 @@ def _resolve_user(file: KubeconfigFile, name: str) -> UserEntry:
     ):
         if invalid:
             raise UsageError(f"User {name} in {file.path} has {reason}.", FIX_KUBECONFIG_HINT)
-    return msgspec.structs.replace(
+    return replace(
         user,
         client_certificate=_resolve_path(file, user.client_certificate),
         client_key=_resolve_path(file, user.client_key),
@@ -264,7 +263,7 @@ def _resolve_exec(file: KubeconfigFile, user: str, spec: ExecConfig) -> ExecConf
         if invalid:
             raise UsageError(f"The exec entry of user {user} in {file.path} {reason}.", FIX_KUBECONFIG_HINT)
     command = _resolve_path(file, spec.command) if os.sep in spec.command else spec.command
-    return msgspec.structs.replace(spec, command=command, interactive_mode=mode)
+    return replace(spec, command=command, interactive_mode=mode)
 
 
 def _resolve_path(file: KubeconfigFile, name: str) -> str:

@@ -15,7 +15,6 @@ from urllib.parse import quote, urlencode
 
 import urllib3
 from msgspec import Struct
-from msgspec.structs import replace
 from urllib3 import exceptions as urllib3_errors
 
 from zktui.clients.kube.codec import structs
@@ -26,6 +25,7 @@ from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
 from zktui.util.debug_log import TimedRecord, kube_log
 from zktui.util.errors import ZktuiError
 from zktui.util.redact import redact_secrets
+from zktui.util.structs import replace
 
 T = TypeVar("T")
 W = TypeVar("W", bound=structs.KubeObject)

@@ -9,8 +9,6 @@ import threading
 from functools import partial
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.admin import adminserver, four_letter_tls
 from zktui.clients.zookeeper.admin.four_letter import (
     ClosedWithoutReplyError,
@@ -37,6 +35,7 @@ from zktui.core.interfaces import Clock, DialError
 from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberDetail, MemberReport, ServerMode
+from zktui.util.structs import replace
 
 DEFAULT_TIMEOUT = 1.5
 """Seconds that a server has to reply, unless the caller passes a timeout."""

@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.core.zookeeper.timing import UNKNOWN_TIMING, parse_timing
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, PeerAddress, Server, ServerMode, ServerRole, Zxid
+from zktui.util.structs import replace
 
 NOT_SERVING_MESSAGE = "This ZooKeeper instance is not currently serving requests"
 _DISABLED_PATTERN = re.compile(r"^(\w{4}) is not executed because it is not in the whitelist")

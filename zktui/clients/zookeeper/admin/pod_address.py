@@ -12,8 +12,6 @@ import math
 import time
 from functools import partial
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
@@ -26,6 +24,7 @@ from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failur
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 _BASH_SCRIPT = (

@@ -11,7 +11,6 @@ import re
 import time
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config, with_own_host
 from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
@@ -29,6 +28,7 @@ from zktui.core.zookeeper.processes import (
 )
 from zktui.core.zookeeper.timing import parse_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
+from zktui.util.structs import replace
 
 SOURCE = "zoo.cfg"
 EXEC_TIMEOUT = 4.0

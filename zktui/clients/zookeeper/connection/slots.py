@@ -16,10 +16,9 @@ from collections.abc import Callable, Generator
 from contextlib import closing
 from dataclasses import dataclass
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.connection.max_connections import ConnectionLimit, parse_config_limit
 from zktui.core.interfaces import DialError
+from zktui.util.structs import replace
 
 STALL_TIMEOUT = 0.5
 """Seconds without a reply to a four-letter command after which the server counts as unresponsive."""

@@ -13,8 +13,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import disabled_reason
@@ -33,6 +31,7 @@ from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
+from zktui.util.structs import replace
 
 REQUEST_TIMEOUT = 2.0
 """Seconds for each request to a server."""

@@ -21,7 +21,6 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, describe_error, send_word
@@ -52,6 +51,7 @@ from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.core.zookeeper.timing import find_slowest_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey, MemberSlot, Server, ServerRole, VoterView
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.structs import replace
 
 CONFIG_PATH = "/zookeeper/config"
 FIRST_REPLY_TIMEOUT = 5.0

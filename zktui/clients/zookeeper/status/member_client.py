@@ -11,8 +11,6 @@ from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, TypeVar
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
@@ -57,6 +55,7 @@ from zktui.core.zookeeper.types import (
     ServerMode,
 )
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 if TYPE_CHECKING:

@@ -13,8 +13,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Literal, NamedTuple, cast
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
@@ -22,6 +20,7 @@ from zktui.core.kube.unstructured import parse_object
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
 from zktui.util.debug_log import log_request, zookeeper_log
+from zktui.util.structs import replace
 
 STATS_MAX_AGE = 10.0
 """Seconds for which unchanged statistics are reused. After that, `srvr` is sent to the client port again."""

@@ -8,8 +8,6 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
-from msgspec.structs import replace
-
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.status.member_client import PollOutcome, not_running_reason
 from zktui.core.deltas import Batch, ConfigUpdate, Delta, PollResult, SourceFailure, SourceKind
@@ -25,6 +23,7 @@ from zktui.core.zookeeper.types import (
     ServerMode,
 )
 from zktui.util.concurrency import report_handled_error
+from zktui.util.structs import replace
 
 ListEnsembles = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
 """A function that returns the store's ensembles and their pods. It runs on the event loop several times a second."""

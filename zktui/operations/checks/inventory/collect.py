@@ -9,7 +9,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences
 from zktui.core.interfaces import (
@@ -48,6 +47,7 @@ from zktui.operations.checks.inventory.model import (
     Lookup,
     to_lookup,
 )
+from zktui.util.structs import replace
 
 CORE_API, APPS_API = "/api/v1", "/apis/apps/v1"
 STATEFULSETS = ApiResource(APPS_API, "statefulsets")

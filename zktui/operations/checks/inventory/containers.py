@@ -10,8 +10,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
 from zktui.core.exec_batch import BatchingExecutor
 from zktui.core.interfaces import Clock, ExecResult, PodExecutor
@@ -33,6 +31,7 @@ from zktui.operations.checks.inventory.member_paths import MemberPaths, find_mem
 from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup, to_lookup
 from zktui.operations.checks.inventory.probes import build_print_command, find_script_path, is_safe_to_run
 from zktui.operations.checks.inventory.run_as_user import find_server_process
+from zktui.util.structs import replace
 
 READ_TIMEOUT = 8.0
 TRIAL_TIMEOUT = 12.0

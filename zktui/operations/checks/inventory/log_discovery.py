@@ -8,13 +8,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core.interfaces import LogSource
 from zktui.core.kube.objects import Pod
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE
 from zktui.operations.checks.inventory.member_paths import MemberPaths
 from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup
+from zktui.util.structs import replace
 
 LOG_CONFIG_FILES = ("logback.xml", "log4j.properties")
 LOG4J2_CONFIG_FILES = ("log4j2.xml", "log4j2.properties")

@@ -11,8 +11,6 @@ import re
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 
-from msgspec.structs import replace
-
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.operations.checks.inventory.log_config import (
@@ -33,6 +31,7 @@ from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.inventory.run_as_user import find_server_process
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import describe_fix
+from zktui.util.structs import replace
 
 RECOMMENDED_LEVELS = ("INFO", "WARN")
 VERBOSE_LEVELS = ("DEBUG", "TRACE", "ALL")

@@ -10,8 +10,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.maintenance.gates.restart_checks import RESTART_CODES
 from zktui.maintenance.model.client_impact import LINGERING_WORST_GAP
@@ -31,6 +29,7 @@ from zktui.maintenance.snapshot.certificates import UNKNOWN_CODE as UNKNOWN_CERT
 from zktui.operations.checks.inventory.drain_preview import DrainPreview
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.util.structs import replace
 from zktui.util.text import format_count
 
 BUDGET_COMMAND = "kubectl get pdb zk-pdb"

@@ -11,8 +11,6 @@ import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.interfaces import ExecResult
 from zktui.core.kube.manager_profiles import Setting
@@ -43,6 +41,7 @@ from zktui.operations.checks.rules.fixes import (
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.shutdown import check_linger, check_process_tree
+from zktui.util.structs import replace
 
 PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
 SERVING_GREP_PATTERN = "'^Mode: (leader|follower|observer|standalone)'"

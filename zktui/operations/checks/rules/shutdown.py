@@ -8,8 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.core.kube.manager_profiles import OPERATORS, Setting
 from zktui.core.kube.objects import Pod
@@ -31,6 +29,7 @@ from zktui.operations.checks.rules.fixes import (
     list_group_pods,
     list_patchable_groups,
 )
+from zktui.util.structs import replace
 
 LINGER_COMMAND = ("sh", "-c", f"trap 'sleep ${LINGER_VARIABLE}; exit 0' TERM; sleep infinity & wait")
 """The command of a second container, which makes a pod linger whatever its server's image and scripts are."""

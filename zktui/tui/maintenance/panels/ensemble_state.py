@@ -6,7 +6,6 @@ import enum
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.zookeeper.quorum import (
@@ -21,6 +20,7 @@ from zktui.maintenance.model.run import Run
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, is_down, is_up
 from zktui.tui.maintenance.panels.safety import Severity, rate_quorum
 from zktui.tui.maintenance.panels.wording import format_elapsed
+from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
 LAG_WARNING_THRESHOLD = 1000

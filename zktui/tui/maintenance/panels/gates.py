@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from msgspec.structs import replace
-
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
 from zktui.maintenance.model.run import PodRun, PodStep, RunStatus
@@ -17,6 +15,7 @@ from zktui.tui.support.format import OK_MARK, STOP_MARK, format_progress_bar
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
+from zktui.util.structs import replace
 
 INDENT = "   "
 

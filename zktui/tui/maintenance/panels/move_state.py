@@ -10,12 +10,12 @@ import enum
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from zktui.core.zookeeper.quorum import is_conclusive
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.model.run import PodRun, PodStep, Run
 from zktui.maintenance.snapshot.recreation import find_successors
+from zktui.util.structs import replace
 
 
 class MoveStatus(enum.Enum):

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
-
 from zktui.core import command_hints
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.node_work import ExecStatus
@@ -23,6 +21,7 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.document import Hint
+from zktui.util.structs import replace
 from zktui.util.text import format_count
 
 
