@@ -27,7 +27,7 @@ SCOPE: dict[str, str] = {
     "maintenance/gates/rollout_in_progress.py": WHOLE_MODULE,
     "maintenance/gates/schedulable.py": WHOLE_MODULE,
     "maintenance/model/plan.py": r"Plan\.(can_start|stops|unacknowledged)$|Gate\.(is_open|blocked_until)$|Finding\.",
-    "maintenance/snapshot/cluster_snapshot.py": r"Observation\.is_fresh$|ClusterSnapshot\.find_any_node$",
+    "maintenance/snapshot/cluster_snapshot.py": r"Observation\.|ClusterSnapshot\.find_any_node$",
     "maintenance/snapshot/scope.py": WHOLE_MODULE,
     "operations/drills/model.py": r"\w+\.can_start$",
     # The node checks

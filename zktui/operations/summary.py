@@ -72,6 +72,8 @@ class Obstacle(Struct, frozen=True):
     text: str
     """The message, without a final period."""
     hint: str = ""
+    subject: str = ""
+    """For `DISRUPTED`, what tells this disruption from others."""
 
     @property
     def is_fatal(self) -> bool:

@@ -340,7 +340,7 @@ class ZktuiApp(OrderedKeysApp):
         commands: dict[str, SystemCommand] = {}
         for hint in build_key_hints(screen.active_bindings.values()):
             is_main = hint.owner == MainScreen.__name__
-            if hint.enabled and (hint.show or is_main) and hint.description != "Command":
+            if hint.enabled and (hint.show or is_main) and hint.click_key != "colon":
                 kind = ViewCommand if is_main and hint.click_key not in CHANGING_KEYS else SystemCommand
                 press = partial(self.simulate_key, hint.click_key)
                 commands.setdefault(hint.description, kind(hint.description, f"Key: {hint.keys}", press))

@@ -348,7 +348,7 @@ async def test_random_input_never_breaks_rendering(seed: int) -> None:
         for _ in range(80):
             match rng.randrange(8):
                 case 0:
-                    view.update_filter(SearchQuery(rng.choice(("", "1", "~[13]$", "nothing"))))
+                    view.update_filter(query=SearchQuery(rng.choice(("", "1", "~[13]$", "nothing"))))
                 case 1:
                     view.find(SearchQuery(rng.choice(("", "2", "~^line"))))
                 case 2:

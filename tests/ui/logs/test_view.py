@@ -106,7 +106,7 @@ async def test_filter_applies_to_existing_and_new_lines() -> None:
     async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
         driver.view.extend([make_log_line(n, text=f"{'Session' if n % 10 == 0 else 'other'} {n}") for n in range(50)])
-        driver.view.update_filter(SearchQuery("session"))
+        driver.view.update_filter(query=SearchQuery("session"))
         await pilot.pause()
         assert driver.read_messages() == [f"Session {n}" for n in (0, 10, 20, 30, 40)]
         driver.view.extend(
@@ -118,10 +118,10 @@ async def test_filter_applies_to_existing_and_new_lines() -> None:
         )
         await pilot.pause()
         assert [driver.view.get_line(row).text for row in range(len(driver.view))][-2:] == ["SESSION 50", "cut"]
-        driver.view.update_filter(SearchQuery("nowhere to be found"))
+        driver.view.update_filter(query=SearchQuery("nowhere to be found"))
         await pilot.pause()
         assert [driver.view.get_line(row).text for row in range(len(driver.view))] == ["cut"], "markers always show"
-        driver.view.update_filter(SearchQuery(""))
+        driver.view.update_filter(query=SearchQuery(""))
         await pilot.pause()
         assert len(driver.view) == 53
 
@@ -132,7 +132,7 @@ async def test_filtering_many_lines_yields_to_event_loop(monkeypatch: pytest.Mon
     async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
         driver.view.extend([make_log_line(n, text=f"number {n}") for n in range(5000)])
-        driver.view.update_filter(SearchQuery("7"))
+        driver.view.update_filter(query=SearchQuery("7"))
         assert driver.view.is_filtering
         assert 0 < len(driver.view) <= 100, "the newest batch is filtered immediately"
         newest = driver.view.get_line(len(driver.view) - 1).text
@@ -151,7 +151,7 @@ async def test_filtered_lines_are_released_when_ring_drops_them() -> None:
     driver = LogViewDriver(capacity=20)
     async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
-        driver.view.update_filter(SearchQuery("even"))
+        driver.view.update_filter(query=SearchQuery("even"))
         for number in range(100):
             driver.view.extend([make_log_line(number, text=f"{'even' if number % 2 == 0 else 'odd'} {number}")])
         await pilot.pause()

@@ -10,7 +10,15 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates import agent_check, capacity_check, node_checks, workload_check
 from zktui.maintenance.gates.workload_check import Cordons
-from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, CheckStatus, CheckWait, Workload
+from zktui.maintenance.model.node_checks import (
+    Agent,
+    Baseline,
+    CheckResult,
+    CheckStatus,
+    CheckWait,
+    WaitReason,
+    Workload,
+)
 from zktui.maintenance.model.options import CheckPhase, NodeCheck
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
@@ -75,7 +83,7 @@ def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
     """Store the result, and journal it unless only a detail has changed. Any result but UNMET ends the wait."""
     node, wait = _get_node(ctx, name), ctx.run.check_wait
     old = node.get_check(result.check)
-    if old is None or old.describe().partition(" (")[0] != result.describe().partition(" (")[0]:
+    if old is None or not result.repeats(old):
         _journal_result(ctx, name, result)
     if old != result:
         ctx.update_named_node(name, checks=(*(other for other in node.checks if other is not old), result))
@@ -164,7 +172,7 @@ def wait_for_ready_counts(ctx: StepContext) -> bool:
     counted = (workload_check.count_ready(ctx.snapshot, w) if w in uncounted else w for w in baseline.workloads)
     ctx.update_node(baseline=replace(baseline, workloads=tuple(counted)))
     reads = [workload_check.get_observation(ctx.snapshot, workload) for workload in _list_uncounted(ctx)]
-    if failures := [read.reason for read in reads if read is not None]:
+    if failures := [WaitReason(read.reason) for read in reads if read is not None]:
         return _wait(ctx, ctx.node.name, node_checks.build_result(NodeCheck.WORKLOADS, failures, ""))
     if not reads:
         ctx.end_wait(WaitKey(NodeCheck.WORKLOADS, ctx.node.name))
@@ -232,7 +240,7 @@ def _check_agents(ctx: StepContext, name: str, baseline: Baseline) -> CheckResul
     if is_node_gone(ctx):
         return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists")
     if read.value is None:
-        return node_checks.build_result(NodeCheck.AGENTS, [read.reason], "")
+        return node_checks.build_result(NodeCheck.AGENTS, [WaitReason(read.reason)], "")
     if not _build_daemonset_scope(ctx, name, baseline.agents).daemonsets <= ctx.snapshot.daemonsets.keys():
         return None
     return agent_check.check_agents(ctx.snapshot, read.value, baseline, _measure_ready_times(ctx))
@@ -277,7 +285,7 @@ def _check_replacement(ctx: StepContext, deleted: Baseline, node: Node) -> str:
     if (pods := ctx.snapshot.pods_by_node.get(node.name)) is None or pods.value is None:
         return pods.reason if pods is not None else "its pods were not read"
     agents = capacity_check.list_expected_agents(deleted, pods.value)
-    return next(iter(agent_check.list_agent_problems(ctx.snapshot, node, agents, _measure_ready_times(ctx))), "")
+    return next(map(str, agent_check.list_agent_problems(ctx.snapshot, node, agents, _measure_ready_times(ctx))), "")
 
 
 def wait_for_recovery(ctx: StepContext) -> bool:

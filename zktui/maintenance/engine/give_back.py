@@ -64,7 +64,8 @@ def _describe_symptom(ctx: StepContext) -> str:
     names = [path for ensemble in ctx.state.ensembles for path in list_known_names(ctx.snapshot, ensemble)]
     if any(results[path].was_open for path in list_failures(names, results)):
         return "the members' names no longer resolve"
-    refused = next((pod for pod in ctx.node.pods if pod.cause.startswith("FailedCreate")), None)
+    # Without a replacement pod, the only cause that is looked up is a FailedCreate Event.
+    refused = next((pod for pod in ctx.node.pods if pod.cause and pod.successor is None), None)
     return f"the API server refuses to create {ctx.name_pod(refused.pod)}" if refused is not None else ""
 
 

@@ -148,7 +148,7 @@ def resolve_unconfirmed_leases(ctx: StepContext) -> None:
     """Adopt the unconfirmed Leases that the snapshot shows as this run's, so that the closing run releases them."""
     for namespace in ctx.state.leases.unconfirmed:
         observation = ctx.snapshot.leases.get(namespace)
-        if observation is None or (observation.value is None and not observation.absent):
+        if observation is None or observation.has_failed:
             continue
         ctx.update_leases(unconfirmed=ctx.state.leases.unconfirmed - {namespace})
         if observation.value is not None and observation.value.holder == ctx.state.holder:

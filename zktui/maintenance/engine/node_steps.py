@@ -350,7 +350,7 @@ def _step_drain(ctx: StepContext) -> None:
     if is_node_gone(ctx):
         _skip_remaining_pods(ctx)
     observation = ctx.snapshot.target_nodes.get(node.name)
-    if observation is None or (observation.value is None and not observation.absent):
+    if observation is None or observation.has_failed:
         _wait_for_snapshot(ctx, observation.reason if observation is not None else "not read yet")
         return
     observed = observation.value

@@ -5,6 +5,7 @@ from __future__ import annotations
 from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
+from zktui.maintenance.model.node_checks import WaitReason
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome, describe_versions
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunCommand, RunStatus
@@ -36,7 +37,7 @@ def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
         return
     work = ctx.work
     if work.is_running:
-        _wait(ctx, f"Running the command for {ctx.node.name}", journal=False)
+        _wait(ctx, WaitReason(f"Running the command for {ctx.node.name}"), journal=False)
     elif problem := _find_problem(ctx, work):
         _ask_user(ctx, problem)
     elif reason := until.find_unmet_reason(ctx, work):
@@ -49,12 +50,12 @@ def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
         finish_work(ctx, WorkOutcome.COMPLETED)
 
 
-def _wait_for_condition(ctx: StepContext, work: NodeWork, reason: str, *, has_leases: bool) -> None:
+def _wait_for_condition(ctx: StepContext, work: NodeWork, reason: WaitReason, *, has_leases: bool) -> None:
     key = WaitKey(Awaited.UNTIL, ctx.node.name, work.attempts)
     ctx.start_wait_once(key)
     kind = until.classify_wait(ctx, work, ctx.get_wait_time(key))
     if kind is WaitKind.NOT_REBOOTING:
-        reason = f"{ctx.node.name} is still up, with the same boot ID. Its command may not have reached it"
+        reason = WaitReason(f"{ctx.node.name} is still up, with the same boot ID. Its command may not have reached it")
     # The boot ID must be in the Lease before the run announces that it is waiting for a reboot.
     journal = not has_leases or lease_renewal.store_progress(ctx)
     _wait(ctx, reason, _list_choices(ctx, work), journal=journal, kind=kind)
@@ -84,15 +85,20 @@ def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
         ctx.start_wait(_get_wait_key(ctx))  # a wait for its checks must not cut the command short
         return False
     reason = f"Waiting to start the command for {name}: {blocker}" if blocker else f"Starting the command for {name}"
-    _wait(ctx, reason, journal=bool(blocker))
+    _wait(ctx, WaitReason(reason), journal=bool(blocker))
     return True
+
+
+def _is_command_unsettled(ctx: StepContext, work: NodeWork) -> bool:
+    """Return whether the command has ended without success, and only the user can say what follows."""
+    is_settled = work.failure_accepted or work.is_settled_by_until(ctx.run.plan.options)
+    return work.result.status in (ExecStatus.FAILED, ExecStatus.UNKNOWN) and not is_settled
 
 
 def _find_problem(ctx: StepContext, work: NodeWork) -> str:
     """Return why the work needs a choice from the user, or "" if it does not."""
     options = ctx.run.plan.options
-    is_unsettled = not work.failure_accepted and not work.is_settled_by_until(options)
-    if work.result.status in (ExecStatus.FAILED, ExecStatus.UNKNOWN) and is_unsettled:
+    if _is_command_unsettled(ctx, work):
         return exec_steps.describe_result(ctx.node.name, work.result)
     if options.until is Until.REBOOTED and is_node_gone(ctx):
         return f"{describe_gone_node(ctx)}, so --until rebooted cannot be met"
@@ -114,7 +120,7 @@ def _list_choices(ctx: StepContext, work: NodeWork) -> tuple[WorkChoice, ...]:
 
 def _ask_user(ctx: StepContext, problem: str) -> None:
     """Wait for the user's choice, without a timeout."""
-    if problem not in (ctx.work.problem, exec_steps.describe_result(ctx.node.name, ctx.work.result)):
+    if problem != ctx.work.problem and not _is_command_unsettled(ctx, ctx.work):
         ctx.note("work-problem", problem)  # the command's result is already in the journal
     ctx.update_work(problem=problem, waiting_for="", choices=_list_choices(ctx, ctx.work), wait_kind=WaitKind.ORDINARY)
     ctx.set_message(problem)
@@ -122,25 +128,24 @@ def _ask_user(ctx: StepContext, problem: str) -> None:
 
 def _wait(
     ctx: StepContext,
-    reason: str,
+    reason: WaitReason,
     choices: tuple[WorkChoice, ...] = (),
     *,
     journal: bool = True,
     kind: WaitKind = WaitKind.ORDINARY,
 ) -> None:
     """Wait for the command or for --until, and fail the run once --hold-timeout has passed."""
-    # A detail in parentheses can change with every snapshot.
-    summary = reason.partition(" (")[0]
-    if journal and summary != ctx.state.hold.journaled_wait:
-        ctx.update_hold(journaled_wait=summary)
-        ctx.record(JournalKind.WORK, reason, routine=True)
-    ctx.update_work(problem="", waiting_for=reason, choices=choices, wait_kind=kind)
-    ctx.set_message(reason)
+    text = str(reason)
+    if journal and reason.summary != ctx.state.hold.journaled_wait:
+        ctx.update_hold(journaled_wait=reason.summary)
+        ctx.record(JournalKind.WORK, text, routine=True)
+    ctx.update_work(problem="", waiting_for=text, choices=choices, wait_kind=kind)
+    ctx.set_message(text)
     limit = ctx.run.plan.options.hold_timeout
     if 0 < limit <= ctx.get_wait_time(_get_wait_key(ctx)) and ctx.state.pending_effect is None:
         exec_steps.stop_command(ctx)
         ctx.update_run(blocked=True)
-        detail = "The command was still running" if ctx.work.is_running else reason
+        detail = "The command was still running" if ctx.work.is_running else text
         fail_run(ctx, "hold-timeout", f"--hold-timeout {format_age(limit)} expired on {ctx.node.name}. {detail}")
 
 
@@ -190,10 +195,9 @@ def apply_choice(ctx: StepContext, command: RunCommand) -> None:
 
 
 def _carry_out_choice(ctx: StepContext, work: NodeWork, choice: WorkChoice) -> None:
-    is_command_problem = work.problem == exec_steps.describe_result(ctx.node.name, work.result)
     if choice is WorkChoice.LEAVE:
         finish_work(ctx, WorkOutcome.LEFT_CORDONED)
-    elif choice is WorkChoice.CONTINUE and not is_command_problem:
+    elif choice is WorkChoice.CONTINUE and not _is_command_unsettled(ctx, work):
         finish_work(ctx, WorkOutcome.OVERRIDDEN)
     else:
         is_retry = choice is WorkChoice.RETRY

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine.node_heartbeat import count_renewals_since, is_renewal_overdue
+from zktui.maintenance.model.node_checks import WaitReason
 from zktui.maintenance.model.node_work import LATE_HEARTBEAT_AGE, SSH_DISCONNECT_CODE, NodeWork, WaitKind
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import PodRun, PodStep
@@ -23,19 +24,19 @@ def has_taken_effect(ctx: StepContext, work: NodeWork) -> bool:
     return ctx.run.plan.options.until is Until.REBOOTED and bool(work.boot_id) and boot_id not in ("", work.boot_id)
 
 
-def find_unmet_reason(ctx: StepContext, work: NodeWork) -> str:
-    """Return a sentence on what --until is still waiting for, or "" if it is met or was not given."""
+def find_unmet_reason(ctx: StepContext, work: NodeWork) -> WaitReason | None:
+    """Return what --until is still waiting for, or None if it is met or was not given."""
     name, until = ctx.node.name, ctx.run.plan.options.until
     if until is None:
-        return ""
+        return None
     observation = ctx.snapshot.target_nodes.get(name)
-    if observation is None or (observation.value is None and not observation.absent):
-        return f"Waiting to read {name}: {observation.reason if observation is not None else 'not read yet'}"
+    if observation is None or observation.has_failed:
+        return WaitReason(f"Waiting to read {name}: {observation.reason if observation else 'not read yet'}")
     if until is Until.REBOOTED:
-        return _find_reboot_reason(ctx, work)
+        return WaitReason(summary) if (summary := _find_reboot_reason(ctx, work)) else None
     if not is_node_gone(ctx):
-        return f"Waiting for {name} to be replaced: its Node object still exists"
-    return next((reason for pod in _list_displaced(ctx.state) if (reason := _find_member_reason(ctx, pod))), "")
+        return WaitReason(f"Waiting for {name} to be replaced: its Node object still exists")
+    return next((reason for pod in _list_displaced(ctx.state) if (reason := _find_member_reason(ctx, pod))), None)
 
 
 def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
@@ -90,16 +91,16 @@ def list_successor_nodes(state: MachineState) -> tuple[str, ...]:
     return tuple(successor.node for pod in _list_displaced(state) for successor in _list_successors(state, pod))
 
 
-def _find_member_reason(ctx: StepContext, pod: PodRun) -> str:
+def _find_member_reason(ctx: StepContext, pod: PodRun) -> WaitReason | None:
     prefix = f"{ctx.node.name} was deleted. Waiting for {ctx.name_pod(pod.pod)}"
     if pod.step is not PodStep.REJOINED:
-        return f"{prefix} to rejoin ({pod.note})" if pod.note else f"{prefix} to rejoin"
+        return WaitReason(f"{prefix} to rejoin", pod.note)
     reports = ctx.snapshot.reports
     successors = (p for p in _list_successors(ctx.state, pod) if not p.is_terminating)
     serving = [p for p in successors if p.uid in reports and reports[p.uid].is_serving(ctx.now)]
     if not serving:
-        return f"{prefix} to come back up"
+        return WaitReason(f"{prefix} to come back up")
     hosts = (find_node(ctx.snapshot, p.node) for p in serving)
     if not any(host is not None and host.ready is True for host in hosts):
-        return f"{prefix}: its node {serving[0].node} is NotReady or unknown"
-    return ""
+        return WaitReason(f"{prefix}: its node {serving[0].node} is NotReady or unknown")
+    return None

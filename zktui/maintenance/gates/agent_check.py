@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from zktui.core.kube.objects import Node, Pod, PodSpec
 from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
 from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
-from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, CheckStatus, ReadyPeriod
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, CheckStatus, ReadyPeriod, WaitReason
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.node_filters import node_affinity_reason, taint_reason
@@ -104,7 +104,9 @@ def check_agents(
     """Require the agents that were healthy to be so again, and the node to have no new bad condition."""
     if baseline.is_missing:
         return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, NOT_RECORDED)
-    problems = [f"the node has {name}" for name in list_bad_conditions(node) if name not in baseline.conditions]
+    problems = [
+        WaitReason(f"the node has {name}") for name in list_bad_conditions(node) if name not in baseline.conditions
+    ]
     problems += list_agent_problems(snapshot, node, baseline.agents, ready_for)
     success = "its DaemonSet and static pods are Ready again" if baseline.agents else ""
     return build_result(NodeCheck.AGENTS, problems, success)
@@ -112,16 +114,16 @@ def check_agents(
 
 def list_agent_problems(
     snapshot: ClusterSnapshot, node: Node, agents: Sequence[Agent], ready_for: Mapping[str, float]
-) -> list[str]:
+) -> list[WaitReason]:
     read = snapshot.pods_by_node.get(node.name, Observation[Pods]())
     if read.value is None:
-        return [read.reason] if agents else []
+        return [WaitReason(read.reason)] if agents else []
     unwanted = [a for a in list_absent_daemonsets(agents, read.value) if not _is_wanted(snapshot, node, a)]
     chosen = {agent: _choose_pod(agent, node, read.value) for agent in agents if agent not in unwanted}
-    if problems := [text for agent, pod in chosen.items() if (text := _find_problem(agent, node, pod, ready_for))]:
+    if problems := [found for agent, pod in chosen.items() if (found := _find_problem(agent, node, pod, ready_for))]:
         return problems
     is_stable = all(ready_for.get(pod.uid, 0.0) >= STABLE_SECONDS for pod in chosen.values() if pod is not None)
-    return [] if is_stable else [f"each agent must stay Ready for {format_age(STABLE_SECONDS)}"]
+    return [] if is_stable else [WaitReason(f"each agent must stay Ready for {format_age(STABLE_SECONDS)}")]
 
 
 def _is_wanted(snapshot: ClusterSnapshot, node: Node, agent: Agent) -> bool:
@@ -148,17 +150,17 @@ def _is_stale(agent: Agent, node: Node, pod: Pod) -> bool:
     return node.info.boot_id != agent.boot_id and bool(agent.container_id) and pod.container_id == agent.container_id
 
 
-def _find_problem(agent: Agent, node: Node, pod: Pod | None, ready_for: Mapping[str, float]) -> str:
+def _find_problem(agent: Agent, node: Node, pod: Pod | None, ready_for: Mapping[str, float]) -> WaitReason | None:
     if pod is None:
         name = f"{agent.namespace}/{agent.name}"
-        return f"static pod {name} is missing" if agent.is_static else f"DaemonSet {name} has no pod on the node"
+        text = f"static pod {name} is missing" if agent.is_static else f"DaemonSet {name} has no pod on the node"
+        return WaitReason(text)
     name, cutoff = f"pod {pod.namespace}/{pod.name}", _get_exit_cutoff(agent, node.info.boot_id)
     last = max((last for last in pod.exits if last.started_at > cutoff), key=lambda e: e.finished_at, default=None)
     if last is not None and (seconds := ready_for.get(pod.uid, 0.0) if is_up(pod) else 0.0) < STABLE_SECONDS_AFTER_EXIT:
-        # The text before the parentheses stays the same through a crash loop, so that it is journaled once.
         state = f"Ready for {format_age(seconds)}" if is_up(pod) else pod.status
-        limit = format_age(STABLE_SECONDS_AFTER_EXIT)
-        return f"{name} must stay Ready for {limit} after a crash ({last.container} exited with {last.code}; {state})"
+        summary = f"{name} must stay Ready for {format_age(STABLE_SECONDS_AFTER_EXIT)} after a crash"
+        return WaitReason(summary, f"{last.container} exited with {last.code}; {state}")
     if not is_up(pod):
         return describe_unready(pod)
-    return f"{name} has not restarted since the reboot" if _is_stale(agent, node, pod) else ""
+    return WaitReason(f"{name} has not restarted since the reboot") if _is_stale(agent, node, pod) else None

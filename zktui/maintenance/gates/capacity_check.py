@@ -10,7 +10,7 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.gates.agent_check import list_other_daemonsets
 from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
 from zktui.maintenance.gates.node_checks import build_result
-from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, PoolRecord
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, PoolRecord, WaitReason
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.util.structs import replace
@@ -54,14 +54,14 @@ def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: A
     if not any(pools.deleted.values()):
         return build_result(NodeCheck.CAPACITY, (), "")
     if snapshot.nodes.value is None:
-        return build_result(NodeCheck.CAPACITY, [snapshot.nodes.reason], "")
-    problems: list[str] = []
+        return build_result(NodeCheck.CAPACITY, [WaitReason(snapshot.nodes.reason)], "")
+    problems: list[WaitReason] = []
     for match in _match_replacements(snapshot, pools, check_agents):
         if len(match.replacements) < pools.deleted[match.pool]:
             deleted = format_count(pools.deleted[match.pool], "deleted node")
             counts = f"{len(match.replacements)} of {deleted}{f' with {match.pool}' if match.pool else ''} replaced"
             states = summarize_names(match.obstacles) if match.obstacles else "no further node has joined"
-            problems.append(f"{counts} ({states})")
+            problems.append(WaitReason(counts, states))
     return build_result(NodeCheck.CAPACITY, problems, "each deleted node has a new, Ready and schedulable replacement")
 
 

@@ -71,7 +71,7 @@ class GateInput(Struct, frozen=True):
     stays_cordoned: bool = False
     """Whether the node will be left cordoned."""
     accepted_disruptions: frozenset[str] = frozenset()
-    """Descriptions of disruptions by others that the user has overridden."""
+    """The subjects of the disruptions by others that the user has overridden."""
     has_options: bool = True
     """Whether the command takes --spare and --accept-outage, so that a closed gate may recommend them."""
     left_cordoned: frozenset[str] = frozenset()
@@ -154,7 +154,7 @@ def _build_unknown_gate(name: GateName, observation: Observation[object], subjec
             name, GateStatus.BLOCKED, observation.reason, observation.at, remedy, remedy_kind=RemedyKind.PERMISSION
         )
     reason = observation.reason or phrases.describe_stale(subject)
-    return Gate(name, GateStatus.WAITING, reason, observation.at)
+    return Gate(name, GateStatus.WAITING, reason, observation.at, is_unread=observation.has_failed)
 
 
 def find_uncordon_action(snapshot: ClusterSnapshot, ensemble: Ensemble, current_node: str) -> Action | None:
@@ -325,7 +325,7 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
     disruptions = [
         r
         for r in find_foreign_disruptions(snapshot, request.ensemble, request.evicted)
-        if r.text not in request.accepted_disruptions
+        if r.subject not in request.accepted_disruptions
     ]
     if disruptions:
         evidence = "; ".join(reason.text for reason in disruptions)

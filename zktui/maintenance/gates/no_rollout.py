@@ -79,7 +79,7 @@ def _check_group_stable(
     if observation.value is None or not observation.is_fresh(now):
         status = GateStatus.BLOCKED if observation.denied or observation.absent else GateStatus.WAITING
         reason = observation.reason or describe_stale("StatefulSet")
-        return Gate(name, status, reason, observation.at)
+        return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
     statefulset = observation.value
     if reason := describe_active_update(statefulset, pods) or (
         describe_paused_update(statefulset, pods) and describe_rollout_holder(snapshot, ensemble)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod
-from zktui.maintenance.model.node_checks import CheckResult, CheckStatus
+from zktui.maintenance.model.node_checks import CheckResult, CheckStatus, WaitReason
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
@@ -27,23 +27,27 @@ MAX_MESSAGE_LENGTH = 200
 NOT_RECORDED = "nothing was recorded before the drain"
 
 
-def build_result(check: NodeCheck, problems: Sequence[str], success: str) -> CheckResult:
+def build_result(check: NodeCheck, problems: Sequence[WaitReason], success: str) -> CheckResult:
     """Return the result that names the first problems, or that says `success` if there are none."""
     if not problems:
         return CheckResult(check, CheckStatus.PASSED, success)
-    more = [f"and {hidden} more"] if (hidden := len(problems[MAX_NAMED_PROBLEMS:])) else []
-    return CheckResult(check, CheckStatus.UNMET, "; ".join([*problems[:MAX_NAMED_PROBLEMS], *more]))
+    named = problems[:MAX_NAMED_PROBLEMS]
+    more = [f"and {hidden} more"] if (hidden := len(problems) - len(named)) else []
+    # The problems after the first that has a changing state tend to come and go too.
+    lasting = next((named[: index + 1] for index, problem in enumerate(named) if problem.state), ())
+    detail = "; ".join([*map(str, named), *more])
+    return CheckResult(check, CheckStatus.UNMET, detail, tuple(problem.summary for problem in lasting))
 
 
 def is_up(pod: Pod) -> bool:
     return pod.ready and not pod.is_terminating
 
 
-def describe_unready(pod: Pod) -> str:
+def describe_unready(pod: Pod, prefix: str = "") -> WaitReason:
     """Return a clause on a pod that is not up, with the reason that kubectl would show."""
     reason = "its readiness check does not pass" if pod.status == "Running" else pod.status
     message = f": {pod.message[:MAX_MESSAGE_LENGTH].rstrip('. ')}" if pod.message else ""
-    return f"pod {pod.namespace}/{pod.name} is not Ready ({reason}{message})"
+    return WaitReason(f"{prefix}pod {pod.namespace}/{pod.name} is not Ready", f"{reason}{message}")
 
 
 # --- control-plane ----------------------------------------------------------------------------------------------------
@@ -71,19 +75,19 @@ def is_needed_for_api(snapshot: ClusterSnapshot, name: str, *, assume_ready: boo
 
 def check_control_plane(snapshot: ClusterSnapshot, name: str) -> CheckResult | None:
     """Require every control-plane node other than this one, and each of its static pods, to be Ready."""
-    problems = [snapshot.nodes.reason] if snapshot.nodes.value is None else []
+    problems = [WaitReason(snapshot.nodes.reason)] if snapshot.nodes.value is None else []
     others = [node for node in list_control_plane(snapshot) if node.name != name]
     for node in others:
         pods = snapshot.pods_by_node.get(node.name)
         if pods is None:
             return None
         if node.ready is not True:
-            problems.append(f"control-plane node {node.name} is NotReady")
+            problems.append(WaitReason(f"control-plane node {node.name} is NotReady"))
         elif pods.value is None:
-            problems.append(pods.reason)
+            problems.append(WaitReason(pods.reason))
         else:
             static = (pod for pod in pods.value if pod.mirror and pod.phase != "Succeeded")
-            problems += [f"static {describe_unready(pod)}" for pod in static if not is_up(pod)]
+            problems += [describe_unready(pod, "static ") for pod in static if not is_up(pod)]
     success = "the other control-plane nodes are Ready" if others else ""
     return build_result(NodeCheck.CONTROL_PLANE, problems, success)
 
@@ -115,7 +119,7 @@ def check_volumes(snapshot: ClusterSnapshot, node: Node, pods: Pods) -> CheckRes
     for volume in sorted(staying.values(), key=lambda volume: not volume.handle):
         if own := next((name for name in remaining if _is_attached_as(volume, name)), None):
             remaining.remove(own)
-    problems = [f"volume {name.removeprefix('kubernetes.io/csi/')} is still in use" for name in remaining]
+    problems = [WaitReason(f"volume {name.removeprefix('kubernetes.io/csi/')} is still in use") for name in remaining]
     return build_result(NodeCheck.VOLUMES, problems, "no volume of an evicted pod is in use")
 
 

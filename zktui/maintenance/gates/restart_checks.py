@@ -55,7 +55,8 @@ def check_restart_facts(
         _describe_missing(FindingLevel.WARN, ensemble, unmounted),
         _describe_unchecked(snapshot, ensemble, needed),
     )
-    return (*facts.findings, *(_to_acknowledge(stop, acknowledged) for stop in stops), *filter(None, others))
+    own_stops = (replace(_to_acknowledge(stop, acknowledged), ensemble=ensemble.key) for stop in stops)
+    return (*facts.findings, *own_stops, *filter(None, others))
 
 
 def find_restart_gate(

@@ -58,7 +58,7 @@ def evaluate_schedulable_gate(
         if not observation.is_fresh(now):
             status = GateStatus.BLOCKED if observation.denied else GateStatus.WAITING
             reason = observation.reason or describe_stale(subject)
-            return Gate(name, status, reason, observation.at)
+            return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
     at = snapshot.nodes.at
     placement = find_placement(pod, build_scheduling_state(snapshot, drained=node))
     data_gate = check_volatile_data(

@@ -8,7 +8,15 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
-from zktui.maintenance.model.node_checks import REPLICATED_KINDS, Baseline, Census, CheckResult, CheckStatus, Workload
+from zktui.maintenance.model.node_checks import (
+    REPLICATED_KINDS,
+    Baseline,
+    Census,
+    CheckResult,
+    CheckStatus,
+    WaitReason,
+    Workload,
+)
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.node_filters import capacity_reason
@@ -46,7 +54,7 @@ def get_observation(snapshot: ClusterSnapshot, workload: Workload) -> Observatio
 def count_ready(snapshot: ClusterSnapshot, workload: Workload) -> Workload:
     """Return the workload with its Ready count, or with the reason why it can never be read. Otherwise as it is."""
     read = get_observation(snapshot, workload)
-    if read is None or (read.value is None and not read.absent):
+    if read is None or read.has_failed:
         return replace(workload, error=read.reason) if read is not None and read.denied else workload
     if workload.is_replicated:
         counts = snapshot.replica_counts[workload.key].value
@@ -55,7 +63,9 @@ def count_ready(snapshot: ClusterSnapshot, workload: Workload) -> Workload:
     return replace(workload, ready=sum(map(is_up, pods)), pods=Census.take(pods))
 
 
-def list_short(snapshot: ClusterSnapshot, workloads: Iterable[Workload], cordons: Cordons) -> dict[Workload, str]:
+def list_short(
+    snapshot: ClusterSnapshot, workloads: Iterable[Workload], cordons: Cordons
+) -> dict[Workload, WaitReason]:
     """Return what is wrong with each of the workloads that the snapshot has read, and that must be awaited."""
     counted = (w for w in workloads if w.ready is not None and get_observation(snapshot, w) is not None)
     return {workload: problem for workload in counted if (problem := _find_problem(snapshot, workload, cordons))}
@@ -79,10 +89,10 @@ def check_workloads(snapshot: ClusterSnapshot, baseline: Baseline, cordons: Cord
     return build_result(NodeCheck.WORKLOADS, (), success)
 
 
-def _find_problem(snapshot: ClusterSnapshot, workload: Workload, cordons: Cordons) -> str:
+def _find_problem(snapshot: ClusterSnapshot, workload: Workload, cordons: Cordons) -> WaitReason | None:
     read, listed = get_observation(snapshot, workload), snapshot.workload_pods.get(workload.key)
     if read is not None and read.value is None:
-        return "" if read.absent else read.reason
+        return None if read.absent else WaitReason(read.reason)
     pods = (listed.value if listed is not None else None) or tuple(list_unscheduled(snapshot, [workload]))
     unready = [pod for pod in pods if not pod.ready and not pod.is_terminating]
     counts = snapshot.replica_counts[workload.key].value if workload.is_replicated else None
@@ -97,15 +107,16 @@ def _find_problem(snapshot: ClusterSnapshot, workload: Workload, cordons: Cordon
         ready, uncreated = sum(map(is_up, pods)), 0
         required = min(workload.ready or 0, ready + len(unready))
     if ready >= required:
-        return ""
+        return None
     held = list_held_pods(snapshot, unready, cordons)
     # Under OrderedReady, a Pending pod also keeps the later ordinals from being created.
     if held and ready + len(held) + max(0, uncreated) >= required:
-        return ""
+        return None
     cause = max((pod for pod in unready if pod not in held), key=lambda pod: pod.created_at or 0.0, default=None)
-    reason = f": {describe_unready(cause)}" if cause is not None else ""
-    reason = reason or (" (its controller has not created a replacement)" if uncreated > 0 else "")
-    return f"{workload.label} has {ready} of {required} Ready pods{reason}"
+    summary = f"{workload.label} has {ready} of {required} Ready pods"
+    if cause is not None:
+        return describe_unready(cause, f"{summary}: ")
+    return WaitReason(summary, "its controller has not created a replacement" if uncreated > 0 else "")
 
 
 def list_unscheduled(snapshot: ClusterSnapshot, workloads: Sequence[Workload]) -> list[Pod]:

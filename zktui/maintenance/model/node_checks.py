@@ -33,11 +33,27 @@ class CheckStatus(enum.StrEnum):
     """What the check needs cannot be read, or was not recorded."""
 
 
+class WaitReason(Struct, frozen=True):
+    """Why a run waits. It is journaled again only when its summary changes."""
+
+    summary: str
+    state: str = ""
+    """What can change with every snapshot."""
+
+    def __str__(self) -> str:
+        return f"{self.summary} ({self.state})" if self.state else self.summary
+
+
 class CheckResult(Struct, frozen=True):
     check: NodeCheck
     status: CheckStatus
     detail: str
-    """A clause on what was found. Text in parentheses can change with every snapshot."""
+    """A clause on what was found."""
+    summaries: tuple[str, ...] = ()
+    """The parts of `detail` that last, if others can change with every snapshot."""
+
+    def repeats(self, other: CheckResult) -> bool:
+        return self.status is other.status and (self.summaries or self.detail) == (other.summaries or other.detail)
 
     @property
     def is_moot(self) -> bool:

@@ -89,6 +89,8 @@ class Finding(Struct, frozen=True):
     remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
     command: str = ""
     """The command line contained in `remedy`, if any."""
+    ensemble: EnsembleKey | None = None
+    """For a stop that keeps members from restarting, whose members they are."""
 
     @classmethod
     def to_acknowledge(cls, level: FindingLevel, text: str, remedy: str, code: str) -> Finding:
@@ -372,6 +374,8 @@ class Gate(Struct, frozen=True):
     overridden: bool = False
     final: bool = False
     """Whether the gate cannot be overridden."""
+    is_unread: bool = False
+    """Whether it is closed because a read has failed."""
 
     @classmethod
     def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float) -> Gate:

@@ -60,9 +60,13 @@ class Observation(Struct, Generic[T_co], frozen=True):
     pending: bool = False
     """Whether the value is unknown because its first read is still in progress, so that it may arrive soon."""
 
+    @property
+    def has_failed(self) -> bool:
+        return self.value is None and not self.absent
+
     def is_fresh(self, now: float) -> bool:
         """Return whether the outcome is known and recent enough to base a decision on."""
-        return (self.value is not None or self.absent) and now - self.at <= EVIDENCE_MAX_AGE
+        return not self.has_failed and now - self.at <= EVIDENCE_MAX_AGE
 
 
 def to_observation(reply: Reply[T], subject: str) -> Observation[T]:

@@ -619,7 +619,7 @@ def is_node_gone(ctx: StepContext) -> bool:
     """Return whether the current node was deleted or replaced. A new node of the same name is never touched."""
     node = ctx.node
     observation = ctx.snapshot.target_nodes.get(node.name)
-    if observation is None or (observation.value is None and not observation.absent):
+    if observation is None or observation.has_failed:
         return False
     return observation.absent or (observation.value is not None and observation.value.uid != node.uid)
 

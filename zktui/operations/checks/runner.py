@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from zktui.core.command_hints import format_zktui
 from zktui.core.zookeeper.standalone import describe_separate_data
 from zktui.maintenance.gates.data_loss import format_data_loss_code
-from zktui.maintenance.gates.restart_checks import DATA_LOSS_COST, RESTART_CODES, describe_restart_cost
+from zktui.maintenance.gates.restart_checks import DATA_LOSS_COST, describe_restart_cost
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import (
     Chapter,
@@ -99,10 +99,7 @@ def _describe_restart_cost(inventory: Inventory, checks: Iterable[Check]) -> str
     findings = list(inventory.container_findings)
     if preview is not None:
         plan, losses = preview.combined, {format_data_loss_code(pod) for pod in inventory.pods}
-        is_alone, name = len(plan.ensembles) == 1, f"{ensemble.namespace}/{ensemble.name}"
-        findings += (
-            f for f in plan.stops if f.code in losses or (f.code in RESTART_CODES and (is_alone or name in f.text))
-        )
+        findings += (f for f in plan.stops if f.code in losses or f.ensemble == ensemble.key)
     return describe_restart_cost(inventory.members, inventory.config.value, findings)
 
 

@@ -105,7 +105,7 @@ async def find_obstacles(
 def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bool) -> Iterator[Obstacle]:
     sts, quorum = snapshot.statefulset, snapshot.quorum
     for disruption in find_foreign_disruptions(snapshot.cluster_snapshot, snapshot.ensemble, frozenset()):
-        yield Obstacle(ObstacleCode.DISRUPTED, disruption.text)
+        yield Obstacle(ObstacleCode.DISRUPTED, disruption.text, subject=disruption.subject)
     if snapshot.error:
         yield Obstacle(ObstacleCode.UNKNOWN, snapshot.error)
         if sts.replicas == 1:

@@ -455,7 +455,7 @@ class RollingUpdate:
             # A member that does not come up on the new template keeps that template from reaching healthy members.
             moved=self._list_updated(snapshot) if snapshot.is_healthy(member) else (),
             evicted=frozenset(self._evicted),
-            accepted_disruptions=frozenset(o.text for o in waivers.overridden if o.code is ObstacleCode.DISRUPTED),
+            accepted_disruptions=frozenset(obstacle.subject for obstacle in waivers.overridden),
         )
         if closed := next((gate for gate in gates if not gate.is_open), None):
             return closed

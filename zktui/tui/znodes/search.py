@@ -131,7 +131,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
         self._progress = Progress()
         self._threads = DaemonThreadPool("znode-walk", 1)
         self._started_at = time.monotonic()
-        self._end_message = ""
+        self._end_message, self._end_tone = "", Tone.DIM
 
     def compose(self) -> ComposeResult:
         yield self._pane
@@ -158,16 +158,18 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
                     self._end_message = f"stopped at {MAX_ROWS:,} results; narrow the search"
                     break
             self._end_message = self._end_message or "complete"
+            self._grid.set_empty_message("No matches.")
         except StoppedError:
             self._end_message = "stopped"
+            self._grid.set_empty_message("")
         except BrowserError as error:
-            self._end_message = f"⚠ {error.reason}"
+            self._end_message, self._end_tone = f"⚠ {error.reason}", Tone.BLOCKED
+            self._grid.set_empty_message("")
         finally:
             if client is not None:
                 with suppress(RuntimeError):
                     self._threads.submit(client.close)
             self._threads.close()
-        self._grid.set_empty_message("No matches." if self._end_message == "complete" else "")
         self._update_title()
         self.refresh_bindings()
 
@@ -191,7 +193,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
             self._progress.stop.set()
         denied_count = self._progress.denied_count
         denied = f" · {format_count(denied_count, 'znode')} not readable" if denied_count else ""
-        tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._end_message else Tone.WAITING
+        tone = self._end_tone if self._end_message else Tone.WAITING
         self._pane.set_title_spans(
             Span(self._heading, Tone.STRONG),
             f" under {self._root} · {len(self._rows):,} found, {self._progress.znode_count:,} scanned{denied} · ",

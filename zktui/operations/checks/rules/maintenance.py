@@ -204,7 +204,7 @@ def _list_closed_gates(node_plan: Plan) -> tuple[tuple[PlannedMember, Gate], ...
 
 
 def _is_unread(gate: Gate) -> bool:
-    return gate.status is GateStatus.WAITING and gate.evidence.startswith("Cannot read")
+    return gate.status is GateStatus.WAITING and gate.is_unread
 
 
 def _to_check_result(finding: Finding) -> CheckResult:

@@ -103,7 +103,7 @@ def _is_message_useful(view: RunView, state: NodeState) -> bool:
 
 def _iter_hold_rows(view: RunView, node: NodeRun) -> Iterator[PageRow]:
     run, hold = view.run, view.run.plan.options.hold
-    if view.headline.label != "DRAINED" and not run.aborting:  # otherwise the headline offers the key
+    if not view.headline.offers_uncordon and not run.aborting:
         yield gates.build_key_row("space, then u" if run.status is RunStatus.PAUSED else "u", f"Uncordon {node.name}")
     if hold.seconds and node.since is not None and run.status is RunStatus.RUNNING:
         elapsed = view.now - node.since

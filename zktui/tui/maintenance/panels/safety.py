@@ -14,6 +14,7 @@ from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run,
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
 from zktui.tui.maintenance.panels.wording import describe_wait, end_sentence
+from zktui.util.structs import replace
 from zktui.util.text import format_count, join_names, summarize_names
 
 
@@ -33,6 +34,7 @@ class Headline(Struct, frozen=True):
     sign: str
     label: str
     message: str
+    offers_uncordon: bool = False
 
 
 class SafetyIndicator(Struct, frozen=True):
@@ -106,7 +108,7 @@ def build_run_headline(
     headline = _build_step_headline(run, facts.moves)
     is_degraded = health is QuorumHealth.UNKNOWN or any(move.is_missing for move in facts.moves)
     if is_degraded and headline.severity is Severity.SAFE:
-        return Headline(Severity.WAITING, headline.sign, headline.label, headline.message)
+        return replace(headline, severity=Severity.WAITING)
     return headline
 
 
@@ -199,9 +201,11 @@ def _describe_block(run: Run, pod: PodRun) -> str:
 
 def _build_hold_headline(run: Run, node: NodeRun) -> Headline:
     if node.health is not None and node.health.gone:
-        return Headline(Severity.WAITING, "!", "DRAINED", f"{node.name} was deleted. Press u to continue.")
+        message = f"{node.name} was deleted. Press u to continue."
+        return Headline(Severity.WAITING, "!", "DRAINED", message, offers_uncordon=True)
     action = "It can be uncordoned in a few seconds." if run.release_locked else "Press u to uncordon."
-    return Headline(Severity.SAFE, "●", "DRAINED", f"{node.name} is ready for maintenance. {action}")
+    message = f"{node.name} is ready for maintenance. {action}"
+    return Headline(Severity.SAFE, "●", "DRAINED", message, offers_uncordon=True)
 
 
 def _describe_move(move: Move) -> str:
