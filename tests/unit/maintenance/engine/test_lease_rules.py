@@ -2,10 +2,9 @@
 
 import json
 
-import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import (
     ABSENT,
     DENIED,
@@ -21,16 +20,17 @@ from tests.unit.maintenance.cases import (
     summarize,
 )
 from zktui.core.interfaces import NoResponse, Rejection, Success
-from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeStep
-from zktui.maintenance.state.effects import AppendEvent, CreateLease, UpdateLease
+from zktui.maintenance.engine import finish, lease_renewal
+from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeStep, RunStatus
+from zktui.maintenance.state.effects import AppendEvent, CreateLease, ReadSnapshot, UpdateLease
 from zktui.maintenance.state.lease_record import encode_record
 
 NEW = THREE.lease_state(held={}, renewed_at={}, acquired=frozenset())
 MISSING, FREE, TAKEN = NEW.read("leases", ABSENT), NEW.lease_is(holder=""), NEW.lease_is(holder="bob")
-FORGOTTEN = THREE.lease_state(held={}, renewed_at={})
+WRITE_FAILED = THREE.lease_state(held={}, renewed_at={})
 """The run has held the Lease, and its last write failed."""
 FORBIDDEN = Rejection(403, "Forbidden", "no", NOW)
+SECOND_LEASE = replace(LEASE, namespace="other")
 
 
 def renewed(seconds_ago, case=THREE):
@@ -45,119 +45,134 @@ def with_record(case, run_id):
 def in_two_namespaces(case):
     """Let the run also hold a Lease in "other", which is not the one with its record."""
     other = replace(case.ensemble, statefulset=replace(case.ensemble.statefulset, namespace="other"))
-    leases = {"default": LEASE, "other": replace(LEASE, namespace="other")}
+    leases = {"default": LEASE, "other": SECOND_LEASE}
     case = case.state(ensembles=(case.ensemble, other)).lease_state(held=leases, renewed_at=dict.fromkeys(leases, NOW))
     return case.also_read(leases={namespace: seen(lease) for namespace, lease in leases.items()})
 
 
-def observe(step, case):
-    """Return whether the step lets the run go on, and the write that it sends or how it ends the run."""
-    ctx = case.context
-    result, write = step(ctx), ctx.state.pending_effect
-    sent = (
-        [] if write is None else [f"{'create' if isinstance(write, CreateLease) else 'update'} {write.lease.namespace}"]
-    )
-    assert write is None or write.lease.holder == HOLDER
-    return " ".join(("go" if result else "wait", *sent, *([summarize(ctx)] if ctx.state.closing else [])))
+def list_writes(ctx):
+    return [effect for effect in ctx.effects if isinstance(effect, CreateLease | UpdateLease)]
+
+
+def observe(step, ctx):
+    """Return "go" if the step lets the run go on. Else return the write that it sends, the run's failure, or "wait"."""
+    results = ["go"] if step(ctx) else []
+    for write in list_writes(ctx):
+        assert write.lease.holder == HOLDER
+        results.append(f"{'create' if isinstance(write, CreateLease) else 'update'} {write.lease.namespace}")
+    return ", ".join([*results, summarize(ctx)] if ctx.run.outcome else results) or "wait"
+
+
+def watched(case, seconds, version=LEASE.resource_version):
+    """Let the run have first seen this version of the Lease that long ago."""
+    return case.lease_state(observations={"default": (version, NOW - seconds)})
+
+
+def taking_over(case, version=LEASE.resource_version, dead_holder=""):
+    return case.lease_state(takeover_versions={"default": version}, dead_holder=dead_holder)
+
+
+def resuming(case, record="old"):
+    """Let the resume have been prepared from this record."""
+    return case.lease_state(expected_records={"default": record})
+
+
+def forbidden(case, first_ago, last_ago):
+    return case.lease_state(forbidden={"default": (NOW - first_ago, NOW - last_ago)})
+
+
+OLD_VERSION = "6"
+ONCE_HELD = WRITE_FAILED.lease_is(holder="")
+TWO_LEASES = in_two_namespaces(THREE)
+SECOND_DUE = TWO_LEASES.lease_state(renewed_at={"default": NOW})
 
 
 @for_each(
     {
-        "held": (renewed(10), "go"),
-        "renewal due": (renewed(10.1), "wait update default"),
-        "after a failed write": (renewed(11).unannounced, "wait"),
-        "which is over": (renewed(11).lease_state(retry_at=NOW), "wait update default"),
-        "held, not read": (THREE.read("leases", UNREAD), "go"),
-        "held, unreadable": (THREE.read("leases", FAILED), "go"),
-        "held, forbidden once": (THREE.read("leases", DENIED), "go"),
-        "reply was lost": (FORGOTTEN, "wait update default"),
-        "missing": (MISSING, "wait create default"),
-        "missing, retry not due": (MISSING.unannounced, "wait"),
-        "missing, retry due": (MISSING.lease_state(retry_at=NOW), "wait create default"),
-        "unreadable": (NEW.read("leases", FAILED), "wait"),
-        "unread": (NEW.read("leases", UNREAD), "wait"),
-        "free": (FREE, "wait update default"),
-        "released under the run": (THREE.lease_is(holder=""), "wait update default"),
-        "held by another": (TAKEN.lease_state(observations={"default": ("7", NOW - 39)}), "wait"),
-        "unchanged for its duration": (
-            TAKEN.lease_state(observations={"default": ("7", NOW - 40)}),
-            "wait update default",
-        ),
-        "which is its own": (
-            TAKEN.lease_is(duration=60).lease_state(observations={"default": ("7", NOW - 40)}),
-            "wait",
-        ),
-        "or else 40 s": (TAKEN.lease_is(duration=0).lease_state(observations={"default": ("7", NOW - 39)}), "wait"),
-        "renewed since": (TAKEN.lease_state(observations={"default": ("6", NOW - 99)}), "wait"),
-        "lost": (THREE.lease_is(holder="bob"), "wait fail lease-lost"),
-        "to a takeover": (with_record(THREE.lease_is(holder="bob"), RUN_ID), "wait fail taken-over"),
-        "unfinished run": (with_record(FREE, "run-2"), "wait fail unfinished-run"),
-        "own unfinished run": (with_record(FREE, RUN_ID), "wait update default"),
-        "takeover": (TAKEN.lease_state(takeover_versions={"default": "7"}), "wait update default"),
-        "of a Lease renewed since": (TAKEN.lease_state(takeover_versions={"default": "6"}), "wait fail lease-lost"),
+        "no renewal is due for 10 s": (renewed(10), "go"),
+        "renewal is due after 10 s": (renewed(10.1), "update default"),
+        "renewal waits for the retry delay": (renewed(11).unannounced, "wait"),
+        "renewal is sent after the retry delay": (renewed(11).lease_state(retry_at=NOW), "update default"),
+        "second Lease is renewed when it is due": (SECOND_DUE, "update other"),
+        "held Lease need not be read": (THREE.read("leases", UNREAD), "go"),
+        "held Lease outlasts a failed read": (THREE.read("leases", FAILED), "go"),
+        "held Lease outlasts a forbidden read": (THREE.read("leases", DENIED), "go"),
+        "Lease read as the run's own after a failed write is renewed": (WRITE_FAILED, "update default"),
+        "missing Lease is created": (MISSING, "create default"),
+        "creation waits for the retry delay": (MISSING.unannounced, "wait"),
+        "creation is sent after the retry delay": (MISSING.lease_state(retry_at=NOW), "create default"),
+        "unreadable Lease is not acquired": (NEW.read("leases", FAILED), "wait"),
+        "unread Lease is not acquired": (NEW.read("leases", UNREAD), "wait"),
+        "free Lease is acquired": (FREE, "update default"),
+        "Lease released under the run is acquired again": (THREE.lease_is(holder=""), "update default"),
+        "someone else's Lease unchanged for 39 of its 40 s is valid": (watched(TAKEN, 39), "wait"),
+        "someone else's Lease unchanged for its 40 s is acquired": (watched(TAKEN, 40), "update default"),
+        "someone else's Lease of 60 s is valid after 40 s": (watched(TAKEN.lease_is(duration=60), 40), "wait"),
+        "Lease without a duration is valid after 39 s": (watched(TAKEN.lease_is(duration=0), 39), "wait"),
+        "someone else's renewal restarts the wait for the expiry": (watched(TAKEN, 99, OLD_VERSION), "wait"),
+        "someone else took the run's Lease": (THREE.lease_is(holder="bob"), "fail lease-lost"),
+        "someone else took over the same run": (with_record(THREE.lease_is(holder="bob"), RUN_ID), "fail taken-over"),
+        "free Lease of another unfinished run is refused": (with_record(FREE, "run-2"), "fail unfinished-run"),
+        "free Lease with the run's own record is acquired": (with_record(FREE, RUN_ID), "update default"),
+        "takeover does not wait for the expiry": (taking_over(TAKEN), "update default"),
+        "no takeover of a Lease that was renewed since": (taking_over(TAKEN, OLD_VERSION), "fail lease-lost"),
         "takeover after the late write of a dead holder": (
-            TAKEN.lease_state(takeover_versions={"default": "6"}, dead_holder="bob"),
-            "wait update default",
+            taking_over(TAKEN, OLD_VERSION, dead_holder="bob"),
+            "update default",
         ),
         "no takeover from whoever replaced a dead holder": (
-            TAKEN.lease_state(takeover_versions={"default": "6"}, dead_holder="carol"),
-            "wait fail lease-lost",
+            taking_over(TAKEN, OLD_VERSION, dead_holder="carol"),
+            "fail lease-lost",
         ),
-        "no takeover of a Lease that was released since": (
-            FREE.lease_state(takeover_versions={"default": "6"}),
-            "wait fail lease-lost",
-        ),
-        "of a deleted Lease": (MISSING.lease_state(takeover_versions={"default": "7"}), "wait fail lease-lost"),
-        "only the first time": (
-            FORGOTTEN.lease_is(holder="").lease_state(takeover_versions={"default": "6"}),
-            "wait update default",
-        ),
-        "which outranks the record": (
-            TAKEN.lease_state(takeover_versions={"default": "7"}, expected_records={"default": "old"}),
-            "wait update default",
-        ),
-        "record changed during a resume": (
-            FREE.lease_state(expected_records={"default": "old"}),
-            "wait fail lease-lost",
-        ),
-        "record deleted during a resume": (
-            MISSING.lease_state(expected_records={"default": "old"}),
-            "wait fail lease-lost",
-        ),
-        "record as expected": (FREE.lease_state(expected_records={"default": ""}), "wait update default"),
-        "record changed by the run": (
-            FORGOTTEN.lease_is(holder="").lease_state(expected_records={"default": "old"}),
-            "wait update default",
-        ),
-        "forbidden for 40 s": (
-            FORGOTTEN.read("leases", DENIED).lease_state(forbidden={"default": (NOW - 40, NOW - 1)}),
-            "wait fail forbidden",
-        ),
-        "forbidden, still held": (THREE.read("leases", DENIED).lease_state(forbidden={"default": (NOW, NOW)}), "wait"),
-        "readable again": (FORGOTTEN.lease_state(forbidden={"default": (NOW - 40, NOW - 1)}), "wait update default"),
-        "second Lease is due": (in_two_namespaces(THREE).lease_state(renewed_at={"default": NOW}), "wait update other"),
+        "no takeover of a Lease that was released since": (taking_over(FREE, OLD_VERSION), "fail lease-lost"),
+        "no takeover of a deleted Lease": (taking_over(MISSING), "fail lease-lost"),
+        "version may change once the takeover is made": (taking_over(ONCE_HELD, OLD_VERSION), "update default"),
+        "takeover compares the version, not the record": (resuming(taking_over(TAKEN)), "update default"),
+        "record changed during a resume": (resuming(FREE), "fail lease-lost"),
+        "Lease deleted during a resume": (resuming(MISSING), "fail lease-lost"),
+        "resume expects no record and finds none": (resuming(FREE, record=""), "update default"),
         "record unchanged during a resume": (
-            FREE.lease_is(annotations={RUN_ANNOTATION: RUN_ID, STATE_ANNOTATION: "old"}).lease_state(
-                expected_records={"default": "old"}
-            ),
-            "wait update default",
+            resuming(FREE.lease_is(annotations={RUN_ANNOTATION: RUN_ID, STATE_ANNOTATION: "old"})),
+            "update default",
+        ),
+        "record may change once the resumed run has held the Lease": (resuming(ONCE_HELD), "update default"),
+        "forbidden read after 40 s of 403s fails the run": (
+            forbidden(WRITE_FAILED.read("leases", DENIED), first_ago=40, last_ago=1),
+            "fail forbidden",
+        ),
+        "forbidden read after a forbidden write stops changes": (
+            forbidden(THREE.read("leases", DENIED), first_ago=0, last_ago=0),
+            "wait",
+        ),
+        "Lease readable after 40 s of 403s is renewed": (
+            forbidden(WRITE_FAILED, first_ago=40, last_ago=1),
+            "update default",
         ),
     }
 )
-def test_ensure_leases(case, expected):
-    assert observe(lease_renewal.ensure_leases, case) == expected
+def test_run_goes_on_only_while_it_holds_its_leases(case, expected):
+    assert observe(lease_renewal.ensure_leases, case.context) == expected
 
 
 def test_lease_that_is_read_as_the_runs_own_is_renewed_at_the_version_that_was_read():
     ctx = renewed(11).lease_is(resource_version="8").context
     lease_renewal.ensure_leases(ctx)
-    assert ctx.state.pending_effect.lease.resource_version == "8"
+    assert [write.lease.resource_version for write in list_writes(ctx)] == ["8"]
 
 
-@pytest.mark.parametrize(("run_id", "cordoned"), [(RUN_ID, ()), ("run-2", ("node-1",))])
+@for_each(
+    {
+        "takeover of the same run takes its cordons": row(run_id=RUN_ID, cordoned=()),
+        "loss of the Lease to another run leaves the cordons": row(run_id="run-2", cordoned=("node-1",)),
+    }
+)
 def test_cordons_belong_to_the_process_that_took_the_run_over(run_id, cordoned):
     case = with_record(THREE.own_cordon(NodeStep.DRAIN).lease_is(holder="bob"), run_id)
     assert case.apply(lease_renewal.ensure_leases).run.cordoned == cordoned
+
+
+def announce_eviction(ctx):
+    return lease_renewal.announce_intent(ctx, "evict", "uid")
 
 
 def announced(case):
@@ -167,90 +182,127 @@ def announced(case):
 
 @for_each(
     {
-        "announced": (announced(renewed(5)), "go"),
-        "too long ago": (announced(renewed(5.1)), "wait update default"),
-        "not announced": (THREE, "wait update default"),
-        "Lease not held": (FORGOTTEN, "wait"),
-        "second Lease holds no record": (announced(in_two_namespaces(THREE)), "go"),
-        "first Lease does": (in_two_namespaces(THREE), "wait update default"),
-        "record too large": (THREE.run(note="x" * 300_000), "wait fail state-too-large"),
+        "announcement is valid for 5 s": (announced(renewed(5)), "go"),
+        "announcement older than 5 s is repeated": (announced(renewed(5.1)), "update default"),
+        "new change is written to the Lease first": (THREE, "update default"),
+        "nothing is announced without the Lease": (WRITE_FAILED, "wait"),
+        "second Lease needs no announcement": (announced(TWO_LEASES), "go"),
+        "first of two Leases takes the announcement": (TWO_LEASES, "update default"),
+        "record too large for the Lease fails the run": (THREE.run(note="x" * 300_000), "fail state-too-large"),
     }
 )
 def test_change_needs_a_recent_announcement(case, expected):
-    assert observe(lambda ctx: lease_renewal.announce_intent(ctx, "evict", "uid"), case) == expected
+    assert observe(announce_eviction, case.context) == expected
 
 
 @for_each(
     {
-        "at once": (renewed(0.9), False),
-        "after a second": (renewed(1), True),
-        "unchanged": (announced(renewed(1)), False),
+        "progress 0.9 s after a renewal": row(renewed(0.9), saved=False),
+        "progress 1 s after a renewal": row(renewed(1), saved=True),
+        "no progress since the last renewal": row(announced(renewed(1)), saved=False),
     }
 )
-def test_progress_is_saved_at_most_once_a_second(case, expected):
+def test_progress_is_saved_at_most_once_a_second(case, saved):
     ctx = case.context
     lease_renewal.save_progress(ctx)
-    assert (ctx.state.pending_effect is not None) is expected
+    assert bool(list_writes(ctx)) is saved
+
+
+def is_record_journaled(ctx):
+    (event,) = (effect.event for effect in ctx.effects if isinstance(effect, AppendEvent))
+    return "state" in event.data
 
 
 @for_each(
     {
-        "new record": (renewed(11), True),
-        "same record": (announced(renewed(11)), False),
-        "second Lease": (in_two_namespaces(THREE).lease_state(renewed_at={"default": NOW}), False),
+        "renewal with a new record": row(renewed(11), journaled=True),
+        "renewal with the same record": row(announced(renewed(11)), journaled=False),
+        "renewal of the second Lease, which has no record": row(SECOND_DUE, journaled=False),
     }
 )
-def test_journal_gets_each_new_record(case, expected):
+def test_journal_gets_each_new_record(case, journaled):
     ctx = case.context
     lease_renewal.ensure_leases(ctx)
-    assert ["state" in e.event.data for e in ctx.effects if isinstance(e, AppendEvent)] == [expected]
-    assert bool(ctx.state.leases.pending_record) is (ctx.state.pending_effect.lease.namespace == "default")
+    assert is_record_journaled(ctx) is journaled
 
 
-TWO_LEASES = in_two_namespaces(THREE).lease_state(pending_record="new", stored_record="old")
+@for_each({"first Lease": row(renewed(11), stored=True), "second Lease": row(SECOND_DUE, stored=False)})
+def test_renewal_stores_the_progress_only_in_the_first_lease(case, stored):
+    assert lease_renewal.store_progress(case.apply(lease_renewal.ensure_leases)) is stored
+
+
+def close(ctx):
+    """Abort the run, and return its requests until it ends or reads. Each release succeeds."""
+    ctx.update(closing=RunStatus.ABORTED, pending_effect=None)
+    finish.release_leases(ctx)
+    if ctx.run.status.has_ended:
+        return set()
+    if isinstance(request := ctx.effects[-1], ReadSnapshot):
+        return {"read"}
+    finish.on_released(ctx, request, Success(request.lease, NOW))
+    return {f"release {request.lease.namespace}", *close(ctx)}
+
+
+WRITING_RECORD = TWO_LEASES.lease_state(pending_record=encode_record(TWO_LEASES.context.state, comparable=True))
+
+
+def after_write(lease, reply, seconds=0, case=WRITING_RECORD):
+    ctx = case.apply(lease_renewal.on_reply, UpdateLease(lease), reply)
+    ctx.now += seconds
+    return ctx
+
+
+@for_each({"first Lease": row(lease=LEASE, stored=True), "second Lease": row(lease=SECOND_LEASE, stored=False)})
+def test_lease_is_held_after_a_successful_write(lease, stored):
+    ctx = after_write(lease, Success(lease, NOW))
+    assert close(after_write(lease, Success(lease, NOW))) == {"release default", "release other"}
+    assert (observe(lease_renewal.ensure_leases, ctx), list_events(ctx)) == ("go", [])
+    assert lease_renewal.store_progress(ctx) is stored
 
 
 @for_each(
     {
-        "renewed": (("default", Success(LEASE, NOW)), ({"default", "other"}, "new")),
-        "second Lease renewed": (
-            ("other", Success(replace(LEASE, namespace="other"), NOW)),
-            ({"default", "other"}, "old"),
-        ),
-        "holder was rewritten": (("default", Success(replace(LEASE, holder="bob"), NOW)), ({"other"}, "old")),
-        "conflict": (("default", Rejection(409, "Conflict", "modified", NOW)), ({"other"}, "old")),
-        "lost": (("other", NoResponse("timed out", NOW)), ({"default"}, "old")),
-    }
+        "reply names another holder": row(reply=Success(replace(LEASE, holder="bob"), NOW)),
+        "write conflicts": row(reply=Rejection(409, "Conflict", "modified", NOW)),
+        "second Lease gets no reply": row(lease=SECOND_LEASE, reply=NoResponse("timed out", NOW), still_held="default"),
+    },
+    lease=LEASE,
+    still_held="other",
 )
-def test_lease_is_held_only_after_a_successful_write(case, expected):
-    ctx = TWO_LEASES.apply(lease_renewal.on_reply, UpdateLease(replace(LEASE, namespace=case[0])), case[1])
-    assert (set(ctx.state.leases.held), ctx.state.leases.stored_record) == expected
-    assert set(ctx.state.leases.renewed_at) == expected[0] == {"default", "other"} - ctx.state.leases.unconfirmed
-    assert (ctx.state.closing, ctx.state.leases.forbidden) == (None, {})
-
-
-def test_successful_write_ends_the_403s_of_its_own_namespace():
-    case = TWO_LEASES.lease_state(forbidden=dict.fromkeys(("default", "other"), (NOW, NOW)))
-    assert set(case.apply(lease_renewal.on_reply, UpdateLease(LEASE), Success(LEASE, NOW)).state.leases.forbidden) == {
-        "other"
-    }
-
-
-def forbidden_since(first, last):
-    return THREE.lease_state(forbidden={"default": (NOW - first, NOW - last)})
+def test_lease_is_in_doubt_after_a_failed_write(lease, reply, still_held):
+    assert close(after_write(lease, reply)) == {f"release {still_held}", "read"}
+    ctx = after_write(lease, reply, seconds=1)
+    assert (observe(lease_renewal.ensure_leases, ctx), list_events(ctx)) == (f"update {lease.namespace}", [])
+    ctx = after_write(lease, reply, seconds=11)
+    lease_renewal.ensure_leases(ctx)
+    assert is_record_journaled(ctx), "the record still counts as new"
 
 
 @for_each(
     {
-        "never held": (NEW, ["forbidden"]),
-        "first": (THREE, ["lease-forbidden"]),
-        "for 39 s": (forbidden_since(39, 1), []),
-        "for 40 s": (forbidden_since(40, 40), ["forbidden"]),
-        "after an outage": (forbidden_since(99, 41), []),
+        "next 403 for the written Lease only warns": row(denied=LEASE, events=["lease-forbidden"]),
+        "next 403 for the other Lease fails the run": row(denied=SECOND_LEASE, events=["forbidden"]),
     }
 )
-def test_forbidden_write(case, expected):
-    assert list_events(case.apply(lease_renewal.on_reply, UpdateLease(LEASE), FORBIDDEN)) == expected
+def test_successful_write_ends_the_403s_of_its_own_namespace(denied, events):
+    both = frozenset({"default", "other"})
+    case = TWO_LEASES.lease_state(acquired=both, forbidden=dict.fromkeys(both, (NOW, NOW)))
+    ctx = after_write(LEASE, Success(LEASE, NOW), seconds=40, case=case)
+    lease_renewal.on_reply(ctx, UpdateLease(denied), FORBIDDEN)
+    assert list_events(ctx) == events
+
+
+@for_each(
+    {
+        "403 for a Lease that was never held fails the run": (NEW, ["forbidden"]),
+        "first 403 for a held Lease only warns": (THREE, ["lease-forbidden"]),
+        "403s for 39 s bring no second warning": (forbidden(THREE, first_ago=39, last_ago=1), []),
+        "403s for 40 s fail the run": (forbidden(THREE, first_ago=40, last_ago=40), ["forbidden"]),
+        "gap of over 40 s between 403s restarts the limit": (forbidden(THREE, first_ago=99, last_ago=41), []),
+    }
+)
+def test_events_after_a_forbidden_write(case, expected):
+    assert list_events(after_write(LEASE, FORBIDDEN, case=case)) == expected
 
 
 IN_DOUBT = NEW.lease_state(unconfirmed=frozenset({"default"}))
@@ -258,27 +310,26 @@ IN_DOUBT = NEW.lease_state(unconfirmed=frozenset({"default"}))
 
 @for_each(
     {
-        "own": (IN_DOUBT, (True, False)),
-        "another's": (IN_DOUBT.lease_is(holder="bob"), (False, False)),
-        "missing": (IN_DOUBT.read("leases", ABSENT), (False, False)),
-        "unreadable": (IN_DOUBT.read("leases", FAILED), (False, True)),
-        "unread": (IN_DOUBT.read("leases", UNREAD), (False, True)),
+        "own Lease is released": (IN_DOUBT, {"release default"}),
+        "someone else's Lease is left alone": (IN_DOUBT.lease_is(holder="bob"), set()),
+        "missing Lease needs no release": (IN_DOUBT.read("leases", ABSENT), set()),
+        "unreadable Lease is read again": (IN_DOUBT.read("leases", FAILED), {"read"}),
+        "unread Lease is read first": (IN_DOUBT.read("leases", UNREAD), {"read"}),
     }
 )
 def test_closing_run_releases_only_a_lease_that_it_reads_as_its_own(case, expected):
-    state = case.apply(lease_renewal.resolve_unconfirmed_leases).state
-    assert (bool(state.leases.held), bool(state.leases.unconfirmed)) == expected
+    assert close(case.apply(lease_renewal.resolve_unconfirmed_leases)) == expected
 
 
 def test_progress_is_not_written_to_a_lease_that_holds_no_record():
-    ctx = in_two_namespaces(THREE).lease_state(renewed_at={"default": NOW, "other": NOW - 1}).context
+    ctx = TWO_LEASES.lease_state(renewed_at={"default": NOW, "other": NOW - 1}).context
     lease_renewal.save_progress(ctx)
-    assert ctx.state.pending_effect is None
+    assert not list_writes(ctx)
 
 
 def test_unreadable_lease_does_not_keep_the_next_one_from_being_released():
-    case = in_two_namespaces(THREE).lease_state(held={}, unconfirmed=frozenset({"default", "other"}))
+    case = TWO_LEASES.lease_state(held={}, unconfirmed=frozenset({"default", "other"}))
     for unreadable, other in (("default", "other"), ("other", "default")):
         ctx = case.read("leases", FAILED, unreadable).context
         lease_renewal.resolve_unconfirmed_leases(ctx)
-        assert set(ctx.state.leases.held) == {other}
+        assert close(ctx) == {f"release {other}", "read"}

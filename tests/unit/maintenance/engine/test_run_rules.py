@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import (
     ABSENT,
     DENIED,
@@ -20,48 +20,55 @@ from zktui.core.interfaces import NoResponse, Success
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import cordon_ahead, lease_renewal, node_steps, pause, protection, state_machine
+from zktui.maintenance.engine import cordon_ahead, node_steps, pause, protection, state_machine
+from zktui.maintenance.engine.observe import observe
 from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
+from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.plan import Action, ActionKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import STATE_ANNOTATION, CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import (
+    Change,
     CommandInput,
+    CordonNode,
     CreateLease,
     DeletePod,
+    EvictPod,
+    ExecEffect,
     ReadSnapshot,
     ReplyInput,
     SnapshotInput,
     TimerInput,
     UpdateLease,
 )
-from zktui.maintenance.state.lease_record import encode_record
+from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.run_state import PauseReason, QuorumObservation, StepContext, Surroundings
 from zktui.maintenance.state.waits import Awaited
 
 NEXT = THREE.at(NodeStep.ACQUIRE)
+"""node-1 is about to be cordoned. Until then, its step is "claim"."""
 WEB = make_other_pod("web-1", namespace="web")
 AHEAD = NEXT.at(name="node-3").change(cordon_ahead=("node-3",))
 
 
 @for_each(
     {
-        "planned": (AHEAD, "cordon node-3"),
-        "by a later node of the plan": (
+        "planned early cordon precedes the node's own": (AHEAD, "cordon node-3"),
+        "second node of a run makes its early cordons too": (
             AHEAD.at(NodeStep.VERIFIED, "node-4")
             .change(node_runs=(THREE.at(NodeStep.VERIFIED, "node-4").node_runs[1], *AHEAD.node_runs))
             .run(current=1),
             "cordon node-3",
         ),
-        "turned off": (AHEAD.given(cordon_ahead=False), "cordon node-1"),
-        "done": (AHEAD.cordon_state(ahead_done=frozenset({"node-3"})), "cordon node-1"),
-        "after one that is not in the run": (AHEAD.change(cordon_ahead=("node-2", "node-3")), "cordon node-3"),
-        "replaced": (AHEAD.node("node-3", uid="new"), "cordon node-1"),
-        "stale list": (AHEAD.pod("zk-0", node="node-4").read("nodes", STALE), "claim"),
-        "retry not due": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
-        "retry due": (AHEAD.cordon_state(retry_at=NOW), "cordon node-3"),
-        "unannounced": (AHEAD.unannounced, "claim"),
+        "no early cordon when the option is off": (AHEAD.given(cordon_ahead=False), "cordon node-1"),
+        "early cordon is made only once": (AHEAD.cordon_state(ahead_done=frozenset({"node-3"})), "cordon node-1"),
+        "node outside the run is passed over": (AHEAD.change(cordon_ahead=("node-2", "node-3")), "cordon node-3"),
+        "replaced node is not cordoned early": (AHEAD.node("node-3", uid="new"), "cordon node-1"),
+        "stale node list delays the early cordon": (AHEAD.pod("zk-0", node="node-4").read("nodes", STALE), "claim"),
+        "early cordon waits for the retry delay": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
+        "early cordon is sent after the retry delay": (AHEAD.cordon_state(retry_at=NOW), "cordon node-3"),
+        "early cordon waits until the Lease announces it": (AHEAD.unannounced, "claim"),
     }
 )
 def test_early_cordon(case, expected):
@@ -70,24 +77,34 @@ def test_early_cordon(case, expected):
 
 def test_cordon_in_doubt_stays_so_while_the_node_is_schedulable():
     case = NEXT.cordon_state(unconfirmed=frozenset({"node-1"}))
-    assert case.apply(cordon_ahead.resolve_unconfirmed_cordon, THREE.nodes[0]).state.cordon.unconfirmed
+    ctx = case.apply(cordon_ahead.resolve_unconfirmed_cordon, THREE.nodes[0])
+    assert list_events(ctx) == []
+    cordon_ahead.resolve_unconfirmed_cordon(ctx, THREE.cordoned_by(RUN_ID).nodes[0])
+    assert (list_events(ctx), ctx.run.cordoned) == (["own-cordon-confirmed"], ("node-1",))
 
 
-EARLY = NEXT.at(name="node-3", cordoned_by_us=True).cordon_state(ahead_done=frozenset({"node-3"}))
+EARLY_IN_DOUBT = NEXT.at(name="node-3", cordoned_by_us=True)
+EARLY = EARLY_IN_DOUBT.cordon_state(ahead_done=frozenset({"node-3"}))
 
 
 @for_each(
     {
-        "still cordoned": (EARLY.cordoned_by(RUN_ID, "node-3"), ("node-3",)),
-        "uncordoned": (EARLY, ()),
-        "stale list": (EARLY.read("nodes", STALE), ("node-3",)),
-        "replaced": (EARLY.cordoned_by(RUN_ID, "node-3").node("node-3", uid="new"), ()),
-        "not yet confirmed": (EARLY.cordon_state(ahead_done=frozenset()), ("node-3",)),
-        "left cordoned": (EARLY.cordon_state(ahead_done=frozenset()).at(NodeStep.LEFT_CORDONED, "node-3"), ()),
-        "current node": (NEXT.at(cordoned_by_us=True).cordon_state(ahead_done=frozenset({"node-1"})), ("node-1",)),
+        "early cordon that is in place stays the run's": (EARLY.cordoned_by(RUN_ID, "node-3"), ("node-3",)),
+        "early cordon that someone lifted is disowned": (EARLY, ()),
+        "stale node list disowns nothing": (EARLY.read("nodes", STALE), ("node-3",)),
+        "cordon of a replaced node is disowned": (EARLY.cordoned_by(RUN_ID, "node-3").node("node-3", uid="new"), ()),
+        "unconfirmed early cordon may still arrive": (EARLY_IN_DOUBT, ("node-3",)),
+        "lifted cordon of a node that was left cordoned is disowned": (
+            EARLY_IN_DOUBT.at(NodeStep.LEFT_CORDONED, "node-3"),
+            (),
+        ),
+        "current node is not checked": (
+            NEXT.at(cordoned_by_us=True).cordon_state(ahead_done=frozenset({"node-1"})),
+            ("node-1",),
+        ),
     }
 )
-def test_other_cordons_of_the_run_are_followed(case, expected):
+def test_nodes_that_still_count_as_cordoned_by_the_run(case, expected):
     ctx = case.apply(cordon_ahead.track_other_cordons)
     cordon_ahead.track_other_cordons(ctx)
     assert (ctx.run.cordoned, len(list_events(ctx))) == (expected, 0 if expected else 1)
@@ -95,34 +112,41 @@ def test_other_cordons_of_the_run_are_followed(case, expected):
 
 DRAINING = THREE.own_cordon(NodeStep.DRAIN).track("zk-0")
 MOVED = DRAINING.track("zk-0", PodStep.DELETED).pod("zk-0", node="node-4")
-UPDATING = {"surroundings": Surroundings(updates=frozenset({"zk"}))}
-AUTOSCALED = {"taints": (Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),)}
+SCALE_DOWN = {"taints": (Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),)}
+
+
+def updating(case):
+    """Let a rolling update of the members be in progress."""
+    return case.observed_state(surroundings=Surroundings(updates=frozenset({"zk"})))
 
 
 @for_each(
     {
-        "calm": (DRAINING, False),
-        "disruption": (DRAINING.node("node-2", **AUTOSCALED), True),
-        "during the hold": (MOVED.at(NodeStep.HOLD).node("node-2", **AUTOSCALED), False),
-        "during the uncordon": (MOVED.at(NodeStep.UNCORDON).node("node-2", **AUTOSCALED), False),
-        "autoscaler on the drained node": (MOVED.node(**AUTOSCALED), False),
-        "before its drain": (DRAINING.node(**AUTOSCALED), True),
-        "during its cordon": (MOVED.at(NodeStep.CORDON).node(**AUTOSCALED), True),
-        "update before the cordon": (NEXT.drain_state(pods_listed=True).observed_state(**UPDATING), True),
-        "update before an eviction": (DRAINING.track("zk-2", PodStep.SKIPPED).observed_state(**UPDATING), True),
-        "update before the pods are listed": (MOVED.drain_state(pods_listed=False).observed_state(**UPDATING), True),
-        "update after the last eviction": (MOVED.observed_state(**UPDATING), False),
-        "update after the drain": (
-            MOVED.at(NodeStep.DRAINED).drain_state(pods_listed=False).observed_state(**UPDATING),
+        "drain without a disruption": (DRAINING, False),
+        "autoscaler taints another member's node during the drain": (DRAINING.node("node-2", **SCALE_DOWN), True),
+        "autoscaler taints a node during the hold": (MOVED.at(NodeStep.HOLD).node("node-2", **SCALE_DOWN), False),
+        "autoscaler taints a node during the uncordon": (
+            MOVED.at(NodeStep.UNCORDON).node("node-2", **SCALE_DOWN),
             False,
         ),
-        "a member waits for the node": (DRAINING.pending("zk-2").observed_state(**UPDATING), False),
-        "that the run has not cordoned": (NEXT.pending("zk-2").observed_state(**UPDATING), True),
-        "a member is being scheduled": (DRAINING.pod("zk-2", node="").observed_state(**UPDATING), True),
-        "a member has been scheduled": (DRAINING.pod("zk-2", reason="Unschedulable").observed_state(**UPDATING), True),
+        "autoscaler taints the drained node": (MOVED.node(**SCALE_DOWN), False),
+        "autoscaler taints the current node before it is drained": (DRAINING.node(**SCALE_DOWN), True),
+        "autoscaler taints the current node during its cordon": (MOVED.at(NodeStep.CORDON).node(**SCALE_DOWN), True),
+        "rolling update before the cordon": (updating(NEXT.drain_state(pods_listed=True)), True),
+        "rolling update before an eviction": (updating(DRAINING.track("zk-2", PodStep.SKIPPED)), True),
+        "rolling update before the pods are listed": (updating(MOVED.drain_state(pods_listed=False)), True),
+        "rolling update after the last eviction": (updating(MOVED), False),
+        "rolling update after the drain": (updating(MOVED.at(NodeStep.DRAINED).drain_state(pods_listed=False)), False),
+        "rolling update while a member waits for the cordoned node": (updating(DRAINING.pending("zk-2")), False),
+        "rolling update with an unschedulable member before the cordon": (updating(NEXT.pending("zk-2")), True),
+        "rolling update while a member is being scheduled": (updating(DRAINING.pod("zk-2", node="")), True),
+        "rolling update after a stuck member got a node": (
+            updating(DRAINING.pod("zk-2", reason="Unschedulable")),
+            True,
+        ),
     }
 )
-def test_pause_for_a_disruption(case, expected):
+def test_whether_a_disruption_pauses_the_run(case, expected):
     ctx = case.context
     assert pause.pause_for_disruption(ctx) is expected is (ctx.run.status is RunStatus.PAUSED)
 
@@ -140,41 +164,51 @@ def paused(case, code, subject="node-1", has_terminal=False):
 
 
 TAINT = ("taint", "node-2 ToBeDeletedByClusterAutoscaler")
-STILL_TAINTED = paused(NEXT.node("node-2", **AUTOSCALED), *TAINT)
+UPDATE = (UnplannedKind.UPDATE.value, "zk")
+STILL_TAINTED = paused(NEXT.node("node-2", **SCALE_DOWN), *TAINT)
 
 
 @for_each(
     {
-        "cause is gone": (paused(NEXT, *TAINT), "claim"),
-        "which needs no fresh list": (paused(NEXT.read("nodes", STALE), *TAINT), "claim"),
-        "at a terminal": (paused(NEXT, *TAINT, has_terminal=True), "pause"),
-        "which has no limit": (
+        "removed taint ends the pause": (paused(NEXT, *TAINT), "claim"),
+        "removed taint counts even in a stale node list": (paused(NEXT.read("nodes", STALE), *TAINT), "claim"),
+        "at a terminal, a removed taint does not end the pause": (paused(NEXT, *TAINT, has_terminal=True), "pause"),
+        "at a terminal, --timeout does not limit the pause": (
             paused(NEXT, *TAINT, has_terminal=True).given(timeout=9).waited(Awaited.RESUME, 9),
             "pause",
         ),
-        "cause remains": (STILL_TAINTED.waited(Awaited.RESUME, 9), "pause"),
-        "until --timeout": (STILL_TAINTED.given(timeout=9).waited(Awaited.RESUME, 9), "block timeout"),
-        "nodes unreadable": (paused(NEXT.read("nodes", FAILED), *TAINT), "pause"),
-        "pods unreadable": (paused(NEXT.read("pods", FAILED), *TAINT), "pause"),
-        "cordon lifted": (paused(NEXT, "cordon"), "claim"),
-        "by a stale list": (paused(NEXT.read("nodes", STALE), "cordon"), "pause"),
-        "still uncordoned": (paused(NEXT, "foreign-uncordon"), "pause"),
-        "cordoned again": (paused(NEXT.cordoned_by(""), "foreign-uncordon"), "claim"),
-        "deleted": (paused(NEXT.remove("node-1"), "foreign-uncordon"), "claim"),
-        "pod still refused": (paused(NEXT.add(make_other_pod("bare", owner=None)), "pod-not-evictable"), "pause"),
-        "pod is gone": (paused(NEXT, "pod-not-evictable"), "claim"),
-        "elections in excess": (paused(NEXT.drain_state(elections=99), "elections"), "pause"),
-        "no longer": (paused(NEXT, "elections"), "claim"),
-        "for lack of a leader": (paused(NEXT.down("zk-1"), "elections"), "pause"),
-        "update goes on": (paused(NEXT, pause._UPDATE_CODE, "zk").observed_state(**UPDATING), "pause"),
-        "update is over": (paused(NEXT, pause._UPDATE_CODE, "zk"), "claim"),
-        "update waits for the node": (
-            paused(DRAINING.pending("zk-2"), pause._UPDATE_CODE, "zk", has_terminal=True).observed_state(**UPDATING),
+        "taint that remains keeps the pause without --timeout": (STILL_TAINTED.waited(Awaited.RESUME, 9), "pause"),
+        "taint that remains until --timeout ends the run": (
+            STILL_TAINTED.given(timeout=9).waited(Awaited.RESUME, 9),
+            "block timeout",
+        ),
+        "unreadable nodes keep the pause": (paused(NEXT.read("nodes", FAILED), *TAINT), "pause"),
+        "unreadable pods keep the pause": (paused(NEXT.read("pods", FAILED), *TAINT), "pause"),
+        "lifted foreign cordon ends the pause": (paused(NEXT, "cordon"), "claim"),
+        "lifted foreign cordon does not count in a stale node list": (
+            paused(NEXT.read("nodes", STALE), "cordon"),
+            "pause",
+        ),
+        "node that someone uncordoned is still schedulable": (paused(NEXT, "foreign-uncordon"), "pause"),
+        "node that someone uncordoned is cordoned again": (paused(NEXT.cordoned_by(""), "foreign-uncordon"), "claim"),
+        "node that someone uncordoned is deleted": (paused(NEXT.remove("node-1"), "foreign-uncordon"), "claim"),
+        "unevictable pod remains": (paused(NEXT.add(make_other_pod("bare", owner=None)), "pod-not-evictable"), "pause"),
+        "unevictable pod is gone": (paused(NEXT, "pod-not-evictable"), "claim"),
+        "elections still exceed the plan": (paused(NEXT.drain_state(elections=99), "elections"), "pause"),
+        "elections no longer exceed the plan": (paused(NEXT, "elections"), "claim"),
+        "pause for elections lasts while there is no leader": (paused(NEXT.down("zk-1"), "elections"), "pause"),
+        "rolling update goes on": (updating(paused(NEXT, *UPDATE)), "pause"),
+        "rolling update is over": (paused(NEXT, *UPDATE), "claim"),
+        "member that waits for the node ends a pause for an update, even at a terminal": (
+            updating(paused(DRAINING.pending("zk-2"), *UPDATE, has_terminal=True)),
             "drain",
         ),
-        "another cause does not yield to that": (paused(DRAINING.pending("zk-2"), *TAINT, has_terminal=True), "pause"),
-        "one of two ensembles has no leader": (paused(in_two_namespaces(NEXT), "elections"), "pause"),
-        "one of two is unreadable": (
+        "member that waits for the node does not end a pause for a taint": (
+            paused(DRAINING.pending("zk-2"), *TAINT, has_terminal=True),
+            "pause",
+        ),
+        "pause for elections needs a leader in each ensemble": (paused(in_two_namespaces(NEXT), "elections"), "pause"),
+        "unreadable pods of one of two ensembles keep the pause": (
             paused(
                 NEXT.also_read(pods={**NEXT.snapshot.pods, "other": replace(NEXT.snapshot.nodes, **FAILED)}), *TAINT
             ),
@@ -193,10 +227,26 @@ def test_pause_by_a_signal_is_limited_by_the_timeout():
     assert summarize(ctx) == "block timeout"
 
 
-@for_each({"not accepted": ("", "pause foreign-uncordon"), "accepted by a resume": ("node-1", "claim")})
+@for_each(
+    {
+        "uncordon during the drain pauses the run": (DRAINING, "pause foreign-uncordon"),
+        "uncordon that a resume found is accepted once": (DRAINING.cordon_state(accepted_uncordon="node-1"), "claim"),
+    }
+)
 def test_uncordon_by_someone_else(case, expected):
-    ctx = DRAINING.cordon_state(accepted_uncordon=case).apply(pause.on_foreign_uncordon, "")
-    assert (summarize(ctx), ctx.state.drain.pods_listed, ctx.state.cordon.accepted_uncordon) == (expected, False, "")
+    ctx = case.apply(pause.on_foreign_uncordon, "")
+    assert summarize(ctx) == expected
+    pause.on_foreign_uncordon(ctx, "")
+    assert summarize(ctx) == "pause foreign-uncordon"
+
+
+def test_pod_that_lands_after_someone_elses_uncordon_is_drained_too():
+    ctx = DRAINING.cordon_state(accepted_uncordon="node-1").apply(pause.on_foreign_uncordon, "")
+    for case in (DRAINING, DRAINING.add(make_other_pod("late-1"))):
+        ctx.update(snapshot=case.snapshot)
+        node_steps.advance_node(ctx, has_leases=True)
+        assert ctx.node.step is NodeStep.DRAIN
+    assert "late-1" in [pod.pod.name for pod in ctx.node.pods]
 
 
 def take_step(case, event):
@@ -204,42 +254,50 @@ def take_step(case, event):
     return StepContext(state, NOW, list(effects))
 
 
+def list_requests(ctx, kind=ReadSnapshot | Change | ExecEffect):
+    return [effect for effect in ctx.effects if isinstance(effect, kind)]
+
+
+def list_announcements(ctx):
+    """Return the changes that the records written to the Lease announce."""
+    records = (decode_record(write.lease.annotations[STATE_ANNOTATION]) for write in list_requests(ctx, UpdateLease))
+    return [" ".join(record.intent) for record in records if record.intent and not record.status.has_ended]
+
+
 HELD = MOVED.track("zk-0", PodStep.REJOINED).at(NodeStep.HOLD)
 COMMAND_DUE = HELD.given(exec=ExecCommand("reboot")).at(work=NodeWork())
+STRANDED = MOVED.track("zk-0", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN)
 
 
 @for_each(
     {
-        "waiting at the gates": (DRAINING, (True, False, False)),
-        "eviction announced": (DRAINING.state(intent=("evict", "uid-zk-0")), (True, True, False)),
-        "pods to be listed": (DRAINING.drain_state(pods_listed=False), (True, False, True)),
-        "before the cordon": (NEXT, (True, False, False)),
-        "Lease in doubt": (HELD.lease_state(held={}), (True, True, False)),
-        "command due": (COMMAND_DUE, (True, True, True)),
-        "repair due": (HELD.request_state(remediations=(None,)), (True, True, False)),
-        "member stranded": (MOVED.track("zk-0", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN), (True, False, False)),
-        "during the hold": (HELD.track("zk-0", PodStep.UNSCHEDULABLE), (False, False, False)),
-        "member moving": (MOVED, (False, False, False)),
-        "paused": (MOVED.pause_state(cause=PauseReason("", "", "")), (True, False, False)),
-        "one of two Leases in doubt": (in_two_namespaces(HELD), (True, True, False)),
-        "one of two members stranded": (
-            MOVED.track("zk-0", PodStep.UNSCHEDULABLE).track("zk-2", PodStep.REJOINED).at(NodeStep.REJOIN),
-            (True, False, False),
+        "wait at the gates uses the cache": row(DRAINING),
+        "announced eviction bypasses the cache": row(DRAINING.state(intent=("evict", "uid-zk-0")), uncached=True),
+        "node's pods are first listed uncached": row(DRAINING.drain_state(pods_listed=False), uncached_node_pods=True),
+        "gates before the cordon use the cache": row(NEXT),
+        "Lease in doubt bypasses the cache": row(HELD.lease_state(held={}), uncached=True),
+        "one of two Leases in doubt bypasses the cache": row(in_two_namespaces(HELD), uncached=True),
+        "due command bypasses every cache": row(COMMAND_DUE, uncached=True, uncached_node_pods=True),
+        "due repair bypasses the cache": row(HELD.request_state(remediations=(None,)), uncached=True),
+        "paused run reads for the gates": row(MOVED.pause_state(cause=PauseReason("", "", ""))),
+        "unschedulable member needs the gates": row(STRANDED),
+        "one unschedulable member of two needs the gates": row(STRANDED.track("zk-2", PodStep.REJOINED)),
+        "unschedulable member needs no gates during the hold": row(STRANDED.at(NodeStep.HOLD), for_gates=False),
+        "moving member needs no gates": row(MOVED, for_gates=False),
+        "unschedulable pod that is no member needs no gates": row(
+            MOVED.add(WEB).track("web-1", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN), for_gates=False
         ),
-        "unknown server stranded": (
-            MOVED.add(WEB).track("web-1", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN),
-            (False, False, False),
+        "command that waits for a node check needs no gates": row(
+            COMMAND_DUE.run(check_wait=CheckWait(NodeCheck.VOLUMES, "node-1", "", "", NOW)), for_gates=False
         ),
-        "command waits for a check": (
-            COMMAND_DUE.run(check_wait=CheckWait(NodeCheck.VOLUMES, "node-1", "", "", NOW)),
-            (False, False, False),
-        ),
-    }
+    },
+    for_gates=True,
+    uncached=False,
+    uncached_node_pods=False,
 )
-def test_next_snapshot(case, expected):
-    """The result is whether it reads for the gates, bypasses the cache for them, and does so for the node's pods."""
-    (read,) = (effect for effect in take_step(case, TimerInput()).effects if isinstance(effect, ReadSnapshot))
-    assert (read.scope.for_gates, read.scope.uncached, read.scope.uncached_node_pods) == expected
+def test_next_snapshot(case, for_gates, uncached, uncached_node_pods):
+    (scope,) = (read.scope for read in list_requests(take_step(case, TimerInput())))
+    assert (scope.for_gates, scope.uncached, scope.uncached_node_pods) == (for_gates, uncached, uncached_node_pods)
 
 
 def requested(case, kind):
@@ -251,29 +309,38 @@ IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=Tru
 
 @for_each(
     {
-        "only the current node": (DRAINING, {"nodes": ("node-1",), "namespaces": set(), "count_znodes": False}),
-        "PDBs of other pods": (DRAINING.add(WEB).track("web-1"), {"namespaces": {"web"}}),
-        "not after the drain": (
+        "drain reads only its own node": (DRAINING, {"nodes": ("node-1",), "namespaces": set(), "count_znodes": False}),
+        "drain reads the PDBs of other pods": (DRAINING.add(WEB).track("web-1"), {"namespaces": {"web"}}),
+        "hold reads neither other pods' PDBs nor the drain filters": (
             HELD.add(WEB).track("web-1").drain_state(pods_listed=False),
             {"namespaces": set(), "for_drain_filters": False},
         ),
-        "before the command": (COMMAND_DUE, {"for_drain_filters": True, "configs": True}),
-        "in an accepted outage": (in_two_namespaces(IN_OUTAGE), {"configs": False}),
-        "discard": (requested(HELD, ActionKind.DISCARD_MEMBER), {"configs": True}),
-        "other repair": (requested(HELD, ActionKind.OUT_OF_SERVICE), {"configs": False}),
-        "only copy": (DRAINING.track("zk-2", watermark=Watermark(1)), {"count_znodes": True}),
-        "after the uncordon": (MOVED.at(NodeStep.REJOIN), {"all_nodes": True}),
-        "during the hold": (HELD, {"all_nodes": True}),
-        "successor to be proven in sync": (
+        "due command needs drain filters and configuration": (
+            COMMAND_DUE,
+            {"for_drain_filters": True, "configs": True},
+        ),
+        "command in an accepted outage needs no configuration": (in_two_namespaces(IN_OUTAGE), {"configs": False}),
+        "discarding a member needs the configuration": (requested(HELD, ActionKind.DISCARD_MEMBER), {"configs": True}),
+        "out-of-service taint needs no configuration": (requested(HELD, ActionKind.OUT_OF_SERVICE), {"configs": False}),
+        "only copy of the data has its znodes counted": (
+            DRAINING.track("zk-2", watermark=Watermark(1)),
+            {"count_znodes": True},
+        ),
+        "all nodes are listed after the uncordon": (MOVED.at(NodeStep.REJOIN), {"all_nodes": True}),
+        "all nodes are listed during the hold": (HELD, {"all_nodes": True}),
+        "evicted member's successor is tested with a sync": (
             MOVED.track("zk-0", PodStep.SCHEDULED, successor=THREE.get_pod("zk-2").key),
             {"sync_uids": {"uid-zk-2"}, "all_nodes": False},
         ),
-        "after the last node": (DRAINING.run(current=1), {"all_nodes": True}),
-        "where the plan found room": (DRAINING.track("zk-0").planned_for("node-4"), {"preferred_nodes": ("node-4",)}),
+        "all nodes are listed after the last node": (DRAINING.run(current=1), {"all_nodes": True}),
+        "nodes where the plan found room are read first": (
+            DRAINING.track("zk-0").planned_for("node-4"),
+            {"preferred_nodes": ("node-4",)},
+        ),
     }
 )
 def test_further_reads_of_the_next_snapshot(case, expected):
-    scope = take_step(case, TimerInput()).state.pending_effect.scope
+    (scope,) = (read.scope for read in list_requests(take_step(case, TimerInput())))
     assert {name: getattr(scope, name) for name in expected} == expected
 
 
@@ -284,13 +351,16 @@ def announcing(case, *intent):
 
 CORDON = announcing(NEXT.track("zk-0"), "cordon", "node-1")
 UNCORDON = announcing(HELD.at(NodeStep.UNCORDON, durations=((NodeStep.HOLD, 0.0),)), "uncordon", "node-1")
-EXTRA = announcing(
+OTHER_UNCORDON = announcing(
     DRAINING.cordoned_by(RUN_ID, "node-4").at(name="node-4").request_state(extra_uncordon="node-4"),
     "uncordon",
     "node-4",
 )
-RENEWED = Success(LEASE, NOW)
+CONFIRMED_UNCORDON = OTHER_UNCORDON.request_state(extra_uncordon_confirmed=True)
+NEEDLESS_UNCORDON = OTHER_UNCORDON.node("node-4", unschedulable=False)
+RENEWED, NO_REPLY = Success(LEASE, NOW), NoResponse("timed out", NOW)
 QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
+COMMAND = announcing(COMMAND_DUE.observed_state(quorums=QUORUM), "exec", "node-1")
 FINISHED = THREE.at(NodeStep.VERIFIED).run(current=1)
 UNRECOVERED = FINISHED.given(until=Until.REBOOTED).at(baseline=Baseline(workloads=(Workload("a", "b", "c", ready=1),)))
 
@@ -305,61 +375,51 @@ def aged(case, seconds):
 
 @for_each(
     {
-        "cordon": ((aged(CORDON, 1), RENEWED), "cordon node-1"),
-        "snapshot too old": ((aged(CORDON, 1.1), RENEWED), "claim"),
-        "renewal failed": ((CORDON, NoResponse("timed out", NOW)), "claim"),
-        "aborting": ((CORDON.run(aborting=True), RENEWED), "aborted"),
-        "paused": ((CORDON.run(status=RunStatus.PAUSED), RENEWED), "pause"),
-        "skip requested": ((CORDON.request_state(skipping="node-1"), RENEWED), "claim"),
-        "abandoning": ((CORDON.start_state(abandoning=True), RENEWED), "claim"),
-        "repair under way": ((CORDON.request_state(remediations=(None,)), RENEWED), "claim"),
-        "uncordon": ((aged(UNCORDON, 9), RENEWED), "uncordon node-1"),
-        "never an eviction": ((announcing(DRAINING, "evict", "uid-zk-0"), RENEWED), "drain"),
-        "another node": ((EXTRA, RENEWED), "uncordon node-4"),
-        "with someone else's cordon": ((EXTRA.cordoned_by("", "node-4"), RENEWED), "drain"),
-        "as confirmed": (
-            (EXTRA.cordoned_by("", "node-4").request_state(extra_uncordon_confirmed=True), RENEWED),
-            "uncordon node-4",
-        ),
-        "that is schedulable": (
-            (EXTRA.node("node-4", unschedulable=False).request_state(extra_uncordon_confirmed=True), RENEWED),
-            "drain",
-        ),
-        "repair requested": ((requested(CORDON, ActionKind.OUT_OF_SERVICE), RENEWED), "claim"),
-        "never the command": (
-            (announcing(COMMAND_DUE.observed_state(quorums=QUORUM), "exec", "node-1"), RENEWED),
-            "hold",
-        ),
-    }
+        "cordon uses a snapshot that is 1 s old": (aged(CORDON, 1), "cordon node-1"),
+        "no cordon on a snapshot older than 1 s": (aged(CORDON, 1.1), "claim"),
+        "no cordon if the announcement got no reply": row(CORDON, reply=NO_REPLY, expected="claim"),
+        "no cordon once the run is aborting": (CORDON.run(aborting=True), "aborted"),
+        "no cordon once the run is paused": (CORDON.run(status=RunStatus.PAUSED), "pause"),
+        "no cordon of a node that is to be skipped": (CORDON.request_state(skipping="node-1"), "claim"),
+        "no cordon while the run is being abandoned": (CORDON.start_state(abandoning=True), "claim"),
+        "no cordon once a repair is requested": (requested(CORDON, ActionKind.OUT_OF_SERVICE), "claim"),
+        "no cordon during a repair": (CORDON.request_state(remediations=(None,)), "claim"),
+        "uncordon uses even an old snapshot": (aged(UNCORDON, 9), "uncordon node-1"),
+        "eviction always needs a new snapshot": (announcing(DRAINING, "evict", "uid-zk-0"), "drain"),
+        "--exec command always needs a new snapshot": (COMMAND, "hold"),
+        "requested uncordon lifts the run's cordon of another node": (OTHER_UNCORDON, "uncordon node-4"),
+        "requested uncordon leaves someone else's cordon": (OTHER_UNCORDON.cordoned_by("", "node-4"), "drain"),
+        "confirmed uncordon lifts a foreign cordon": (CONFIRMED_UNCORDON.cordoned_by("", "node-4"), "uncordon node-4"),
+        "no uncordon of a schedulable node": (CONFIRMED_UNCORDON.node("node-4", unschedulable=False), "drain"),
+    },
+    reply=RENEWED,
 )
-def test_change_that_follows_its_announcement_without_a_new_snapshot(case, expected):
-    ctx = take_step(case[0], ReplyInput(UpdateLease(LEASE), case[1]))
-    sent = [type(effect).__name__ for effect in ctx.effects if type(effect).__name__ in ("CordonNode", "EvictPod")]
-    assert (summarize(ctx), len(sent)) == (expected, "cordon node" in expected)
+def test_change_that_follows_its_announcement_without_a_new_snapshot(case, reply, expected):
+    ctx = take_step(case, ReplyInput(UpdateLease(LEASE), reply))
+    assert summarize(ctx) == expected
+    assert len(list_requests(ctx, CordonNode | EvictPod)) == (1 if "cordon" in expected else 0)
 
 
 @for_each(
     {
-        "aborting": (CORDON.run(aborting=True), []),
-        "paused": (CORDON.run(status=RunStatus.PAUSED), []),
-        "skip requested": (CORDON.request_state(skipping="node-1"), []),
-        "abandoning": (CORDON.start_state(abandoning=True), []),
-        "repair requested": (requested(CORDON, ActionKind.OUT_OF_SERVICE), []),
-        "second Lease not held": (without_second_lease(CORDON), []),
-        "nor for another node": (without_second_lease(EXTRA), []),
-        "protection is announced": (announcing(UNCORDON, protection.ANNOTATE_INTENT, "node-1"), []),
-        "command is due": (announcing(COMMAND_DUE.observed_state(quorums=QUORUM), "exec", "node-1"), []),
+        "run is aborting": row(CORDON.run(aborting=True)),
+        "run is paused": row(CORDON.run(status=RunStatus.PAUSED)),
+        "node is to be skipped": row(CORDON.request_state(skipping="node-1")),
+        "run is being abandoned": row(CORDON.start_state(abandoning=True)),
+        "repair is requested": row(requested(CORDON, ActionKind.OUT_OF_SERVICE)),
+        "cordon lacks the second Lease": row(without_second_lease(CORDON)),
+        "requested uncordon lacks the second Lease": row(without_second_lease(OTHER_UNCORDON)),
+        "requested uncordon is not announced without the second Lease": row(in_two_namespaces(OTHER_UNCORDON)),
+        "node's protection is announced": row(announcing(UNCORDON, protection.ANNOTATE_INTENT, "node-1")),
+        "--exec command is announced": row(COMMAND),
     }
 )
-def test_renewal_is_followed_by_no_step(case, expected, monkeypatch):
-    steps = []
-    monkeypatch.setattr(node_steps, "advance_node", lambda *_, **__: steps.append("step"))
-    monkeypatch.setattr(lease_renewal, "announce_intent", lambda *_: steps.append("announcement"))
-    take_step(case, ReplyInput(UpdateLease(LEASE), RENEWED))
-    assert steps == expected
+def test_renewal_advances_the_run_no_more_than_a_timer(case):
+    renewal, timer = take_step(case, ReplyInput(UpdateLease(LEASE), RENEWED)), take_step(case, TimerInput())
+    assert (renewal.run, renewal.effects) == (timer.run, timer.effects)
 
 
-@for_each({"cordon": (CORDON, "claim"), "another node": (EXTRA, "drain")})
+@for_each({"cordon waits": (CORDON, "claim"), "requested uncordon waits": (OTHER_UNCORDON, "drain")})
 def test_new_lease_is_followed_by_a_new_snapshot(case, expected):
     assert summarize(take_step(case, ReplyInput(CreateLease(LEASE), RENEWED))) == expected
 
@@ -390,29 +450,35 @@ UNPROTECTED = HELD.given(until=Until.REBOOTED).at(work=NodeWork("a"))
 
 @for_each(
     {
-        "healthy": (NEXT, "cordon node-1"),
-        "aborting": (NEXT.run(aborting=True), "aborted"),
-        "abandoning": (NEXT.start_state(abandoning=True), "aborted"),
-        "only with the Lease": (without_lease(NEXT).start_state(abandoning=True), "claim"),
-        "resumed": (NEXT.start_state(resume_message="Resumed"), "cordon node-1"),
-        "before it has the Lease": (
+        "healthy run cordons its node": (NEXT, "cordon node-1"),
+        "aborting run ends": (NEXT.run(aborting=True), "aborted"),
+        "abandoned run ends": (NEXT.start_state(abandoning=True), "aborted"),
+        "abandoning a run needs its Lease": (without_lease(NEXT).start_state(abandoning=True), "claim"),
+        "resumed run with its Lease goes on": (NEXT.start_state(resume_message="Resumed"), "cordon node-1"),
+        "resumed run starts no node before it has the Lease": (
             without_lease(THREE).start_state(resume_message="Resumed").lease_state(acquired=frozenset()),
             "pending",
         ),
-        "a new run may look first": (without_lease(THREE).lease_state(acquired=frozenset()), "claim"),
-        "Lease lost": (THREE.lease_is(holder="bob"), "fail lease-lost"),
-        "another node first": (EXTRA, "uncordon node-4"),
-        "not without the Lease": (without_lease(EXTRA), "drain"),
-        "unless it needs none": (EXTRA.node("node-4", unschedulable=False), "evict zk-0"),
-        "protection first": (UNPROTECTED, "annotate node-1"),
-        "unannounced": (UNPROTECTED.unannounced, "hold"),
-        "done": (FINISHED, "done"),
-        "last node's checks are read first": (UNRECOVERED, "verified"),
-        "protection does not hold up the timeout": (
+        "new run checks its node before it has the Lease": (
+            without_lease(THREE).lease_state(acquired=frozenset()),
+            "claim",
+        ),
+        "lost Lease fails the run": (THREE.lease_is(holder="bob"), "fail lease-lost"),
+        "requested uncordon precedes the eviction": (OTHER_UNCORDON, "uncordon node-4"),
+        "requested uncordon needs the Lease": (without_lease(OTHER_UNCORDON), "drain"),
+        "request to uncordon a schedulable node delays no eviction": (NEEDLESS_UNCORDON, "evict zk-0"),
+        "held node is protected from the autoscaler": (UNPROTECTED, "annotate node-1"),
+        "protection waits until the Lease announces it": (UNPROTECTED.unannounced, "hold"),
+        "run is done after its last node": (FINISHED, "done"),
+        "run is not done before the last node's workloads recover": (UNRECOVERED, "verified"),
+        "protection that lacks the Lease does not delay --hold-timeout": (
             without_lease(UNPROTECTED).waited(Awaited.WORK, 1800),
             "block hold-timeout",
         ),
-        "nor does another node hold up a member": (without_lease(EXTRA).at(NodeStep.REJOIN), "verified"),
+        "requested uncordon that lacks the Lease does not delay the current node": (
+            without_lease(OTHER_UNCORDON).at(NodeStep.REJOIN),
+            "verified",
+        ),
     }
 )
 def test_step_that_follows_a_snapshot(case, expected):
@@ -421,10 +487,13 @@ def test_step_that_follows_a_snapshot(case, expected):
 
 @for_each(
     {
-        "closing": (THREE.read("leases", ABSENT).state(closing=RunStatus.FAILED).lease_state(held={}), "pending"),
-        "aborting": (THREE.run(aborting=True), "pending"),
-        "Lease lost": (THREE.lease_is(holder="bob"), "pending"),
-        "Lease forbidden": (
+        "failed run does not recreate a deleted Lease": (
+            THREE.read("leases", ABSENT).state(closing=RunStatus.FAILED).lease_state(held={}),
+            "pending",
+        ),
+        "aborting run starts no node": (THREE.run(aborting=True), "pending"),
+        "run that lost its Lease starts no node": (THREE.lease_is(holder="bob"), "pending"),
+        "run whose Lease is forbidden only checks its node": (
             THREE.read("leases", DENIED).lease_state(
                 forbidden={"default": (NOW, NOW)}, renewed_at={"default": NOW - 2}
             ),
@@ -432,43 +501,45 @@ def test_step_that_follows_a_snapshot(case, expected):
         ),
     }
 )
-def test_run_that_ends_or_lacks_its_lease_neither_starts_a_node_nor_renews(case, expected):
+def test_run_that_ends_or_lacks_its_lease_neither_cordons_nor_renews(case, expected):
     ctx = drive(case, steps=1)
-    writes = (effect.lease for effect in ctx.effects if isinstance(effect, CreateLease | UpdateLease))
+    writes = (write.lease for write in list_requests(ctx, CreateLease | UpdateLease))
     assert (ctx.node.step, [lease for lease in writes if lease.holder]) == (expected, [])
 
 
-def test_repair_and_eviction_follow_the_same_snapshot_as_their_request():
+def test_requested_repair_is_sent_during_the_hold():
     repair = DeletePod(THREE.get_pod("zk-2").key)
-    assert drive(HELD.request_state(remediations=(repair,))).state.pending_effect == repair
-    assert drive(EXTRA.node("node-4", unschedulable=False), steps=1).state.intent == ("evict", "uid-zk-0")
+    assert list_requests(drive(HELD.request_state(remediations=(repair,))))[-1] == repair
+
+
+def test_eviction_is_announced_on_the_snapshot_that_shows_a_requested_uncordon_to_be_needless():
+    assert list_announcements(drive(NEEDLESS_UNCORDON, steps=1)) == ["evict uid-zk-0"]
 
 
 @for_each(
     {
-        "recovered": ((FINISHED, RENEWED), True),
-        "not yet": ((UNRECOVERED, RENEWED), False),
-        "renewal failed": ((FINISHED, NoResponse("timed out", NOW)), False),
-    }
+        "run with nothing to wait for is done": (FINISHED, "done"),
+        "workload that has not recovered delays the end": (UNRECOVERED, "verified"),
+        "renewal without a reply delays the end": row(FINISHED, reply=NO_REPLY, expected="verified"),
+    },
+    reply=RENEWED,
 )
-def test_run_completes_right_after_the_reply_for_its_last_node(case, expected, monkeypatch):
-    completed = []
-    monkeypatch.setattr(state_machine, "complete_run", completed.append)
-    take_step(case[0], ReplyInput(UpdateLease(LEASE), case[1]))
-    assert bool(completed) is expected
+def test_run_completes_right_after_the_reply_for_its_last_node(case, reply, expected):
+    case = case.state(observed=case.apply(observe).state.observed)
+    assert summarize(take_step(case, ReplyInput(UpdateLease(LEASE), reply))) == expected
 
 
 @for_each(
     {
-        "idle": (UNCORDON, True),
-        "read in flight": (UNCORDON.state(pending_effect=ReadSnapshot(THREE.scope)), False),
-        "closing": (UNCORDON.state(closing=RunStatus.FAILED), False),
-        "no snapshot yet": (UNCORDON.state(snapshot=None), False),
-        "Lease in doubt": (UNCORDON.lease_state(renewed_at={}), False),
-    }
+        "idle run announces the uncordon at once": row(UNCORDON, announced=["uncordon node-1"]),
+        "read in flight is awaited": row(UNCORDON.state(pending_effect=ReadSnapshot(THREE.scope))),
+        "failed run uncordons nothing": row(UNCORDON.state(closing=RunStatus.FAILED)),
+        "run without a snapshot waits for one": row(UNCORDON.state(snapshot=None)),
+        "Lease in doubt delays the uncordon": row(UNCORDON.lease_state(renewed_at={})),
+    },
+    announced=[],
 )
-def test_uncordon_command_uses_the_last_snapshot(case, expected, monkeypatch):
-    steps = []
-    monkeypatch.setattr(node_steps, "advance_node", lambda *_, **__: steps.append("step"))
-    take_step(case, CommandInput(RunCommand(CommandKind.UNCORDON)))
-    assert bool(steps) is expected
+def test_uncordon_command_uses_the_last_snapshot(case, announced):
+    ctx = take_step(case, CommandInput(RunCommand(CommandKind.UNCORDON)))
+    assert list_announcements(ctx) == announced
+    assert (ctx.run != case.context.run) is bool(announced)
