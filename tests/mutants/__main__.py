@@ -19,7 +19,7 @@ import pytest
 
 from tests.mutants.population import Mutant, list_mutants
 from tests.mutants.runner import MutantRunner, Outcome, Result
-from tests.mutants.scope import SCOPE, TEST_MARKERS, TEST_PATHS
+from tests.mutants.scope import GROUPS, SCOPE, TEST_MARKERS, TEST_PATHS
 
 ROOT = Path(__file__).parents[2]
 CACHE_VARIABLE = "ZKTUI_MUTANTS_CACHE"
@@ -30,6 +30,7 @@ def parse_args(argv: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="make mutants ARGS=", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="the seed of the sample (default: 1)")
     parser.add_argument("--count", type=int, default=300, help="the size of the sample, or 0 for all (default: 300)")
+    parser.add_argument("--groups", nargs="+", choices=GROUPS, default=GROUPS, help="draw only from these")
     parser.add_argument("--only", type=re.compile, default="", help="draw only from the mutants that match this regex")
     parser.add_argument("--again", type=Path, help="try only the mutants that this saved output lists")
     parser.add_argument("--time-limit", type=float, default=60, help="seconds for each mutant (default: 60)")
@@ -45,7 +46,8 @@ def load_equivalents() -> dict[tuple[str, str], str]:
 
 def draw_sample(args: argparse.Namespace) -> tuple[list[Mutant], int]:
     """Return the sample in source order, and the number of mutants that it was drawn from."""
-    population = [m for file, functions in SCOPE.items() for m in list_mutants(ROOT / "zktui", file, functions)]
+    files = [file for name, group in GROUPS.items() if name in args.groups for file in group]
+    population = [mutant for file in files for mutant in list_mutants(ROOT / "zktui", file, SCOPE[file])]
     population = [mutant for mutant in population if args.only.search(str(mutant))]
     if args.again is not None:
         listed = set(re.findall(r"(?m)^zktui/(\S+):\d+: (.*?)(?:  \[[a-z ]+\])?$", args.again.read_text()))
