@@ -1,9 +1,9 @@
 """When a pod is evicted, and what follows each reply, as tables."""
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.core.builders import make_budget
 from tests.unit.maintenance.cases import (
     FAILED,
@@ -30,22 +30,28 @@ from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
+from zktui.maintenance.state.lease_record import decode_record, encode_record
 
 EMPTY = THREE.own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("job-1"))
 MEMBER, WEB = EMPTY.track("zk-0"), EMPTY.track("web-1")
 WEB_BUDGET = make_budget(name="web", selector=Selector.from_labels({"app": "web"}), resource_version="1")
 WEB_BLOCKED = WEB.change(budgets=(*THREE.budgets, replace(WEB_BUDGET, disruptions_allowed=0)))
-NO_QUORUM = MEMBER.down("zk-2")
+PEER_DOWN = MEMBER.down("zk-2")
 OPEN, CLOSED = (Gate(GateName.QUORUM, status, "", NOW) for status in (GateStatus.OK, GateStatus.BLOCKED))
+
+
+def list_recorded_evictions(ctx):
+    """Return the UIDs of the pods that the run's record for the Lease shows as possibly evicted."""
+    return list(decode_record(encode_record(ctx.state)).evicted)
 
 
 def overridden(case, gate, name="zk-0"):
     return case.drain_state(overrides={(f"uid-{name}", gate)})
 
 
-def rejected(case, name, version, delay=1.0, message="no"):
+def rejected(case, name, pdb_version="1", delay=1.0, message="no"):
     return case.track(name, PodStep.GATE, retry_at=NOW + delay).drain_state(
-        rejections={f"uid-{name}": (message, version)}
+        rejections={f"uid-{name}": (message, pdb_version)}
     )
 
 
@@ -73,85 +79,100 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
 
 @for_each(
     {
-        "member": (MEMBER, "evict zk-0"),
-        "other pod": (WEB, "evict web-1"),
+        "member with open gates": (MEMBER, "evict zk-0"),
+        "ordinary pod": (WEB, "evict web-1"),
         "member on cached data": (MEMBER.scoped(uncached=False), "drain"),
-        "other pod on cached data": (WEB.scoped(uncached=False), "drain"),
+        "ordinary pod on cached data": (WEB.scoped(uncached=False), "drain"),
         "member without the gates' reads": (MEMBER.scoped(for_gates=False), "drain"),
-        "member without a scope": (MEMBER.change(scope=None), "drain"),
-        "member unannounced": (MEMBER.unannounced, "drain"),
-        "other pod unannounced": (WEB.unannounced, "drain"),
-        "other pods come first": (MEMBER.track("web-1"), "evict web-1"),
-        "and must be gone": (MEMBER.track("web-1", PodStep.TERMINATING), "drain"),
-        "unless they stay": (MEMBER.track("web-1", PodStep.IGNORED), "evict zk-0"),
-        "closed gate": (NO_QUORUM, "drain"),
-        "overridden": (overridden(NO_QUORUM, GateName.QUORUM), "evict zk-0"),
-        "for another pod": (overridden(NO_QUORUM, GateName.QUORUM, "zk-1"), "drain"),
-        "for another gate": (overridden(NO_QUORUM, GateName.BUDGET), "drain"),
-        "final gate": (overridden(MEMBER.lease_is(holder="bob"), GateName.ALONE), "drain"),
+        "member on a snapshot of unknown scope": (MEMBER.change(scope=None), "drain"),
+        "member not yet announced in the Lease": (MEMBER.unannounced, "drain"),
+        "ordinary pod not yet announced in the Lease": (WEB.unannounced, "drain"),
+        "ordinary pods go before members": (MEMBER.track("web-1"), "evict web-1"),
+        "terminating pod holds up the members": (MEMBER.track("web-1", PodStep.TERMINATING), "drain"),
+        "ignored pod does not hold up the members": (MEMBER.track("web-1", PodStep.IGNORED), "evict zk-0"),
+        "closed gate holds up the member": (PEER_DOWN, "drain"),
+        "override opens a closed gate": (overridden(PEER_DOWN, GateName.QUORUM), "evict zk-0"),
+        "override for another pod does not apply": (overridden(PEER_DOWN, GateName.QUORUM, "zk-1"), "drain"),
+        "override of another gate does not apply": (overridden(PEER_DOWN, GateName.BUDGET), "drain"),
+        "another holder's Lease cannot be overridden": (
+            overridden(MEMBER.lease_is(holder="bob"), GateName.ALONE),
+            "drain",
+        ),
         "one member at a time": (
             overridden(PAIR.given(spare=0).track("zk-2", PodStep.TERMINATING), GateName.SETTLED),
             "drain",
         ),
-        "also while in doubt": (PAIR.track("zk-2", PodStep.EVICT, retry_at=NOW + 1), "drain"),
+        "eviction in doubt holds up the next member": (PAIR.track("zk-2", PodStep.EVICT, retry_at=NOW + 1), "drain"),
         "earlier member terminating": (after_moving("zk-2", PodStep.TERMINATING), "drain"),
         "earlier member not back": (after_moving("zk-2", PodStep.SCHEDULED), "drain"),
         "earlier member back": (after_moving("zk-2", PodStep.REJOINED), "evict zk-0"),
         "earlier member skipped": (after_moving("zk-2", PodStep.SKIPPED), "evict zk-0"),
-        "itself moved before": (after_moving("zk-0", PodStep.SCHEDULED), "evict zk-0"),
-        "spare left cordoned": (SPARE_LEFT_EARLIER, "evict zk-0"),
-        "and this one will be": (SPARE_LEFT_EARLIER.given(hold=LEAVE), "drain"),
-        "only if it is the last": (SPARE_CORDONED.given(hold=LEAVE), "evict zk-0"),
-        "spare cordoned by another": (SPARE_CORDONED.at(NodeStep.VERIFIED, "node-4"), "drain"),
+        "member does not wait for its own earlier move": (after_moving("zk-0", PodStep.SCHEDULED), "evict zk-0"),
+        "member may go Pending if the run left the spare node cordoned": (SPARE_LEFT_EARLIER, "evict zk-0"),
+        "member may not go Pending if its node stays cordoned too": (SPARE_LEFT_EARLIER.given(hold=LEAVE), "drain"),
+        "--hold leave lets a member go Pending before the last node": (SPARE_CORDONED.given(hold=LEAVE), "evict zk-0"),
+        "spare node cordoned by someone else": (SPARE_CORDONED.at(NodeStep.VERIFIED, "node-4"), "drain"),
         "blocked member is passed over": (PAIR.down("zk-2"), "evict zk-2"),
-        "retry not due": (rejected(MEMBER, "zk-0", "1"), "drain"),
-        "retry due": (rejected(MEMBER, "zk-0", "1", delay=0), "evict zk-0"),
-        "PDB has changed": (rejected(MEMBER, "zk-0", "0"), "evict zk-0"),
-        "PDB was deleted": (rejected(MEMBER, "zk-0", "1").change(budgets=()), "evict zk-0"),
-        "PDB was not the cause": (rejected(MEMBER, "zk-0", ""), "drain"),
-        "other pod, retry not due": (rejected(WEB, "web-1", ""), "drain"),
-        "does not hold up the next": (rejected(WEB, "web-1", "").track("job-1"), "evict job-1"),
-        "nor does a terminating one": (WEB.track("web-1", PodStep.TERMINATING).track("job-1"), "evict job-1"),
-        "nor an unlisted one": (WEB.track("job-1").remove("web-1"), "evict job-1"),
-        "other pod's PDB": (WEB_BLOCKED, "drain"),
-        "which does not hold up the next": (WEB_BLOCKED.track("job-1"), "evict job-1"),
-        "which is too old to judge": (WEB_BLOCKED.read("budgets", STALE), "evict web-1"),
-        "other pod on a NotReady node": (WEB.node(ready=False), "drain"),
-        "at --timeout": (NO_QUORUM.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 9), "drain"),
-        "past it": (NO_QUORUM.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
-        "without one": (NO_QUORUM.track("zk-0", PodStep.GATE).pod_waited("zk-0", 10), "drain"),
-        "retry past it": (rejected(MEMBER, "zk-0", "1").given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
-        "other pod past it": (
+        "retry not due": (rejected(MEMBER, "zk-0"), "drain"),
+        "retry due": (rejected(MEMBER, "zk-0", delay=0), "evict zk-0"),
+        "change in the PDB ends the retry delay": (rejected(MEMBER, "zk-0", pdb_version="0"), "evict zk-0"),
+        "deletion of the PDB ends the retry delay": (rejected(MEMBER, "zk-0").change(budgets=()), "evict zk-0"),
+        "retry delay that no PDB caused goes on": (rejected(MEMBER, "zk-0", pdb_version=""), "drain"),
+        "ordinary pod's retry not due": (rejected(WEB, "web-1", pdb_version=""), "drain"),
+        "rejected pod does not hold up the next": (
+            rejected(WEB, "web-1", pdb_version="").track("job-1"),
+            "evict job-1",
+        ),
+        "terminating pod does not hold up an ordinary pod": (
+            WEB.track("web-1", PodStep.TERMINATING).track("job-1"),
+            "evict job-1",
+        ),
+        "vanished pod does not hold up the next": (WEB.track("job-1").remove("web-1"), "evict job-1"),
+        "ordinary pod waits for its PDB": (WEB_BLOCKED, "drain"),
+        "pod that waits for its PDB does not hold up the next": (WEB_BLOCKED.track("job-1"), "evict job-1"),
+        "ordinary pod's stale PDB is left to the API server": (WEB_BLOCKED.read("budgets", STALE), "evict web-1"),
+        "ordinary pod on a NotReady node": (WEB.node(ready=False), "drain"),
+        "gate closed for exactly --timeout": (
+            PEER_DOWN.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 9),
+            "drain",
+        ),
+        "gate closed past --timeout": (
+            PEER_DOWN.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 10),
+            "fail timeout",
+        ),
+        "gate closed without a --timeout": (PEER_DOWN.track("zk-0", PodStep.GATE).pod_waited("zk-0", 10), "drain"),
+        "retries past --timeout": (rejected(MEMBER, "zk-0").given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
+        "ordinary pod waits for its PDB past --timeout": (
             WEB_BLOCKED.track("web-1", PodStep.GATE).given(timeout=9).pod_waited("web-1", 10),
             "fail timeout",
         ),
-        "termination past it ends the drain": (
+        "pod terminating past --timeout": (
             WEB.track("job-1", PodStep.TERMINATING).given(timeout=9).pod_waited("job-1", 10),
             "fail timeout",
         ),
-        "pod that stays has no timeout": (
+        "ignored pod has no timeout": (
             MEMBER.track("web-1", PodStep.IGNORED).given(timeout=9).pod_waited("web-1", 10),
             "evict zk-0",
         ),
-        "unknown server after a bare one": (AFTER_BARE_SERVER, "drain"),
-        "which is overridden": (
+        "unknown server waits after the eviction of a bare server": (AFTER_BARE_SERVER, "drain"),
+        "override lets an unknown server follow a bare server": (
             AFTER_BARE_SERVER.drain_state(overrides={("uid-web-1", name) for name in GateName}),
             "evict web-1",
         ),
-        "other pod without the gates' reads": (WEB.scoped(for_gates=False, uncached=False), "evict web-1"),
-        "in doubt, PDB unreadable": (
+        "ordinary pod without the gates' reads": (WEB.scoped(for_gates=False, uncached=False), "evict web-1"),
+        "eviction in doubt times out while the PDB is unreadable": (
             MEMBER.track("zk-0", PodStep.EVICT).read("budgets", FAILED).given(timeout=9).pod_waited("zk-0", 10),
             "fail timeout",
         ),
-        "in doubt, but listed in the PDB": (
+        "eviction in doubt does not time out while in the PDB's disruptedPods": (
             WEB.change(budgets=(replace(WEB_BUDGET, disrupted_pods={"web-1": TIMESTAMP}),))
             .track("web-1", PodStep.EVICT)
             .given(timeout=9)
             .pod_waited("web-1", 10),
             "drain",
         ),
-        "retry past it, beside a member that shows no gates": (
-            rejected(rejected(PAIR, "zk-0", "1"), "zk-2", "1")
+        "retries time out despite the closed gate of a skipped member": (
+            rejected(rejected(PAIR, "zk-0"), "zk-2")
             .track("zk-1", PodStep.SKIPPED, gates=(CLOSED,))
             .given(timeout=9)
             .pod_waited("zk-0", 10),
@@ -163,7 +184,7 @@ def test_next_eviction(case, expected):
     ctx = case.apply(evict.advance_drain)
     assert summarize(ctx) == expected
     evictions = [effect.pod.uid for effect in ctx.effects if isinstance(effect, EvictPod)]
-    assert evictions == list(ctx.state.drain.evicted) and len(evictions) == expected.startswith("evict")
+    assert evictions == list_recorded_evictions(ctx) and len(evictions) == expected.startswith("evict")
 
 
 @pytest.mark.parametrize("step", PodStep)
@@ -183,13 +204,13 @@ def test_only_a_snapshot_that_may_decide_an_eviction_bypasses_the_cache(for_gate
     {
         "leader last": (sharing_a_node(FIVE, "zk-1", "zk-2"), ["zk-2", "zk-1"]),
         "observer first": (sharing_a_node(make_case(3, 1), "zk-0", "zk-3"), ["zk-3", "zk-0"]),
-        "unknown server counts as a voter": (
+        "member of unknown role counts as a voter": (
             sharing_a_node(make_case(3, 1), "zk-0", "zk-3").change(config=None),
             ["zk-0", "zk-3"],
         ),
-        "stranded member last": (sharing_a_node(FIVE, "zk-0", "zk-1").planned_for(), ["zk-1", "zk-0"]),
-        "placed member first": (PAIR.planned_for("node-6"), ["zk-0", "zk-2"]),
-        "evicted member not at all": (PAIR.track("zk-0", PodStep.DELETED), ["zk-2"]),
+        "member that fits nowhere else last": (sharing_a_node(FIVE, "zk-0", "zk-1").planned_for(), ["zk-1", "zk-0"]),
+        "member that fits elsewhere keeps its place": (PAIR.planned_for("node-6"), ["zk-0", "zk-2"]),
+        "evicted member is left out": (PAIR.track("zk-0", PodStep.DELETED), ["zk-2"]),
     }
 )
 def test_order_of_members(case, expected):
@@ -199,10 +220,10 @@ def test_order_of_members(case, expected):
 
 @for_each(
     {
-        "other pod": (MEMBER.track("web-1"), "web-1"),
-        "member": (MEMBER.track("web-1", PodStep.IGNORED), "zk-0"),
-        "not the leader": (sharing_a_node(FIVE, "zk-1", "zk-2"), "zk-2"),
-        "none": (EMPTY, None),
+        "ordinary pod before a member": (MEMBER.track("web-1"), "web-1"),
+        "ignored pod is passed over": (MEMBER.track("web-1", PodStep.IGNORED), "zk-0"),
+        "follower before the leader": (sharing_a_node(FIVE, "zk-1", "zk-2"), "zk-2"),
+        "node without pods": (EMPTY, None),
     }
 )
 def test_first_pod_to_announce(case, expected):
@@ -212,44 +233,54 @@ def test_first_pod_to_announce(case, expected):
 
 @for_each(
     {
-        "announced": (MEMBER.track("zk-0", gates=(OPEN,)).track("web-1").state(intent=("evict", "uid-zk-0")), True),
-        "with a closed gate": (MEMBER.track("zk-0", gates=(OPEN, CLOSED)).state(intent=("evict", "uid-zk-0")), False),
-        "of another pod": (MEMBER.state(intent=("evict", "uid-zk-1")), False),
-        "another change": (MEMBER.state(intent=("cordon", "uid-zk-0")), False),
-        "no intent": (MEMBER, False),
-        "no node": (MEMBER.state(intent=("evict", "uid-zk-0")).run(current=1), False),
+        "announced with open gates": (
+            MEMBER.track("zk-0", gates=(OPEN,)).track("web-1").state(intent=("evict", "uid-zk-0")),
+            True,
+        ),
+        "announced with a closed gate": (
+            MEMBER.track("zk-0", gates=(OPEN, CLOSED)).state(intent=("evict", "uid-zk-0")),
+            False,
+        ),
+        "announced for a pod on another node": (MEMBER.state(intent=("evict", "uid-zk-1")), False),
+        "a cordon is announced": (MEMBER.state(intent=("cordon", "uid-zk-0")), False),
+        "nothing is announced": (MEMBER, False),
+        "after the last node": (MEMBER.state(intent=("evict", "uid-zk-0")).run(current=1), False),
     }
 )
-def test_imminent_eviction(case, expected):
+def test_eviction_is_imminent(case, expected):
     assert evict.is_eviction_imminent(case.context) is expected
 
 
+NOT_READ = None
+
+
 @for_each(
     {
-        "deciding snapshot": ((MEMBER.track("web-1", PodStep.DELETED), True), 0.0),
-        "cached snapshot": ((MEMBER, False), STORAGE_MAX_AGE),
-        "other pods come first": ((MEMBER.track("web-1"), True), STORAGE_MAX_AGE),
-        "no member": ((WEB, True), None),
-        "member is evicted": ((MEMBER.track("zk-0", PodStep.DELETED), True), None),
-        "before the cordon": ((THREE, True), STORAGE_MAX_AGE),
-        "of a node without members": ((THREE.remove("zk-0"), True), None),
-        "before the first snapshot": ((THREE.state(snapshot=None), True), None),
-        "after the last node": ((MEMBER.run(current=1), True), None),
-    }
+        "member is next": row(MEMBER.track("web-1", PodStep.DELETED), max_age=0.0),
+        "cached snapshot decides no eviction": row(MEMBER, uncached=False, max_age=STORAGE_MAX_AGE),
+        "ordinary pod is next": row(MEMBER.track("web-1"), max_age=STORAGE_MAX_AGE),
+        "drain without a member": row(WEB, max_age=NOT_READ),
+        "member is already evicted": row(MEMBER.track("zk-0", PodStep.DELETED), max_age=NOT_READ),
+        "before the cordon of a member's node": row(THREE, max_age=STORAGE_MAX_AGE),
+        "before the cordon of a node without members": row(THREE.remove("zk-0"), max_age=NOT_READ),
+        "before the first snapshot": row(THREE.state(snapshot=None), max_age=NOT_READ),
+        "after the last node": row(MEMBER.run(current=1), max_age=NOT_READ),
+    },
+    uncached=True,
 )
-def test_disk_space_is_read_anew_for_the_eviction_of_a_member(case, expected):
-    assert evict.get_storage_max_age(case[0].context, uncached=case[1]) == expected
+def test_disk_space_is_read_anew_for_the_eviction_of_a_member(case, uncached, max_age):
+    assert evict.get_storage_max_age(case.context, uncached=uncached) == max_age
 
 
-OF_TWO = TWO.own_cordon(NodeStep.DRAIN).track("zk-0")
+MEMBER_OF_TWO = TWO.own_cordon(NodeStep.DRAIN).track("zk-0")
 
 
 @for_each(
     {
-        "healthy": (MEMBER.given(accept_outage=True), False),
-        "overridden": (overridden(NO_QUORUM, GateName.QUORUM), True),
-        "unavoidable": (OF_TWO, False),
-        "and accepted": (OF_TWO.given(accept_outage=True), True),
+        "--accept-outage where quorum survives": (MEMBER.given(accept_outage=True), False),
+        "quorum gate is overridden": (overridden(PEER_DOWN, GateName.QUORUM), True),
+        "unavoidable outage without --accept-outage": (MEMBER_OF_TWO, False),
+        "unavoidable outage with --accept-outage": (MEMBER_OF_TWO.given(accept_outage=True), True),
     }
 )
 def test_outage_counts_as_accepted(case, expected):
@@ -272,58 +303,88 @@ def test_only_the_member_that_is_next_shows_its_gates():
 
 @for_each(
     {
-        "used up": (WEB_BLOCKED, [GateStatus.WAITING]),
-        "two PDBs": (WEB.change(budgets=(WEB_BUDGET, WEB_BUDGET)), [GateStatus.BLOCKED]),
-        "open again": (WEB.track("web-1", PodStep.GATE, gates=(CLOSED,)).unannounced, []),
+        "PDB allows no disruption": (WEB_BLOCKED, [GateStatus.WAITING]),
+        "two PDBs cover the pod": (WEB.change(budgets=(WEB_BUDGET, WEB_BUDGET)), [GateStatus.BLOCKED]),
+        "gate that has opened is no longer shown": (WEB.track("web-1", PodStep.GATE, gates=(CLOSED,)).unannounced, []),
     }
 )
-def test_gate_of_another_pod(case, expected):
+def test_gate_of_an_ordinary_pod(case, expected):
     assert [gate.status for gate in case.apply(evict.advance_drain).node.pods[0].gates] == expected
 
 
 @for_each(
     {
-        "member": (MEMBER, None),
-        "other pod": (WEB, 0),
-        "unknown server": (AFTER_BARE_SERVER.drain_state(overrides={("uid-web-1", name) for name in GateName}), None),
+        "member keeps its own grace period": (MEMBER, None),
+        "ordinary pod gets zero": (WEB, 0),
+        "unknown server keeps its own grace period": (
+            AFTER_BARE_SERVER.drain_state(overrides={("uid-web-1", name) for name in GateName}),
+            None,
+        ),
     }
 )
 def test_server_never_gets_a_grace_period_of_zero(case, expected):
-    assert case.given(grace_period=0).apply(evict.advance_drain).state.pending_effect.grace == expected
+    ctx = case.given(grace_period=0).apply(evict.advance_drain)
+    assert [effect.grace for effect in ctx.effects if isinstance(effect, EvictPod)] == [expected]
 
 
 SENT = MEMBER.track("web-1", PodStep.DELETED).track("zk-0", PodStep.EVICT, attempts=1).drain_state(evicted={"uid-zk-0"})
 BY_PDB = (StatusCause("DisruptionBudget", "needs 2"),)
 
 
+def reply_to_eviction(reply):
+    return SENT.apply(evict.on_reply, EvictPod(SENT.get_pod("zk-0").key), reply)
+
+
+def drain_again(ctx, case):
+    """Return what the run in `ctx` does next, on a new read that shows the cluster of `case`."""
+    return summarize(case.state(**asdict(ctx.state) | {"snapshot": case.snapshot}).apply(evict.advance_drain))
+
+
 @for_each(
     {
-        "granted": (Success(EvictionReceipt(), NOW), (PodStep.TERMINATING, True, None)),
-        "lost": (NoResponse("timed out", NOW), (PodStep.EVICT, True, None)),
-        "not found": (Rejection(404, "", "gone", NOW), (PodStep.EVICT, True, None)),
-        "PDB": (Rejection(429, "", "no", NOW, BY_PDB), (PodStep.GATE, False, "1")),
-        "throttled": (Rejection(429, "", "slow down", NOW), (PodStep.GATE, False, "")),
-        "not sent": (NoResponse("refused", NOW, sent=False), (PodStep.GATE, False, "")),
-        "forbidden": (Rejection(403, "", "no", NOW), (PodStep.GATE, False, None)),
+        "granted eviction": row(reply=Success(EvictionReceipt(), NOW), step=PodStep.TERMINATING),
+        "lost reply leaves it in doubt": row(reply=NoResponse("timed out", NOW), step=PodStep.EVICT),
+        "404 leaves it in doubt": row(reply=Rejection(404, "", "gone", NOW), step=PodStep.EVICT),
     }
 )
-def test_reply_to_an_eviction(case, expected):
-    """The result is the pod's step, whether it may have been evicted, and the PDB version that keeps it waiting."""
-    ctx = SENT.apply(evict.on_reply, EvictPod(SENT.get_pod("zk-0").key), case)
-    _, version = ctx.state.drain.rejections.get("uid-zk-0", ("", None))
-    assert (ctx.node.pods[0].step, bool(ctx.state.drain.evicted), version) == expected
+def test_eviction_that_may_have_happened_stays_on_record(reply, step):
+    ctx = reply_to_eviction(reply)
+    assert (ctx.node.pods[0].step, list_recorded_evictions(ctx)) == (step, ["uid-zk-0"])
+    assert drain_again(ctx, SENT.budget(resource_version="2")) == "drain"
+
+
+@for_each(
+    {
+        "429 from the PDB waits for it to change": row(
+            reply=Rejection(429, "", "no", NOW, BY_PDB), after_pdb_change="evict zk-0"
+        ),
+        "throttled request waits out its delay": row(reply=Rejection(429, "", "slow down", NOW)),
+        "unsent request waits out its delay": row(reply=NoResponse("refused", NOW, sent=False)),
+    },
+    after_pdb_change="drain",
+)
+def test_eviction_that_did_not_happen_returns_to_the_gates(reply, after_pdb_change):
+    ctx = reply_to_eviction(reply)
+    assert (ctx.node.pods[0].step, list_recorded_evictions(ctx)) == (PodStep.GATE, [])
+    assert drain_again(ctx, SENT) == "drain"
+    assert drain_again(ctx, SENT.budget(resource_version="2")) == after_pdb_change
+
+
+def test_forbidden_eviction_fails_the_run():
+    ctx = reply_to_eviction(Rejection(403, "", "no", NOW))
+    assert (summarize(ctx), ctx.node.pods[0].step, list_recorded_evictions(ctx)) == ("fail forbidden", PodStep.GATE, [])
 
 
 @for_each(
     {
         "pod is unharmed": (SENT, PodStep.GATE),
         "request may still arrive": (SENT.track("zk-0", PodStep.EVICT, retry_at=NOW + 1), PodStep.EVICT),
-        "not any more": (SENT.track("zk-0", PodStep.EVICT, retry_at=NOW), PodStep.GATE),
+        "request has had time to arrive": (SENT.track("zk-0", PodStep.EVICT, retry_at=NOW), PodStep.GATE),
         "pod is not listed": (SENT.remove("zk-0"), PodStep.EVICT),
         "stale PDB": (SENT.read("budgets", STALE), PodStep.EVICT),
         "unreadable PDB": (SENT.read("budgets", FAILED), PodStep.EVICT),
-        "PDB has granted it": (SENT.budget(disrupted_pods={"zk-0": TIMESTAMP}), PodStep.EVICT),
-        "PDB has granted another": (SENT.budget(disrupted_pods={"zk-1": TIMESTAMP}), PodStep.GATE),
+        "PDB lists the pod as disrupted": (SENT.budget(disrupted_pods={"zk-0": TIMESTAMP}), PodStep.EVICT),
+        "PDB lists only another pod as disrupted": (SENT.budget(disrupted_pods={"zk-1": TIMESTAMP}), PodStep.GATE),
     }
 )
 def test_eviction_in_doubt_is_repeated_only_if_it_took_no_effect(case, expected):
@@ -335,25 +396,35 @@ def terminating(name, seconds):
     return case.pod(name, deleting_since=TIMESTAMP - seconds, spec=PodSpec(grace_period=10))
 
 
+OVERDUE = terminating("zk-0", 41)
+
+
 @for_each(
     {
-        "within its grace period and the margin": (terminating("zk-0", 40), "leaving"),
-        "overdue": (terminating("zk-0", 41), "leaving blocked"),
-        "longer --grace-period": (terminating("zk-0", 41).given(grace_period=20), "leaving"),
-        "not listed": (terminating("zk-0", 41).remove("zk-0"), "leaving"),
-        "overdue on a NotReady node": (terminating("zk-0", 41).node(ready=None), "leaving blocked out-of-service"),
-        "other pod is given up": (terminating("web-1", 41).given(skip_wait_for_delete_timeout=5), "skipped"),
-        "a member never is": (terminating("zk-0", 41).given(skip_wait_for_delete_timeout=5), "leaving blocked"),
-    }
+        "30 s past the grace period is not overdue": row(terminating("zk-0", 40)),
+        "31 s past the grace period is overdue": row(OVERDUE, gates=["blocked"]),
+        "longer --grace-period gives more time": row(OVERDUE.given(grace_period=20)),
+        "unlisted pod gets the default grace period": row(OVERDUE.remove("zk-0")),
+        "overdue on a NotReady node": row(OVERDUE.node(ready=None), gates=["blocked"], actions=["out-of-service"]),
+        "--skip-wait-for-delete-timeout skips an ordinary pod": row(
+            terminating("web-1", 41).given(skip_wait_for_delete_timeout=5), step=PodStep.SKIPPED
+        ),
+        "--skip-wait-for-delete-timeout never skips a member": row(
+            OVERDUE.given(skip_wait_for_delete_timeout=5), gates=["blocked"]
+        ),
+    },
+    step=PodStep.TERMINATING,
+    gates=[],
+    actions=[],
 )
-def test_slow_termination(case, expected):
+def test_slow_termination(case, step, gates, actions):
     pod = case.apply(evict.track_sent_evictions).node.pods[0]
-    actions = (gate.action.kind for gate in pod.gates if gate.action)
-    assert " ".join((pod.step, *(gate.status for gate in pod.gates), *actions)) == expected
+    assert (pod.step, [gate.status for gate in pod.gates]) == (step, gates)
+    assert [gate.action.kind for gate in pod.gates if gate.action] == actions
 
 
 def test_overdue_termination_keeps_the_time_at_which_it_became_overdue():
-    ctx = terminating("zk-0", 41).context
+    ctx = OVERDUE.context
     for ctx.now in (NOW, NOW + 1):
         evict.track_sent_evictions(ctx)
     assert ctx.run.gates[0].closed_since == NOW
@@ -363,9 +434,14 @@ def test_drain_that_fails_is_not_complete():
     assert not evict.advance_drain(terminating("zk-0", 10).given(timeout=9).context)
 
 
-@for_each({"unknown server": (SERVER, True), "after a bare one": (AFTER_BARE_SERVER, False)})
-def test_node_is_not_cordoned_if_its_drain_could_never_end(case, expected):
-    assert evict.can_start_drain(case.at(NodeStep.ACQUIRE).context) is expected
+@for_each(
+    {
+        "first unknown server of the run": row(SERVER, can_cordon=True),
+        "unknown server after a bare server that nothing recreates": row(AFTER_BARE_SERVER, can_cordon=False),
+    }
+)
+def test_node_is_not_cordoned_if_its_drain_could_never_end(case, can_cordon):
+    assert evict.can_start_drain(case.at(NodeStep.ACQUIRE).context) is can_cordon
 
 
 def test_gate_follows_the_successor_of_the_member_that_was_moved():
@@ -391,6 +467,6 @@ def test_first_pod_that_is_not_yet_evicted_is_shown():
     assert "web-1" in ctx.run.message and ctx.node.pods[-1].note in ctx.run.message and "NotReady" in ctx.run.message
 
 
-def test_pdb_that_holds_another_pod_is_shown_at_once():
+def test_pdb_that_holds_an_ordinary_pod_is_shown_at_once():
     ctx = WEB_BLOCKED.apply(evict.advance_drain)
     assert ctx.run.gates[0].evidence in ctx.run.message

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import DENIED, FAILED, NOW, THREE, make_other_pod, seen
 from zktui.core.kube.objects import Container, OwnerReference, PodSpec, Toleration
 from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, list_pods
@@ -49,24 +49,30 @@ def after_server(step, name="zoo-2", siblings=()):
 
 @for_each(
     {
-        "pods unread": (THREE.read("pods_by_node", FAILED), UNREAD),
+        "pods unreadable": (THREE.read("pods_by_node", FAILED), UNREAD),
         "member of another ensemble": (THREE.add(NEW_MEMBER).also_read(statefulsets=NEW_STATEFULSET), NEEDS_REVIEW),
-        "after a bare pod": (THREE.add(BARE, NEW_MEMBER).also_read(statefulsets=NEW_STATEFULSET), NEEDS_REVIEW),
+        "member of another ensemble outweighs a bare pod": (
+            THREE.add(BARE, NEW_MEMBER).also_read(statefulsets=NEW_STATEFULSET),
+            NEEDS_REVIEW,
+        ),
         "pod of another StatefulSet": (THREE.add(DATABASE), None),
-        "that cannot be read": (THREE.add(DATABASE).read("statefulsets", FAILED), UNREAD),
-        "and is not selected": (THREE.add(DATABASE).read("statefulsets", FAILED).given(pod_selector="app=zk"), None),
-        "pod of a ReplicaSet": (WEB.read("statefulsets", FAILED), None),
+        "pod of an unreadable StatefulSet": (THREE.add(DATABASE).read("statefulsets", FAILED), UNREAD),
+        "unselected pod needs no read of its StatefulSet": (
+            THREE.add(DATABASE).read("statefulsets", FAILED).given(pod_selector="app=zk"),
+            None,
+        ),
+        "pod of a ReplicaSet needs no read of StatefulSets": (WEB.read("statefulsets", FAILED), None),
         "bare pod": (THREE.add(BARE), NEEDS_USER),
-        "DaemonSet unread": (with_agent(FAILED), UNREAD),
-        "DaemonSet denied": (with_agent(DENIED), NEEDS_USER),
-        "and another owner unread": (with_agent(DENIED, FAILED), NEEDS_USER),
+        "DaemonSet unreadable": (with_agent(FAILED), UNREAD),
+        "DaemonSet forbidden": (with_agent(DENIED), NEEDS_USER),
+        "forbidden DaemonSet outweighs an unreadable owner": (with_agent(DENIED, FAILED), NEEDS_USER),
         "replacement of an evicted server": (after_server(PodStep.DELETED), None),
-        "of one that is still to be evicted": (after_server(PodStep.PENDING), NEEDS_USER),
-        "its sibling": (after_server(PodStep.DELETED, siblings=("uid-zoo-2",)), NEEDS_USER),
-        "a server of another owner": (after_server(PodStep.DELETED, "other-1"), NEEDS_USER),
+        "new server whose owner has had none evicted yet": (after_server(PodStep.PENDING), NEEDS_USER),
+        "sibling of an evicted server": (after_server(PodStep.DELETED, siblings=("uid-zoo-2",)), NEEDS_USER),
+        "server unrelated to the evicted server": (after_server(PodStep.DELETED, "other-1"), NEEDS_USER),
     }
 )
-def test_failure(case, expected):
+def test_why_a_listing_fails(case, expected):
     listing = list_node(case)
     assert (listing.failure if isinstance(listing, ListingError) else None) is expected
 
@@ -76,28 +82,29 @@ MOVED = THREE.add(make_other_pod("old-1"), make_other_pod("web-1")).track("zk-1"
 
 @for_each(
     {
-        "members last": (WEB, "web-1 zk-0"),
+        "members last": (WEB, ["web-1", "zk-0"]),
         "servers after other pods, and bare ones last": (
             with_server(with_server(WEB.given(force=True), "a", owner=None), "b-1"),
-            "web-1 b-1 a zk-0",
+            ["web-1", "b-1", "a", "zk-0"],
         ),
-        "deleted pods stay listed": (MOVED, "old-1 web-1 zk-1 zk-0"),
+        "deleted pods stay listed": (MOVED, ["old-1", "web-1", "zk-1", "zk-0"]),
     }
 )
-def test_order(case, expected):
-    assert [pod.pod.name for pod in list_node(case).pods] == expected.split()
+def test_pods_are_listed_in_eviction_order(case, expected):
+    assert [pod.pod.name for pod in list_node(case).pods] == expected
 
 
 @for_each(
     {
-        "another pod": (WEB.track("web-1", PodStep.TERMINATING), ("web-1", PodStep.TERMINATING)),
-        "a member": (THREE.track("zk-0", PodStep.TERMINATING), ("zk-0", PodStep.TERMINATING)),
-        "a pod that stays": (WEB.given(pod_selector="app=zk"), ("web-1", PodStep.IGNORED)),
-    }
+        "ordinary pod keeps its step": row(WEB.track("web-1", PodStep.TERMINATING), step=PodStep.TERMINATING),
+        "member keeps its step": row(THREE.track("zk-0", PodStep.TERMINATING), pod="zk-0", step=PodStep.TERMINATING),
+        "unselected pod is ignored with a note": row(WEB.given(pod_selector="app=zk"), step=PodStep.IGNORED),
+    },
+    pod="web-1",
 )
-def test_step(case, expected):
-    run = get_run(case, expected[0])
-    assert run.step is expected[1] and bool(run.note) is (run.step is PodStep.IGNORED)
+def test_step_of_a_listed_pod(case, pod, step):
+    run = get_run(case, pod)
+    assert run.step is step and bool(run.note) is (step is PodStep.IGNORED)
 
 
 TRACKER, WITH_SIBLINGS = ReplacementTracker("uid-web"), ReplacementTracker("uid-web", siblings=frozenset({"uid-web-1"}))
@@ -105,19 +112,20 @@ TRACKER, WITH_SIBLINGS = ReplacementTracker("uid-web"), ReplacementTracker("uid-
 
 @for_each(
     {
-        "ordinary pod": (WEB, (None, None)),
-        "tolerates the cordon": (WEB.pod("web-1", spec=TOLERANT), (TRACKER, None)),
-        "and stays": (WEB.pod("web-1", spec=TOLERANT).given(pod_selector="app=zk"), (None, None)),
-        "server": (with_server(THREE, "web-1"), (None, TRACKER)),
-        "with known siblings": (
-            with_server(THREE, "web-1").track("web-1", unknown_server=WITH_SIBLINGS),
-            (None, WITH_SIBLINGS),
+        "ordinary pod is not tracked": row(WEB),
+        "pod that tolerates the cordon is tracked": row(WEB.pod("web-1", spec=TOLERANT), tracker=TRACKER),
+        "unselected tolerant pod is not tracked": row(WEB.pod("web-1", spec=TOLERANT).given(pod_selector="app=zk")),
+        "unknown server is tracked as a server": row(with_server(THREE, "web-1"), unknown_server=TRACKER),
+        "unknown server keeps its recorded siblings": row(
+            with_server(THREE, "web-1").track("web-1", unknown_server=WITH_SIBLINGS), unknown_server=WITH_SIBLINGS
         ),
-    }
+    },
+    tracker=None,
+    unknown_server=None,
 )
-def test_trackers(case, expected):
+def test_whose_replacement_is_tracked(case, tracker, unknown_server):
     run = get_run(case, "web-1")
-    assert (run.tracker, run.unknown_server) == expected
+    assert (run.tracker, run.unknown_server) == (tracker, unknown_server)
 
 
 def test_pod_is_new_unless_it_was_planned_or_listed_or_stays():
