@@ -27,7 +27,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/gates/restart_checks.py": WHOLE_MODULE,
         "maintenance/gates/rollout_in_progress.py": WHOLE_MODULE,
         "maintenance/gates/schedulable.py": WHOLE_MODULE,
-        "maintenance/model/plan.py": r"Plan\.(can_start|stops|unacknowledged)$|Gate\.(is_open|blocked_until)$|Finding\.",
+        "maintenance/model/plan.py": r"Plan\.(can_start|stops|unacknowledged)$|Gate\.(is_open|blocked_)|Finding\.",
         "maintenance/snapshot/cluster_snapshot.py": r"Observation\.|ClusterSnapshot\.find_any_node$",
         "maintenance/snapshot/scope.py": WHOLE_MODULE,
         "operations/drills/model.py": r"\w+\.can_start$",
@@ -130,7 +130,7 @@ SCOPE = {file: functions for group in GROUPS.values() for file, functions in gro
 
 DECIDING_DESCRIPTIONS = (
     *("describe_not_yet_available", "_describe_missing", "_describe_shortages", "_describe_symptom", "describe_holder"),
-    *("describe_active_update", "describe_paused_update", "describe_rollout_holder"),
+    *("describe_active_update", "describe_paused_update", "describe_rollout_holder", "_describe_in_flight"),
 )
 """The functions whose names suggest wording, but whose empty result lets a change go ahead."""
 
