@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.core.builders import make_config, make_pod, make_report
 from zktui.core.zookeeper import quorum
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
@@ -14,7 +14,7 @@ from zktui.core.zookeeper.types import MemberDetail, ServerMode, ServerRole, Vot
 
 NOW = 1000.0
 QUORUM, NO_QUORUM, UNKNOWN = QuorumHealth
-THREE, FIVE = make_config(3), make_config(5)
+TWO, THREE, FIVE, THREE_AND_OBSERVER = make_config(2), make_config(3), make_config(5), make_config(3, 1)
 MODES = {mode.label: mode for mode in ServerMode} | {"timeout": ServerMode.UNREACHABLE}
 POD_STATES = {
     "unready": {"ready": False},
@@ -42,6 +42,7 @@ def with_ids(config, *ids):
 
 
 def with_views(config, *voter_counts):
+    """Let each member list this many voters. With 0, its list is unknown."""
     views = (VoterView(make_config(count).servers) for count in voter_counts)
     return replace(config, voter_views={f"uid-{ordinal}": view for ordinal, view in enumerate(views)})
 
@@ -51,91 +52,120 @@ def with_weights(*weights):
     return replace(THREE, servers=tuple(replace(server, group=1, weight=weight) for server, weight in servers))
 
 
-@for_each(
-    {
-        "all up": (("leader, follower, follower", THREE), (QUORUM, 3, "zk-0", 1)),
-        "bare majority": (("leader, follower, unreachable", THREE), (QUORUM, 2, "zk-0", 0)),
-        "bare majority, one unknown": (("leader, follower, unknown", THREE), (QUORUM, 2, "zk-0", 0)),
-        "leader alone": (("leader, unreachable, looking", THREE), (NO_QUORUM, 1, "zk-0", -1)),
-        "leader with stale followers": (("leader, follower stale, looking", THREE), (UNKNOWN, 1, "zk-0", -1)),
-        "unknown voter is too few": (
-            ("leader, unknown, looking, looking, looking", FIVE),
-            (NO_QUORUM, 1, "zk-0", -2),
-        ),
-        "followers alone": (("unreachable, follower, follower", THREE), (NO_QUORUM, 2, "", -1)),
-        "followers and a stale leader": (("leader stale, follower, follower", THREE), (UNKNOWN, 2, "", -1)),
-        "followers that reach the leader": (("unknown, follower synced, follower", THREE), (QUORUM, 2, "", 0)),
-        "four of five reach it": (("unknown, follower synced, follower, follower, follower", FIVE), (QUORUM, 4, "", 1)),
-        "too few reach it": (("unknown, follower synced, unreachable", THREE), (UNKNOWN, 1, "", -1)),
-        "synced, but no member can lead": (("unreachable, follower synced, follower", THREE), (NO_QUORUM, 2, "", -1)),
-        "synced long ago": (("unknown, follower synced stale, follower", THREE), (UNKNOWN, 1, "", -1)),
-        "one of two may lead": (("looking, looking, follower synced", THREE), (UNKNOWN, 1, "", -1)),
-        "synced follower of a deserted leader": (
-            ("leader, follower synced, unreachable, unreachable, unreachable", FIVE),
-            (NO_QUORUM, 2, "zk-0", -1),
-        ),
-        "voter that reports observer": (("leader, observer, unreachable", THREE), (NO_QUORUM, 1, "zk-0", -1)),
-        "observer that reports follower": (
-            ("leader, looking, looking, follower", make_config(3, 1)),
-            (NO_QUORUM, 1, "zk-0", -1),
-        ),
-        "unknown observer": (("leader, looking, looking, unknown", make_config(3, 1)), (NO_QUORUM, 1, "zk-0", -1)),
-        "replaced pod still follows": (
-            ("leader, follower terminating, looking, looking zk-1", THREE),
-            (NO_QUORUM, 1, "zk-0", -1),
-        ),
-        "terminating pod still follows": (("leader, follower terminating, looking", THREE), (QUORUM, 2, "zk-0", 0)),
-        "two leaders": (("leader, leader, follower", THREE), (UNKNOWN, 3, "", -1)),
-        "unlisted leader": (("leader zk-7, follower, follower", THREE), (UNKNOWN, 2, "", -1)),
-        "unlisted second leader": (("leader zk-7, leader, follower", THREE), (QUORUM, 2, "zk-1", 0)),
-        "unlisted follower": (("follower zk-7, follower, follower", THREE), (NO_QUORUM, 2, "", -1)),
-        "duplicate id": (("leader, follower, follower", with_ids(THREE, 1, 2, 2)), (UNKNOWN, 1, "", -1)),
-        "duplicate id, one unknown": (("looking, looking, unknown", with_ids(THREE, 1, 2, 2)), (UNKNOWN, 0, "", -2)),
-        "duplicate id, none leads": (("looking, looking, looking", with_ids(THREE, 1, 2, 2)), (NO_QUORUM, 0, "", -2)),
-        "the leader's list decides": (
-            ("leader, follower, looking, looking, looking", with_views(FIVE, 3, 5, 5, 5, 5)),
-            (QUORUM, 2, "zk-0", 0),
-        ),
-        "the smallest margin counts": (
-            ("leader, follower, follower, looking, looking", with_views(FIVE, 3, 5, 5, 5, 5)),
-            (QUORUM, 3, "zk-0", 0),
-        ),
-        "margin by the lists in use": (
-            ("leader, follower, follower, looking, looking", with_views(FIVE, 3, 3, 3, 5, 5)),
-            (QUORUM, 3, "zk-0", 1),
-        ),
-        "only timeouts": (("timeout, timeout, timeout", THREE), (UNKNOWN, 0, "", -2)),
-        "timeouts beside a follower": (("timeout, follower, looking", THREE), (UNKNOWN, 1, "", -1)),
-        "timeouts beside a refusal": (("timeout, timeout, unreachable", THREE), (UNKNOWN, 0, "", -2)),
-        "timeouts, and the rest look": (("timeout, timeout, looking", THREE), (NO_QUORUM, 0, "", -2)),
-        "timeouts of unready pods": (("timeout unready, timeout unready, leader", THREE), (NO_QUORUM, 1, "zk-2", -1)),
-        "timeout of a terminating pod": (("timeout terminating, leader, looking", THREE), (NO_QUORUM, 1, "zk-1", -1)),
-        "timeout that would not help": (("timeout, unreachable, unreachable", THREE), (NO_QUORUM, 0, "", -2)),
-        "timeout beside a quorum": (("timeout, leader, follower", THREE), (QUORUM, 2, "zk-1", 0)),
-        "no list, standalone": (("standalone", None), (QUORUM, 1, "zk-0", 0)),
-        "no list, stale standalone": (("standalone stale", None), (UNKNOWN, 0, "", -1)),
-        "no list, lone follower": (("follower", None), (UNKNOWN, 0, "", -1)),
-        "no list, standalone and another": (("standalone, looking", None), (UNKNOWN, 0, "", -1)),
-        "no list, all down": (("looking, unreachable stale", None), (NO_QUORUM, 0, "", -1)),
-        "no list, one stale": (("looking, looking stale", None), (UNKNOWN, 0, "", -1)),
-        "no list, no pod": (("", None), (UNKNOWN, 0, "", -1)),
-    }
-)
-def test_quorum_status(case, expected):
-    status = quorum.evaluate_quorum(assemble(*case), case[1], NOW)
-    assert (status.health, status.serving, status.leader, status.margin) == expected
+DUPLICATE_ID = with_ids(THREE, 1, 2, 2)
+
+
+def evaluate(text, config):
+    status = quorum.evaluate_quorum(assemble(text, config), config, NOW)
     assert status.weighted is None
     assert bool(status.reason) is (status.health is not QUORUM)
     assert status.epoch == (1 if status.leader else None)
     assert status.failure_tolerance == max(0, status.margin)
+    return status.health, status.serving, status.leader, status.margin
 
 
 @for_each(
     {
-        "may complete the quorum": ("timeout, timeout unready, looking", ("zk-0", "zk-1")),
-        "cannot complete it": ("timeout, unreachable, unreachable", ()),
-        "not needed": ("timeout, leader, follower", ()),
-        "unknown without them": ("timeout, unknown, follower", ()),
+        "all up": row("leader, follower, follower", serving=3, margin=1),
+        "bare majority": row("leader, follower, unreachable", serving=2),
+        "bare majority, one unknown": row("leader, follower, unknown", serving=2),
+        "two of three follow a hidden leader": row("unknown, follower synced, follower", serving=2, leader=""),
+        "four of five follow a hidden leader": row(
+            "unknown, follower synced, follower, follower, follower", config=FIVE, serving=4, leader="", margin=1
+        ),
+        "terminating pod counts while it follows": row("leader, follower terminating, looking", serving=2),
+        "unlisted second leader is ignored": row("leader zk-7, leader, follower", serving=2, leader="zk-1"),
+        "the leader's voter list decides": row(
+            "leader, follower, looking, looking, looking", config=with_views(FIVE, 3, 5, 5, 5, 5), serving=2
+        ),
+        "the strictest voter list sets the margin": row(
+            "leader, follower, follower, looking, looking", config=with_views(FIVE, 3, 5, 5, 5, 5), serving=3
+        ),
+        "only the lists of serving voters set the margin": row(
+            "leader, follower, follower, looking, looking", config=with_views(FIVE, 3, 3, 3, 5, 5), serving=3, margin=1
+        ),
+        "timeout beside a majority": row("timeout, leader, follower", serving=2, leader="zk-1"),
+        "no voter list, standalone": row("standalone", config=None, serving=1),
+    },
+    config=THREE,
+    leader="zk-0",
+    margin=0,
+)
+def test_ensemble_has_a_quorum(case, config, serving, leader, margin):
+    assert evaluate(case, config) == (QUORUM, serving, leader, margin)
+
+
+@for_each(
+    {
+        "leader alone": row("leader, unreachable, looking", serving=1, leader="zk-0"),
+        "unknown voter could not complete a majority": row(
+            "leader, unknown, looking, looking, looking", config=FIVE, serving=1, leader="zk-0", margin=-2
+        ),
+        "followers alone": row("unreachable, follower, follower", serving=2),
+        "follower has synced, but no member can lead": row("unreachable, follower synced, follower", serving=2),
+        "synced follower of a deserted leader": row(
+            "leader, follower synced, unreachable, unreachable, unreachable", config=FIVE, serving=2, leader="zk-0"
+        ),
+        "voter that reports observer does not count": row("leader, observer, unreachable", serving=1, leader="zk-0"),
+        "observer that reports follower does not count": row(
+            "leader, looking, looking, follower", config=THREE_AND_OBSERVER, serving=1, leader="zk-0"
+        ),
+        "unknown observer could not complete a majority": row(
+            "leader, looking, looking, unknown", config=THREE_AND_OBSERVER, serving=1, leader="zk-0"
+        ),
+        "replaced pod that still follows does not count": row(
+            "leader, follower terminating, looking, looking zk-1", serving=1, leader="zk-0"
+        ),
+        "unlisted follower does not count": row("follower zk-7, follower, follower", serving=2),
+        "duplicate id, none leads": row("looking, looking, looking", config=DUPLICATE_ID, serving=0, margin=-2),
+        "timeouts, and the rest look for a leader": row("timeout, timeout, looking", serving=0, margin=-2),
+        "timeouts of unready pods": row("timeout unready, timeout unready, leader", serving=1, leader="zk-2"),
+        "timeout of a terminating pod": row("timeout terminating, leader, looking", serving=1, leader="zk-1"),
+        "late voter could not complete a majority": row("timeout, unreachable, unreachable", serving=0, margin=-2),
+        "no voter list, all down": row("looking, unreachable stale", config=None, serving=0),
+    },
+    config=THREE,
+    leader="",
+    margin=-1,
+)
+def test_quorum_is_lost(case, config, serving, leader, margin):
+    assert evaluate(case, config) == (NO_QUORUM, serving, leader, margin)
+
+
+@for_each(
+    {
+        "leader with a stale follower": row("leader, follower stale, looking", serving=1, leader="zk-0"),
+        "followers and a stale leader": row("leader stale, follower, follower", serving=2),
+        "one of three follows a hidden leader": row("unknown, follower synced, unreachable", serving=1),
+        "stale sync proves no leader": row("unknown, follower synced stale, follower", serving=1),
+        "either of two looking voters may be the hidden leader": row("looking, looking, follower synced", serving=1),
+        "two leaders": row("leader, leader, follower", serving=3),
+        "unlisted leader": row("leader zk-7, follower, follower", serving=2),
+        "duplicate id": row("leader, follower, follower", config=DUPLICATE_ID, serving=1),
+        "duplicate id, one unknown": row("looking, looking, unknown", config=DUPLICATE_ID, serving=0, margin=-2),
+        "only timeouts": row("timeout, timeout, timeout", serving=0, margin=-2),
+        "timeout beside a follower": row("timeout, follower, looking", serving=1),
+        "timeouts beside a refusal": row("timeout, timeout, unreachable", serving=0, margin=-2),
+        "no voter list, stale standalone": row("standalone stale", config=None, serving=0),
+        "no voter list, lone follower": row("follower", config=None, serving=0),
+        "no voter list, standalone beside a second pod": row("standalone, looking", config=None, serving=0),
+        "no voter list, one stale reply": row("looking, looking stale", config=None, serving=0),
+        "no voter list, no pod": row("", config=None, serving=0),
+    },
+    config=THREE,
+    leader="",
+    margin=-1,
+)
+def test_quorum_is_unknown(case, config, serving, leader, margin):
+    assert evaluate(case, config) == (UNKNOWN, serving, leader, margin)
+
+
+@for_each(
+    {
+        "timed-out voters may complete the quorum": ("timeout, timeout unready, looking", ("zk-0", "zk-1")),
+        "timed-out voter cannot complete the quorum": ("timeout, unreachable, unreachable", ()),
+        "quorum holds without the timed-out voter": ("timeout, leader, follower", ()),
+        "quorum may hold without the timed-out voter": ("timeout, unknown, follower", ()),
     }
 )
 def test_late_members_are_those_on_whom_the_quorum_depends(case, expected):
@@ -144,16 +174,17 @@ def test_late_members_are_those_on_whom_the_quorum_depends(case, expected):
 
 @for_each(
     {
-        "all up": ("leader, follower, follower", WeightedQuorum(1, 0, (2, 3))),
-        "a light voter is down": ("leader, follower, looking", WeightedQuorum(1, 0, (2,))),
-        "no leader": ("follower, follower, follower", WeightedQuorum(1, 0)),
-        "the heavy voter is down": ("looking, leader, follower", WeightedQuorum(1, -1)),
+        "only the light voters are removable": row("leader, follower, follower", margin=0, removable_ids=(2, 3)),
+        "heavy voter needs no light one": row("leader, follower, looking", margin=0, removable_ids=(2,)),
+        "no voter is removable without a leader": row("follower, follower, follower", margin=0, removable_ids=()),
+        "light voters alone are no quorum": row("looking, leader, follower", margin=-1, removable_ids=()),
     }
 )
-def test_weighted_quorum(case, expected):
+def test_weighted_quorum(case, margin, removable_ids):
     config = with_weights(3, 1, 1)
     status = quorum.evaluate_quorum(assemble(case, config), config, NOW)
-    assert (status.weighted, status.majority, status.has_enough_voters) == (expected, 1, expected.margin == 0)
+    assert status.weighted == WeightedQuorum(min_size=1, margin=margin, removable_ids=removable_ids)
+    assert (status.majority, status.has_enough_voters) == (1, margin == 0)
 
 
 def test_weighted_quorum_is_sized_by_the_list_of_the_leader():
@@ -163,41 +194,46 @@ def test_weighted_quorum_is_sized_by_the_list_of_the_leader():
 
 @for_each(
     {
-        "all serve": (QuorumStatus(QUORUM, 3, 3), (True, True)),
-        "one is down": (QuorumStatus(QUORUM, 3, 2), (False, True)),
-        "two leaders": (QuorumStatus(UNKNOWN, 3, 3), (False, True)),
-        "two are down": (QuorumStatus(NO_QUORUM, 3, 1), (False, False)),
+        "all serve": row(QUORUM, serving=3, fully_serving=True, enough_voters=True),
+        "one of three is down": row(QUORUM, serving=2, fully_serving=False, enough_voters=True),
+        "all serve under two leaders": row(UNKNOWN, serving=3, fully_serving=False, enough_voters=True),
+        "two of three are down": row(NO_QUORUM, serving=1, fully_serving=False, enough_voters=False),
     }
 )
-def test_fully_serving_and_enough_voters(case, expected):
-    assert (case.is_fully_serving, case.has_enough_voters) == expected
+def test_fully_serving_and_enough_voters(case, serving, fully_serving, enough_voters):
+    status = QuorumStatus(case, voters=3, serving=serving)
+    assert (status.is_fully_serving, status.has_enough_voters) == (fully_serving, enough_voters)
 
 
 @for_each(
     {
-        "follower": (("follower, leader, follower", THREE), 0),
-        "leader": (("leader, follower, follower", THREE), 0),
-        "one of five": (("follower, leader, follower, follower, follower", FIVE), 1),
-        "no list": (("follower, leader, follower", None), -1),
-        "duplicate id": (("follower, leader, follower, follower, follower", with_ids(FIVE, 1, 2, 3, 4, 1)), -1),
-        "no leader": (("follower, follower, follower", THREE), -1),
-        "stale leader": (("leader stale, follower, follower", THREE), -1),
-        "two leaders": (("follower, leader, leader", THREE), -1),
-        "second leader is stale": (("leader stale, leader, follower", THREE), 0),
-        "other is stale": (("follower, leader, follower stale", THREE), -1),
-        "other reports observer": (("follower, leader, observer", THREE), -1),
-        "other is replaced": (("follower, leader, follower terminating, looking zk-2", THREE), -1),
-        "none remains": (("leader, looking, looking", THREE), -1),
-        "unlisted server's list is ignored": (("follower, leader, follower, follower", with_views(THREE, 3, 3, 3)), 0),
-        "unknown list hides no larger shortfall": (
-            ("follower, leader, follower", with_views(make_config(7), 7, 0, 7)),
-            -2,
+        "follower of three may go": row("follower, leader, follower", margin=0),
+        "leader of three may go": row("leader, follower, follower", margin=0),
+        "four of five have one to spare": row("follower, leader, follower, follower, follower", config=FIVE, margin=1),
+        "none may go without a voter list": row("follower, leader, follower", config=None, margin=-1),
+        "none may go while two members share an id": row(
+            "follower, leader, follower, follower, follower", config=with_ids(FIVE, 1, 2, 3, 4, 1), margin=-1
         ),
-    }
+        "none may go without a leader": row("follower, follower, follower", margin=-1),
+        "stale leader counts as no leader": row("leader stale, follower, follower", margin=-1),
+        "none may go under two leaders": row("follower, leader, leader", margin=-1),
+        "stale second leader is ignored": row("leader stale, leader, follower", margin=0),
+        "stale follower does not count": row("follower, leader, follower stale", margin=-1),
+        "voter that reports observer does not count": row("follower, leader, observer", margin=-1),
+        "replaced pod does not count": row("follower, leader, follower terminating, looking zk-2", margin=-1),
+        "last serving voter must stay": row("leader, looking, looking", margin=-1),
+        "unlisted server's list is ignored": row(
+            "follower, leader, follower, follower", config=with_views(THREE, 3, 3, 3), margin=0
+        ),
+        "unknown list hides no larger shortfall": row(
+            "follower, leader, follower", config=with_views(make_config(7), 7, 0, 7), margin=-2
+        ),
+    },
+    config=THREE,
 )
-def test_margin_after_removing_the_first_member(case, expected):
-    verdict = quorum.check_removal(assemble(*case), case[1], "uid-0", NOW)
-    assert (verdict.margin, verdict.ok, bool(verdict.problem)) == (expected, expected >= 0, expected < 0)
+def test_margin_after_removing_the_first_member(case, config, margin):
+    verdict = quorum.check_removal(assemble(case, config), config, "uid-0", NOW)
+    assert (verdict.margin, verdict.ok, bool(verdict.problem)) == (margin, margin >= 0, margin < 0)
 
 
 def test_member_that_is_leaving_does_not_count():
@@ -206,69 +242,77 @@ def test_member_that_is_leaving_does_not_count():
 
 @for_each(
     {
-        "healthy": (("leader, follower, follower", THREE), None),
-        "its list is unknown": (("follower, leader, follower", with_views(THREE, 3, 0, 3)), "zk-1"),
-        "with an observer": (("follower, leader, follower, observer", with_views(make_config(3, 1), 3, 0, 3)), "zk-1"),
-        "with a voter down": (
-            ("looking, leader, follower, follower, follower", with_views(FIVE, 5, 0, 5, 5, 5)),
-            "zk-1",
+        "leader of a healthy ensemble does not block": row("leader, follower, follower", blocker=None),
+        "leader with an unknown voter list blocks": row(
+            "follower, leader, follower", config=with_views(THREE, 3, 0, 3), blocker="zk-1"
         ),
-        "it is stale": (("follower, leader stale, follower", with_views(THREE, 3, 0, 3)), None),
-        "a stale one comes first": (
-            ("leader stale, leader, follower, follower, follower", with_views(FIVE, 5, 0, 5, 5, 5)),
-            "zk-1",
+        "leader blocks in an ensemble with an observer": row(
+            "follower, leader, follower, observer", config=with_views(THREE_AND_OBSERVER, 3, 0, 3), blocker="zk-1"
         ),
-        "it cannot be removed either": (("follower, leader, looking", THREE), None),
-        "no list": (("follower, leader, follower", None), None),
-        "its list needs every other voter": (
-            ("follower, leader, follower, looking, looking", with_views(FIVE, 3, 5, 3, 5, 5)),
-            "zk-1",
+        "leader blocks while one of five voters is down": row(
+            "looking, leader, follower, follower, follower", config=with_views(FIVE, 5, 0, 5, 5, 5), blocker="zk-1"
         ),
-    }
+        "stale leader does not block": row(
+            "follower, leader stale, follower", config=with_views(THREE, 3, 0, 3), blocker=None
+        ),
+        "stale second leader does not hide the blocking one": row(
+            "leader stale, leader, follower, follower, follower", config=with_views(FIVE, 5, 0, 5, 5, 5), blocker="zk-1"
+        ),
+        "leader that cannot be removed itself does not block": row("follower, leader, looking", blocker=None),
+        "no leader blocks without a configuration": row("follower, leader, follower", config=None, blocker=None),
+        "leader whose voter list needs every other voter blocks": row(
+            "follower, leader, follower, looking, looking", config=with_views(FIVE, 3, 5, 3, 5, 5), blocker="zk-1"
+        ),
+    },
+    config=THREE,
 )
-def test_blocking_leader(case, expected):
-    leader = quorum.find_blocking_leader(assemble(*case), case[1], NOW)
-    assert (leader and leader.pod.name) == expected
+def test_blocking_leader(case, config, blocker):
+    leader = quorum.find_blocking_leader(assemble(case, config), config, NOW)
+    assert (leader and leader.pod.name) == blocker
 
 
 @for_each(
     {
-        "one of three": ((THREE, 1), False),
-        "one of two": ((make_config(2), 1), True),
-        "observer of two": ((make_config(2, 1), 3), False),
-        "unknown server of two": ((make_config(2), None), True),
-        "unknown server beside a heavy voter": ((with_weights(3, 1, 1), None), False),
+        "one of three voters": row(THREE, myid=1, indispensable=False),
+        "one of two voters": row(TWO, myid=1, indispensable=True),
+        "observer beside two voters": row(make_config(2, 1), myid=3, indispensable=False),
+        "unknown server may be either of two voters": row(TWO, myid=None, indispensable=True),
+        "unknown server need not be the heavy voter": row(with_weights(3, 1, 1), myid=None, indispensable=False),
     }
 )
-def test_indispensable_server(case, expected):
-    assert quorum.is_indispensable(*case) is expected
+def test_indispensable_server(case, myid, indispensable):
+    assert quorum.is_indispensable(case, myid) is indispensable
 
 
 @for_each(
     {
-        "all have a pod": (("leader, follower, follower", THREE), []),
-        "one has none": (("leader, follower", THREE), [3]),
-        "an unmatched pod may be it": (("leader, follower, looking zk-7", THREE), []),
-        "but not two": (("leader, looking zk-7", THREE), [2, 3]),
-        "unless it has finished": (("leader, follower, looking zk-7 finished", THREE), [3]),
-        "or reports another id": (("leader, follower, looking zk-7", with_ids(THREE, 1, 2, 8)), [3]),
-        "no list": (("leader", None), []),
-    }
+        "every voter has a pod": row("leader, follower, follower", ids=[]),
+        "one voter has no pod": row("leader, follower", ids=[3]),
+        "unmatched pod may be the missing voter": row("leader, follower, looking zk-7", ids=[]),
+        "one unmatched pod cannot be two missing voters": row("leader, looking zk-7", ids=[2, 3]),
+        "finished pod cannot be the missing voter": row("leader, follower, looking zk-7 finished", ids=[3]),
+        "pod that reports an unlisted id cannot be the missing voter": row(
+            "leader, follower, looking zk-7", config=with_ids(THREE, 1, 2, 8), ids=[3]
+        ),
+        "no voter is missing without a voter list": row("leader", config=None, ids=[]),
+    },
+    config=THREE,
 )
-def test_voters_without_pod(case, expected):
-    assert [server.myid for server in quorum.find_voters_without_pod(assemble(*case), case[1])] == expected
+def test_voters_without_pod(case, config, ids):
+    assert [server.myid for server in quorum.find_voters_without_pod(assemble(case, config), config)] == ids
 
 
 @for_each(
     {
-        "by an active pod": ("follower terminating, looking zk-0", [True, False]),
-        "not by a finished one": ("follower terminating, looking zk-0 finished", [False, False]),
-        "nor by a terminating one": ("follower terminating, looking zk-0 terminating", [False, False]),
-        "nor without a server": ("follower zk-7 terminating, looking zk-7", [False, False]),
+        "active successor counts": ("follower terminating, looking zk-0", True),
+        "finished successor does not count": ("follower terminating, looking zk-0 finished", False),
+        "terminating successor does not count": ("follower terminating, looking zk-0 terminating", False),
+        "pod that is no listed server has no successor": ("follower zk-7 terminating, looking zk-7", False),
     }
 )
 def test_terminating_pod_is_replaced(case, expected):
-    assert [member.replaced for member in assemble(case)] == expected
+    old, successor = assemble(case)
+    assert (old.replaced, successor.replaced) == (expected, False)
 
 
 def report(mode, zxid, name="zk-0", at=NOW):
@@ -280,22 +324,25 @@ LEADER, IDLE_LEADER = report("leader", 0x200000005, "zk-1"), report("leader", 0x
 
 @for_each(
     {
-        "equal": ((report("follower", 0x200000005), LEADER), (0, True)),
-        "ahead": ((report("observer", 0x200000006), LEADER), (0, True)),
-        "behind": ((report("follower", 0x200000003), LEADER), (2, False)),
-        "older epoch": ((report("follower", 0x100000009), LEADER), (None, False)),
-        "newer epoch": ((report("follower", 0x300000000), LEADER), (None, False)),
-        "older epoch, no write since": ((report("follower", 0x100000009), IDLE_LEADER), (0, True)),
-        "newer than an idle leader": ((report("follower", 0x300000001), IDLE_LEADER), (None, True)),
-        "polled before the leader": ((report("follower", 0x200000005, at=NOW - 0.1), LEADER), (0, False)),
-        "not serving": ((report("read-only", 0x200000005), LEADER), (None, False)),
-        "no zxid": ((report("follower", None), LEADER), (None, False)),
-        "leader without zxid": ((report("follower", 0x200000005), report("leader", None, "zk-1")), (None, False)),
-        "the leader's earlier report": ((report("leader", 0x100000001, "zk-1"), LEADER), (0, False)),
-    }
+        "follower at the leader's zxid": row(report("follower", 0x200000005), lag=0, caught_up=True),
+        "observer ahead of the leader": row(report("observer", 0x200000006), lag=0, caught_up=True),
+        "follower behind the leader": row(report("follower", 0x200000003), lag=2, caught_up=False),
+        "older epoch is not comparable": row(report("follower", 0x100000009), lag=None, caught_up=False),
+        "newer epoch is not comparable": row(report("follower", 0x300000000), lag=None, caught_up=False),
+        "older epoch, idle leader": row(report("follower", 0x100000009), leader=IDLE_LEADER, lag=0, caught_up=True),
+        "newer epoch, idle leader": row(report("follower", 0x300000001), leader=IDLE_LEADER, lag=None, caught_up=True),
+        "follower polled before the leader": row(report("follower", 0x200000005, at=NOW - 0.1), lag=0, caught_up=False),
+        "read-only member": row(report("read-only", 0x200000005), lag=None, caught_up=False),
+        "follower without a zxid": row(report("follower", None), lag=None, caught_up=False),
+        "leader without a zxid": row(
+            report("follower", 0x200000005), leader=report("leader", None, "zk-1"), lag=None, caught_up=False
+        ),
+        "the leader's earlier report": row(report("leader", 0x100000001, "zk-1"), lag=0, caught_up=False),
+    },
+    leader=LEADER,
 )
-def test_lag_and_caught_up(case, expected):
-    assert (quorum.compute_lag(*case), quorum.is_caught_up(*case)) == expected
+def test_lag_and_caught_up(case, leader, lag, caught_up):
+    assert (quorum.compute_lag(case, leader), quorum.is_caught_up(case, leader)) == (lag, caught_up)
 
 
 @pytest.mark.parametrize(("mode", "expected"), [("follower", True), ("looking", False)])
@@ -317,16 +364,26 @@ def test_reply_and_sync_are_valid_for_two_seconds(age, is_valid):
     assert replace(LEADER, at=NOW - age).age(NOW) >= 0
 
 
-@pytest.mark.parametrize(
-    ("mode", "seconds", "expected"), [("timeout", 1.2, True), ("timeout", 1.1, False), ("follower", 1.5, False)]
+@for_each(
+    {
+        "failure after 1.2 s": row(mode="unreachable", seconds=1.2, timed_out=True),
+        "failure after 1.1 s": row(mode="unreachable", seconds=1.1, timed_out=False),
+        "slow reply": row(mode="follower", seconds=1.5, timed_out=False),
+    }
 )
-def test_only_a_slow_failure_is_a_timeout(mode, seconds, expected):
-    assert replace(report(mode, None), duration=seconds).has_timed_out is expected
+def test_only_a_slow_failure_is_a_timeout(mode, seconds, timed_out):
+    assert replace(report(mode, None), duration=seconds).has_timed_out is timed_out
 
 
-@for_each({"one of five": ({1}, -2), "none": (set(), -3), "three": ({1, 2, 3}, 0)})
-def test_negative_margin_counts_the_missing_voters(case, expected):
-    assert compute_margin(VoterView(FIVE.servers), case) == expected
+@for_each(
+    {
+        "none of five is up": row(up=set(), margin=-3),
+        "one of five is up": row(up={1}, margin=-2),
+        "three of five are up": row(up={1, 2, 3}, margin=0),
+    }
+)
+def test_negative_margin_counts_the_missing_voters(up, margin):
+    assert compute_margin(VoterView(FIVE.servers), up) == margin
 
 
 def test_observer_in_a_group_adds_to_its_weight_but_never_votes():
@@ -337,16 +394,22 @@ def test_observer_in_a_group_adds_to_its_weight_but_never_votes():
 
 @for_each(
     {
-        "counted": ({"detail": MemberDetail(znodes=9, ephemerals=2)}, Watermark(0x200000005, 7)),
-        "no mntr": ({}, Watermark(0x200000005, 3)),
-        "no znode count": ({"detail": MemberDetail(ephemerals=2)}, Watermark(0x200000005, 3)),
-        "no ephemeral count": ({"detail": MemberDetail(znodes=9)}, Watermark(0x200000005, 3)),
-        "not serving": ({"mode": ServerMode.READ_ONLY, "zxid": Zxid(9)}, Watermark(1, 3)),
-        "no zxid": ({"zxid": None}, Watermark(1, 3)),
+        "full report": (
+            {"detail": MemberDetail(znodes=9, ephemerals=2)},
+            Watermark(zxid=0x200000005, znodes=7),
+        ),
+        "report without mntr updates only the zxid": ({}, Watermark(zxid=0x200000005, znodes=3)),
+        "no znode count": ({"detail": MemberDetail(ephemerals=2)}, Watermark(zxid=0x200000005, znodes=3)),
+        "no ephemeral count": ({"detail": MemberDetail(znodes=9)}, Watermark(zxid=0x200000005, znodes=3)),
+        "read-only member updates nothing": (
+            {"mode": ServerMode.READ_ONLY, "zxid": Zxid(9)},
+            Watermark(zxid=1, znodes=3),
+        ),
+        "report without a zxid updates nothing": ({"zxid": None}, Watermark(zxid=1, znodes=3)),
     }
 )
 def test_watermark_keeps_what_the_report_lacks(case, expected):
-    assert take_watermark(replace(LEADER, **case), Watermark(1, 3)) == expected
+    assert take_watermark(replace(LEADER, **case), Watermark(zxid=1, znodes=3)) == expected
 
 
 @pytest.mark.parametrize(("before", "after"), [(None, 5), (5, None)])
@@ -362,43 +425,57 @@ def test_server_with_id_zero_can_be_removable():
     assert status.weighted.removable_ids == (0, 1, 2)
 
 
-@for_each({"agrees": ((3, 3), 3), "contradicts": ((3, 5), 0), "stands in": ((0, 5), 5), "has no ids": ((0, 3), 0)})
-def test_voter_list_is_compared_with_the_quorum_size_of_mntr(case, expected):
-    config = with_views(FIVE, case[0])
+@for_each(
+    {
+        "list that mntr confirms is used": row(listed=3, quorum_size=3, known_voters=3),
+        "list that mntr contradicts is unknown": row(listed=3, quorum_size=5, known_voters=0),
+        "mntr stands in for a list if it counts all five voters": row(listed=0, quorum_size=5, known_voters=5),
+        "mntr cannot tell which three of five vote": row(listed=0, quorum_size=3, known_voters=0),
+    }
+)
+def test_voter_list_is_compared_with_the_quorum_size_of_mntr(listed, quorum_size, known_voters):
+    config = with_views(FIVE, listed)
     (member,) = assemble("leader", config)
-    member = replace(member, report=replace(member.report, detail=MemberDetail(quorum_size=case[1])))
-    assert len(quorum.resolve_voter_view(member, config).voters) == expected
+    member = replace(member, report=replace(member.report, detail=MemberDetail(quorum_size=quorum_size)))
+    assert len(quorum.resolve_voter_view(member, config).voters) == known_voters
 
 
 @for_each(
     {
-        "its lightest group": (((1, 1), (1, 1), (2, 1), (3, 1), (3, 1), (3, 1)), ({1, 2}, -1)),
-        "not a group that it has": (((1, 1), (2, 1), (2, 1), (2, 1), (3, 1), (3, 1), (3, 1)), ({1}, -2)),
-        "not a voter that it has": (((1, 3), (1, 1), (1, 1), (1, 1), (1, 1), (1, 1)), ({1}, -2)),
+        "group closest to a majority counts": row(groups=[1, 1, 2, 3, 3, 3], weights=[1] * 6, up={1, 2}, margin=-1),
+        "group with a majority counts only once": row(groups=[1, 2, 2, 2, 3, 3, 3], weights=[1] * 7, up={1}, margin=-2),
+        "heavy voter that is up counts only once": row(groups=[1] * 6, weights=[3, 1, 1, 1, 1, 1], up={1}, margin=-2),
     }
 )
-def test_missing_voters_are_counted_by_group_and_weight(case, expected):
-    servers = zip(make_config(len(case)).servers, case, strict=True)
-    view = VoterView(tuple(replace(server, group=group, weight=weight) for server, (group, weight) in servers))
-    assert compute_margin(view, expected[0]) == expected[1]
+def test_missing_voters_are_counted_by_group_and_weight(groups, weights, up, margin):
+    servers = zip(make_config(len(groups)).servers, groups, weights, strict=True)
+    view = VoterView(tuple(replace(server, group=group, weight=weight) for server, group, weight in servers))
+    assert compute_margin(view, up) == margin
 
 
 @for_each(
     {
-        "no leader": (("unreachable, follower, follower", THREE), QuorumCause.NO_LEADER),
-        "two leaders": (("leader, leader, follower", THREE), QuorumCause.MULTIPLE_LEADERS),
-        "leader alone": (("leader, looking, looking", THREE), QuorumCause.TOO_FEW_UP),
-        "stale leader": (("leader stale, follower, follower", THREE), QuorumCause.NO_RECENT_RESPONSE),
-        "hidden leader": (("looking, looking, follower synced", THREE), QuorumCause.LEADER_HIDDEN),
-        "timeouts": (("leader, timeout, timeout", THREE), QuorumCause.TIMED_OUT),
-        "same id": (("leader, follower, follower", with_ids(THREE, 1, 1, 3)), QuorumCause.DUPLICATE_IDS),
-        "leader with another id": (("leader, follower", with_ids(THREE, 9, 2)), QuorumCause.LEADER_NOT_LISTED),
-        "leader without an id": (("leader zk-9, follower", THREE), QuorumCause.LEADER_ID_UNKNOWN),
-        "one of each": (("leader, leader zk-9", with_ids(THREE, 9)), QuorumCause.LEADER_ID_UNKNOWN),
-        "no voter list": (("leader, follower", None), QuorumCause.VOTERS_UNREAD),
-        "standalone servers": (("standalone, standalone", None), QuorumCause.SEPARATE_SERVERS),
-    }
+        "no leader": row("unreachable, follower, follower", cause=QuorumCause.NO_LEADER),
+        "two leaders": row("leader, leader, follower", cause=QuorumCause.MULTIPLE_LEADERS),
+        "leader alone": row("leader, looking, looking", cause=QuorumCause.TOO_FEW_UP),
+        "stale leader": row("leader stale, follower, follower", cause=QuorumCause.NO_RECENT_RESPONSE),
+        "hidden leader": row("looking, looking, follower synced", cause=QuorumCause.LEADER_HIDDEN),
+        "timeouts": row("leader, timeout, timeout", cause=QuorumCause.TIMED_OUT),
+        "two members share an id": row(
+            "leader, follower, follower", config=with_ids(THREE, 1, 1, 3), cause=QuorumCause.DUPLICATE_IDS
+        ),
+        "leader with an unlisted id": row(
+            "leader, follower", config=with_ids(THREE, 9, 2), cause=QuorumCause.LEADER_NOT_LISTED
+        ),
+        "leader without an id": row("leader zk-9, follower", cause=QuorumCause.LEADER_ID_UNKNOWN),
+        "leader without an id outranks one with an unlisted id": row(
+            "leader, leader zk-9", config=with_ids(THREE, 9), cause=QuorumCause.LEADER_ID_UNKNOWN
+        ),
+        "no voter list": row("leader, follower", config=None, cause=QuorumCause.VOTERS_UNREAD),
+        "standalone servers": row("standalone, standalone", config=None, cause=QuorumCause.SEPARATE_SERVERS),
+    },
+    config=THREE,
 )
-def test_cause_of_a_lost_or_unknown_quorum(case, expected):
-    status = quorum.evaluate_quorum(assemble(*case), case[1], NOW)
-    assert status.problem.cause is expected and "{" not in status.reason
+def test_cause_of_a_lost_or_unknown_quorum(case, config, cause):
+    status = quorum.evaluate_quorum(assemble(case, config), config, NOW)
+    assert status.problem.cause is cause and "{" not in status.reason

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import make_other_pod
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
@@ -49,20 +49,27 @@ async def judge(harness, options, node="node-4"):
 
 @for_each(
     {
-        "its node is rebooted": ((ON_NODE, REBOOT), "acknowledge"),
-        "its node is replaced by someone else": ((ON_NODE, replace(REPLACE, exec=None)), "acknowledge"),
-        "its node gets a command": ((ON_NODE, EXEC), "warn"),
-        "its node is only drained": ((ON_NODE, DRAIN), ""),
-        "another node is rebooted": ((ON_NODE, REBOOT, "node-5"), ""),
-        "its pod is evicted": ((in_pod("web-4"), DRAIN), "acknowledge"),
-        "it runs in a member": ((in_pod("zk-1"), DRAIN, "node-2"), "acknowledge"),
-        "its DaemonSet pod stays during a drain": ((in_pod("daemon-4"), DRAIN), ""),
-        "the node of its DaemonSet pod is rebooted": ((in_pod("daemon-4"), REBOOT), "acknowledge"),
-        "nothing is known about the machine": ((OwnMachine(), REBOOT), ""),
-    }
+        "reboot of zktui's node needs an acknowledgment": row(ON_NODE, options=REBOOT, finding="acknowledge"),
+        "replacement of zktui's node by someone else needs an acknowledgment": row(
+            ON_NODE, options=replace(REPLACE, exec=None), finding="acknowledge"
+        ),
+        "--exec on zktui's node is a warning": row(ON_NODE, options=EXEC, finding="warn"),
+        "drain of zktui's node is harmless": row(ON_NODE, options=DRAIN, finding=""),
+        "reboot of a node without zktui is harmless": row(ON_NODE, options=REBOOT, node="node-5", finding=""),
+        "eviction of zktui's pod needs an acknowledgment": row(in_pod("web-4"), options=DRAIN, finding="acknowledge"),
+        "eviction of the member in which zktui runs needs an acknowledgment": row(
+            in_pod("zk-1"), options=DRAIN, node="node-2", finding="acknowledge"
+        ),
+        "zktui's DaemonSet pod survives a drain": row(in_pod("daemon-4"), options=DRAIN, finding=""),
+        "reboot under zktui's DaemonSet pod needs an acknowledgment": row(
+            in_pod("daemon-4"), options=REBOOT, finding="acknowledge"
+        ),
+        "unidentified machine is taken for no node": row(OwnMachine(), options=REBOOT, finding=""),
+    },
+    node="node-4",
 )
-async def test_review(tmp_path, case, expected):
-    assert await judge(make(tmp_path, case[0]), *case[1:]) == expected
+async def test_review(tmp_path, case, options, node, finding):
+    assert await judge(make(tmp_path, case), options, node) == finding
 
 
 async def test_boot_id_that_several_nodes_share_identifies_none(tmp_path):
@@ -71,16 +78,17 @@ async def test_boot_id_that_several_nodes_share_identifies_none(tmp_path):
 
 @for_each(
     {
-        "the pod's name": (("job-x1", {}), True),
-        "with a domain": (("job-x1.jobs.default.svc.cluster.local", {}), True),
-        "spec.hostname": (("job-0", {"hostname": "job-0"}), True),
-        "shortened by the kubelet": (("j" * 62, {"name": f"{'j' * 62}-x1"}), True),
-        "a longer name": (("job-x12", {}), False),
-        "another namespace": (("job-x1", {"namespace": "other"}), False),
-    }
+        "pod's name matches": row(hostname="job-x1", is_own=True),
+        "pod's name with a domain matches": row(hostname="job-x1.jobs.default.svc.cluster.local", is_own=True),
+        "spec.hostname matches": row(hostname="job-0", pod={"hostname": "job-0"}, is_own=True),
+        "name shortened by the kubelet matches": row(hostname="j" * 62, pod={"name": f"{'j' * 62}-x1"}, is_own=True),
+        "pod's name as a mere prefix does not match": row(hostname="job-x12", is_own=False),
+        "pod in a different namespace does not match": row(hostname="job-x1", pod={"namespace": "other"}, is_own=False),
+    },
+    pod={},
 )
-def test_own_pod_is_recognized_by_its_host_name(case, expected):
-    assert in_pod(case[0]).is_in(replace(make_other_pod("job-x1"), **case[1])) is expected
+def test_own_pod_is_recognized_by_its_host_name(hostname, pod, is_own):
+    assert in_pod(hostname).is_in(replace(make_other_pod("job-x1"), **pod)) is is_own
 
 
 async def test_run_starts_only_with_the_acknowledgment_and_resumes_without_another(tmp_path):

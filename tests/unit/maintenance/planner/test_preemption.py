@@ -22,13 +22,13 @@ def filled(case=CASE, node="node-4", **spec):
 
 @for_each(
     {
-        "lower priority": (filled(), ("node-4",)),
-        "equal priority": (filled(priority=0), ()),
-        "the member never preempts": (filled(CASE.members(spec=replace(MEMBER_SPEC, cpu=600, can_preempt=False))), ()),
+        "pod of a lower priority makes room": (filled(), ("node-4",)),
+        "pod of equal priority makes no room": (filled(priority=0), ()),
+        "preemptionPolicy Never": (filled(CASE.members(spec=replace(MEMBER_SPEC, cpu=600, can_preempt=False))), ()),
         "too little is freed": (filled(cpu=300).add(make_other_pod("a", node="node-4", spec=PodSpec(cpu=500))), ()),
-        "the node is tainted": (filled().node("node-4", taints=(Taint("a", "NoSchedule"),)), ()),
-        "the victim repels it": (filled(cpu=0, anti_affinity=MEMBER_SPEC.anti_affinity), ("node-4",)),
-        "another member does": (filled(filled(priority=0).pod("zk-1", spec=MEMBER_SPEC), "node-2"), ()),
+        "preemption does not overcome a taint": (filled().node("node-4", taints=(Taint("a", "NoSchedule"),)), ()),
+        "victim's anti-affinity leaves with it": (filled(cpu=0, anti_affinity=MEMBER_SPEC.anti_affinity), ("node-4",)),
+        "member's anti-affinity stays": (filled(filled(priority=0).pod("zk-1", spec=MEMBER_SPEC), "node-2"), ()),
         "a free node comes first": (filled(CASE.pod("zk-2", node="node-2"), "node-3"), ("node-4",)),
     }
 )
@@ -46,14 +46,14 @@ FULL = filled(priority=9)
 @for_each(
     {
         "only members can make room": (urgent(FULL), "one of zk-1 and zk-2"),
-        "only one of them": (urgent(FULL, node_affinity=bind_to("node-1", "node-3")), "zk-2"),
-        "a node has room": (urgent(CASE), None),
-        "another pod can make room": (urgent(filled()), None),
-        "it never preempts": (urgent(FULL, can_preempt=False), None),
-        "equal priority": (urgent(FULL, priority=0), None),
-        "it fits nowhere": (urgent(FULL, cpu=1001), None),
-        "it returns to its node": (urgent(FULL, tolerations=(Toleration(operator="Exists"),)), None),
-        "it is not evicted": (urgent(FULL, "DaemonSet"), None),
+        "node affinity narrows down the victims": (urgent(FULL, node_affinity=bind_to("node-1", "node-3")), "zk-2"),
+        "free node spares the members": (urgent(CASE), None),
+        "victim that is no member spares the members": (urgent(filled()), None),
+        "pod with preemptionPolicy Never is harmless": (urgent(FULL, can_preempt=False), None),
+        "pod of the members' priority is harmless": (urgent(FULL, priority=0), None),
+        "pod that fits nowhere is harmless": (urgent(FULL, cpu=1001), None),
+        "pod that tolerates the cordon returns": (urgent(FULL, tolerations=(Toleration(operator="Exists"),)), None),
+        "DaemonSet pod is not evicted": (urgent(FULL, "DaemonSet"), None),
     }
 )
 def test_pod_that_fits_only_in_the_place_of_a_member_is_a_warning(case, expected):

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.operations.rollout.simulator import (
     NEW_REVISION,
     OLD_REVISION,
@@ -47,17 +47,19 @@ def edit_statefulset(sim, when, **fields):
 
 @for_each(
     {
-        "lost": (NoResponse("timed out", 0.0), (AbortCause.TIMEOUT, False, 0)),
-        "not found": (reject(404), (AbortCause.TIMEOUT, False, 0)),
-        "PDB": (reject(429), (None, False, 3)),
-        "forbidden": (reject(403), (AbortCause.EVICTION_REJECTED, True, 0)),
-        "server error": (reject(500), (AbortCause.EVICTION_REJECTED, False, 0)),
-    }
+        "lost reply counts as an eviction": row(NoResponse("timed out", 0.0), cause=AbortCause.TIMEOUT),
+        "404 counts as an eviction": row(reject(404), cause=AbortCause.TIMEOUT),
+        "429 of a PDB only delays the rollout": row(reject(429), cause=None, evicted_pods=3),
+        "403 ends the rollout as forbidden": row(reject(403), cause=AbortCause.EVICTION_REJECTED, forbidden=True),
+        "500 ends the rollout": row(reject(500), cause=AbortCause.EVICTION_REJECTED),
+    },
+    forbidden=False,
+    evicted_pods=0,
 )
-async def test_eviction_is_repeated_only_after_a_429(case, expected):
+async def test_eviction_is_repeated_only_after_a_429(case, cause, forbidden, evicted_pods):
     sim = RolloutSimulator(strategy="OnDelete", eviction_rejections=[case])
     result, _ = await run_rollout(sim, dwell=2.0)
-    assert (result.cause, result.forbidden, len(sim.evicted)) == expected
+    assert (result.cause, result.forbidden, len(sim.evicted)) == (cause, forbidden, evicted_pods)
 
 
 async def test_eviction_is_repeated_after_retry_after():
@@ -105,12 +107,12 @@ async def test_resume_under_on_delete_sends_no_patch():
 
 @for_each(
     {
-        "not observed": ({"observed_generation": 1}, AbortCause.TIMEOUT),
-        "older than the patch": ({"generation": 1, "partition": 0}, AbortCause.TIMEOUT),
-        "recreated": ({"uid": "other"}, AbortCause.RECREATED),
+        "controller has not observed the patch": ({"observed_generation": 1}, AbortCause.TIMEOUT),
+        "read is older than the patch": ({"generation": 1, "partition": 0}, AbortCause.TIMEOUT),
+        "StatefulSet was recreated": ({"uid": "other"}, AbortCause.RECREATED),
     }
 )
-@pytest.mark.parametrize("released", [0, 1])
+@pytest.mark.parametrize("released", [0, 1], ids=["before the first restart", "after the first restart"])
 async def test_no_member_is_released_on_a_statefulset_that_is_not_current(case, expected, released):
     sim = RolloutSimulator()
     edit_statefulset(sim, lambda: sim.patches and len(sim.recreated) >= released, **case)
@@ -125,7 +127,12 @@ async def test_stop_ends_the_wait_for_the_controller():
     assert (result.cause, result.seconds) == (AbortCause.REQUESTED, 3)
 
 
-@pytest.mark.parametrize(("starts", "seconds"), [(False, 60), (True, 60 + 100)])
+@for_each(
+    {
+        "member that never starts gets only the timeout": row(starts=False, seconds=60),
+        "member that is up but never stable gets the timeout and the period": row(starts=True, seconds=60 + 100),
+    }
+)
 async def test_stabilization_period_extends_the_timeout_only_of_a_member_that_is_up(starts, seconds):
     sim = RolloutSimulator(replacements_start=starts)
     sim.hooks.append(lambda _: sim.recreated and sim.time % 50 == 0 and setattr(sim, "time", sim.time + 6))
@@ -135,8 +142,8 @@ async def test_stabilization_period_extends_the_timeout_only_of_a_member_that_is
 
 @for_each(
     {
-        "outage": (ObstacleCode.OUTAGE, RolloutStatus.DONE),
-        "another obstacle": (ObstacleCode.MEMBERS, RolloutStatus.BLOCKED),
+        "overridden outage lets a single server restart": (ObstacleCode.OUTAGE, RolloutStatus.DONE),
+        "overridden member obstacle allows no outage": (ObstacleCode.MEMBERS, RolloutStatus.BLOCKED),
     }
 )
 async def test_only_an_overridden_outage_is_accepted(case, expected):
@@ -215,19 +222,18 @@ def break_member(sim, name="zk-0"):
 
 @for_each(
     {
-        "controller does not observe": (
-            lambda sim: edit_statefulset(sim, lambda: sim.patches, observed_generation=1),
-            61,
+        "controller does not observe the patch": row(
+            lambda sim: edit_statefulset(sim, lambda: sim.patches, observed_generation=1), seconds=61
         ),
-        "gate stays closed": (break_member, 63),
-        "member does not rejoin": (lambda sim: setattr(sim, "replacements_start", False), 62),
+        "gate stays closed": row(break_member, seconds=63),
+        "member does not rejoin": row(lambda sim: setattr(sim, "replacements_start", False), seconds=62),
     }
 )
-async def test_each_wait_ends_with_the_first_poll_after_its_limit(case, expected):
+async def test_each_wait_ends_with_the_first_poll_after_its_limit(case, seconds):
     sim = RolloutSimulator()
     case(sim)
     result, _ = await run_rollout(sim, dwell=2.0)
-    assert (result.status, result.seconds) == (RolloutStatus.BLOCKED, expected)
+    assert (result.status, result.seconds) == (RolloutStatus.BLOCKED, seconds)
 
 
 async def test_stop_ends_the_wait_at_a_closed_gate():
@@ -238,11 +244,12 @@ async def test_stop_ends_the_wait_at_a_closed_gate():
 
 
 async def test_failed_read_after_a_member_has_rejoined_does_not_end_the_rollout(monkeypatch):
-    sim, list_pods = RolloutSimulator(), _FakeKubeClient.list_pods
-    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), lambda _: None, timeout=10.0, dwell=2.0)
+    sim, list_pods, events = RolloutSimulator(), _FakeKubeClient.list_pods, []
+    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=10.0, dwell=2.0)
 
     async def fail_after_the_first(*args, **kwargs):
-        return NoResponse("timed out", sim.time) if update._replaced else await list_pods(*args, **kwargs)
+        has_rejoined = any(event.text.startswith("zk-2 rejoined") for event in events)
+        return NoResponse("timed out", sim.time) if has_rejoined else await list_pods(*args, **kwargs)
 
     monkeypatch.setattr(_FakeKubeClient, "list_pods", fail_after_the_first)
     result = await update.run({"spec": {"template": {"a": "b"}}})
@@ -266,15 +273,23 @@ async def test_healthy_rollout_reads_the_whole_statefulset_once(monkeypatch):
     assert len(reads) == 1
 
 
-@for_each({"not at all": (None, [3, 2, 3]), "old": (OLD_REVISION, [3, 2, 3]), "new": (NEW_REVISION, [3, 2, 3, 2])})
-async def test_member_is_not_released_again_if_it_was_recreated_on_the_old_template(case, expected):
+@for_each(
+    {
+        "pod that was never deleted stays held": row(recreated_on=None, partitions=[3, 2, 3]),
+        "successor on the old template stays held": row(recreated_on=OLD_REVISION, partitions=[3, 2, 3]),
+        "successor on the new template is released again": row(recreated_on=NEW_REVISION, partitions=[3, 2, 3, 2]),
+    }
+)
+async def test_member_is_not_released_again_if_it_was_recreated_on_the_old_template(recreated_on, partitions):
     sim = RolloutSimulator(controller_running=False, leader="zk-1")
     once(sim, lambda: sim.partition == 2, lambda: break_member(sim))
     once(
-        sim, lambda: case and sim.partitions == [3, 2, 3], lambda: sim.servers.update({"zk-2": FakeServer("new", case)})
+        sim,
+        lambda: recreated_on and sim.partitions == [3, 2, 3],
+        lambda: sim.servers.update({"zk-2": FakeServer("new", recreated_on)}),
     )
     await run_rollout(sim, dwell=2.0)
-    assert sim.partitions == expected
+    assert sim.partitions == partitions
 
 
 async def test_terminating_member_is_not_evicted():
@@ -294,18 +309,18 @@ async def test_member_is_repaired_only_once():
 
 @for_each(
     {
-        "healthy member after a broken updated one": (("zk-4",), [5]),
-        "broken member after it": (("zk-4", "zk-3"), [5, 3, 4]),
-        "healthy member beside a broken outdated one": (("zk-0",), [5, 3, 4]),
+        "broken updated member holds back a healthy one": row(broken=["zk-4"], partitions=[5]),
+        "broken updated member does not hold back a broken one": row(broken=["zk-4", "zk-3"], partitions=[5, 3, 4]),
+        "broken outdated member does not hold back a healthy one": row(broken=["zk-0"], partitions=[5, 3, 4]),
     }
 )
-async def test_template_on_which_a_member_fails_reaches_no_healthy_member(case, expected):
+async def test_template_on_which_a_member_fails_reaches_no_healthy_member(broken, partitions):
     sim = RolloutSimulator(replicas=5, update_revision=NEW_REVISION, partition=4, annotations={HELD_ANNOTATION: "0"})
     sim.servers["zk-4"].revision = NEW_REVISION
-    for name in case:
+    for name in broken:
         break_member(sim, name)
     await run_rollout(sim, None, dwell=0.0, waivers=Waivers(spare=0), should_stop=lambda: sim.time >= 1005)
-    assert sim.partitions == expected
+    assert sim.partitions == partitions
 
 
 async def test_data_is_compared_with_the_successor_and_not_with_the_terminating_pod(monkeypatch):
@@ -341,7 +356,7 @@ async def test_deploy_has_changed_the_statefulset_even_if_its_rollout_never_star
     assert (await run_after_deploy(RolloutSimulator(), should_stop=lambda: True)).changed
 
 
-@pytest.mark.parametrize("is_deploy", [False, True])
+@pytest.mark.parametrize("is_deploy", [False, True], ids=["patch", "deploy"])
 async def test_revert_is_recognized_by_the_template(is_deploy):
     sim = RolloutSimulator(template={"old": "template"})
     interfere(
@@ -351,19 +366,23 @@ async def test_revert_is_recognized_by_the_template(is_deploy):
     assert result.takeover.change is ChangeOutcome.REVERTED
 
 
-@pytest.mark.parametrize("delay", [0, 3])
-@for_each({"while all are held": (3, None), "while one is released": (2, AbortCause.PARTITION_CHANGED)})
-async def test_addition_to_the_template(case, expected, delay):
-    """The controller observes the addition after `delay` seconds."""
+@pytest.mark.parametrize("delay", [0, 3], ids=["observed at once", "observed after 3 s"])
+@for_each(
+    {
+        "is rolled out too while all members are held": row(partition=3, cause=None),
+        "is a takeover while a member is released": row(partition=2, cause=AbortCause.PARTITION_CHANGED),
+    }
+)
+async def test_addition_to_the_template(partition, cause, delay):
     sim = RolloutSimulator(min_ready_seconds=5)
     sim.servers["zk-0"].created_at = sim.time - 5  # holds the first release for a moment
-    moment = interfere(sim, add_annotation, lambda: sim.partition == case)
+    moment = interfere(sim, add_annotation, lambda: sim.partition == partition)
     edit_statefulset(
         sim, lambda: moment and sim.time < moment[0] + delay, observed_generation=1, update_revision=OLD_REVISION
     )
     result, events = await run_rollout(sim, dwell=2.0)
-    assert result.cause is expected
-    if expected is not None:
+    assert result.cause is cause
+    if cause is not None:
         assert (
             next(event.timestamp for event in events if event.kind is ProgressKind.WARNING)
             == 1_700_000_000.0 + moment[0]
@@ -391,19 +410,21 @@ def overwrite_template(sim):
 
 @for_each(
     {
-        "reverted": (("RollingUpdate", revert_template), 1),
-        "members are still held back": (("RollingUpdate", overwrite_template), 0),
-        "partition is another's": (("RollingUpdate", set_partition_and_revert), 0),
-        "controller has not observed it": (("RollingUpdate", revert_unobserved), 0),
-        "StatefulSet is another": (("RollingUpdate", recreate_statefulset), 0),
-        "there was no hold": (("OnDelete", revert_template), 0),
-    }
+        "hold is removed after a revert": row(revert_template, patches=1),
+        "hold stays while it keeps outdated members back": row(overwrite_template, patches=0),
+        "partition that another client set is left alone": row(set_partition_and_revert, patches=0),
+        "hold stays if the controller has not observed the revert": row(revert_unobserved, patches=0),
+        "recreated StatefulSet is left alone": row(recreate_statefulset, patches=0),
+        "OnDelete has no hold to remove": row(revert_template, strategy="OnDelete", patches=0),
+    },
+    strategy="RollingUpdate",
 )
-async def test_patches_after_a_takeover(case, expected):
-    sim = RolloutSimulator(strategy=case[0], controller_running=False, eviction_rejections=[reject(429)])
-    moment = interfere(sim, case[1], lambda: sim.time >= 1001)
+async def test_patches_after_a_takeover(case, strategy, patches):
+    sim = RolloutSimulator(strategy=strategy, controller_running=False, eviction_rejections=[reject(429)])
+    moment = interfere(sim, case, lambda: sim.time >= 1001)
     result, _ = await run_rollout(sim, dwell=2.0)
-    assert (result.cause, len(sim.patches) - moment[1]) == (AbortCause.PARTITION_CHANGED, expected)
+    _, earlier_patches = moment
+    assert (result.cause, len(sim.patches) - earlier_patches) == (AbortCause.PARTITION_CHANGED, patches)
 
 
 async def test_lease_is_kept_while_a_takeover_is_watched():

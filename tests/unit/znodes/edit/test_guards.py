@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.znodes.editing import ConfirmingUser, apply_edit, undo_last
 from tests.unit.znodes.fake_client import SESSION_ID, FakeZnodeClient
 from zktui.core.interfaces.znodes import (
@@ -38,6 +38,8 @@ from zktui.znodes.progress import StoppedError
 NO_CREATE_ACL, UNREADABLE_ACL = parse_acl(["world:anyone:dra"]), parse_acl(["world:anyone:w"])
 MASKED_ACL = (AclEntry(31, "digest", "ann:x"),)
 SET, DELETE, SET_ACL = build_set_edit("/a", b"new"), build_delete_edit("/a"), build_acl_edit("/a", NO_CREATE_ACL)
+SET_PROTECTED, SET_ID = build_set_edit("/cluster/id", b"2"), build_set_edit("/id", b"2")
+SET_QUOTA = build_set_edit("/zookeeper/quota", b"2")
 NO_NODE = ZnodeError("/x", ZnodeErrorReason.NO_NODE)
 
 
@@ -81,51 +83,52 @@ def get_outcome(client, state_dir, edit, user):
 
 @for_each(
     {
-        "write": (("", build_set_edit("/cluster/id", b"2")), ProtectedZnodesError),
-        "ACL": (("", build_acl_edit("/cluster/id", NO_CREATE_ACL)), ProtectedZnodesError),
-        "delete": (("", build_delete_edit("/cluster", recursive=True)), ProtectedZnodesError),
-        "named": (("", build_set_edit("/cluster/id", b"2"), "/cluster/id"), "changed"),
-        "another is named": (("", build_set_edit("/cluster/id", b"2"), "/cluster"), ProtectedZnodesError),
-        "create": (("", create("/live_nodes")), "changed"),
-        "read but not changed": (
-            ("", Edit("", lambda client, _: [UpdateZnode(fetch_znode(client, "/cluster/id"))], EditKind.SET)),
+        "protected znode cannot be written": (SET_PROTECTED, ProtectedZnodesError),
+        "protected znode keeps its ACL": (build_acl_edit("/cluster/id", NO_CREATE_ACL), ProtectedZnodesError),
+        "protected znode stops a recursive rm": (build_delete_edit("/cluster", recursive=True), ProtectedZnodesError),
+        "naming a protected znode unprotects it": row(SET_PROTECTED, named=["/cluster/id"], expected="changed"),
+        "naming the parent unprotects no child": row(SET_PROTECTED, named=["/cluster"], expected=ProtectedZnodesError),
+        "protected path can be created": (create("/live_nodes"), "changed"),
+        "protected znode that is only read is no obstacle": (
+            Edit("", lambda client, _: [UpdateZnode(fetch_znode(client, "/cluster/id"))], EditKind.SET),
             "unchanged",
         ),
-        "same name elsewhere": (("", build_set_edit("/id", b"2")), "changed"),
-        "under a chroot": (("/cluster", build_set_edit("/id", b"2")), ProtectedZnodesError),
-        "named as the client sees it": (("/cluster", build_set_edit("/id", b"2"), "/id"), "changed"),
-        "named as the server does": (("/cluster", build_set_edit("/id", b"2"), "/cluster/id"), "changed"),
-        "reserved": (("", build_set_edit("/zookeeper/quota", b"2"), "/zookeeper/quota"), ChangeRefusedError),
-        "reserved root": (("", build_set_edit("/zookeeper", b"2")), ChangeRefusedError),
-        "reserved by the chroot": (("/zookeeper", SET), ChangeRefusedError),
-        "not reserved under a chroot": (("/kafka", build_set_edit("/zookeeper/quota", b"2")), "changed"),
-        "prefix of a sequential name": (("", create("/zookeeper", CreateMode.SEQUENTIAL)), "changed"),
-        "masked ACL of a new znode": (("", create("/b", acl=MASKED_ACL)), ChangeRefusedError),
-        "masked ACL": (("", build_acl_edit("/a", MASKED_ACL)), ChangeRefusedError),
-        "first blocker": (
-            (
-                "",
-                yielding(NO_NODE, ChangeRefusedError("no"), CreateZnode("/b", b"", OPEN_ACL)),
-            ),
+        "name of a protected znode is free at a different path": (SET_ID, "changed"),
+        "chroot does not hide a protected znode": row(SET_ID, chroot="/cluster", expected=ProtectedZnodesError),
+        "path within the chroot unprotects": row(SET_ID, chroot="/cluster", named=["/id"], expected="changed"),
+        "path on the server unprotects": row(SET_ID, chroot="/cluster", named=["/cluster/id"], expected="changed"),
+        "naming a reserved znode does not help": row(
+            SET_QUOTA, named=["/zookeeper/quota"], expected=ChangeRefusedError
+        ),
+        "/zookeeper itself is reserved": (build_set_edit("/zookeeper", b"2"), ChangeRefusedError),
+        "chroot does not hide a reserved znode": row(SET, chroot="/zookeeper", expected=ChangeRefusedError),
+        "/zookeeper within a chroot is not reserved": row(SET_QUOTA, chroot="/kafka", expected="changed"),
+        "/zookeeper may be the prefix of a sequential name": (create("/zookeeper", CreateMode.SEQUENTIAL), "changed"),
+        "masked ACL is refused for a new znode": (create("/b", acl=MASKED_ACL), ChangeRefusedError),
+        "masked ACL is refused for an existing znode": (build_acl_edit("/a", MASKED_ACL), ChangeRefusedError),
+        "first of two blockers is raised": (
+            yielding(NO_NODE, ChangeRefusedError("no"), CreateZnode("/b", b"", OPEN_ACL)),
             ZnodeError,
         ),
-        "blocker beside a failure": (
-            ("", yielding(PredictedFailure(NO_NODE), ChangeRefusedError("no"))),
+        "blocker outranks a predicted failure": (
+            yielding(PredictedFailure(NO_NODE), ChangeRefusedError("no")),
             ChangeRefusedError,
         ),
-        "predicted failure": (("", yielding(PredictedFailure(NO_NODE), CreateZnode("/b", b"", OPEN_ACL))), "unchanged"),
-    }
+        "predicted failure stops the whole edit": (
+            yielding(PredictedFailure(NO_NODE), CreateZnode("/b", b"", OPEN_ACL)),
+            "unchanged",
+        ),
+    },
+    chroot="",
+    named=[],
 )
-def test_guards(tmp_path, case, expected):
-    chroot, edit, *unprotected = case
-    assert get_outcome(make_tree(chroot), tmp_path, edit, User(*unprotected)) == expected
+def test_edit_is_applied_only_if_no_guard_refuses_it(tmp_path, case, chroot, named, expected):
+    assert get_outcome(make_tree(chroot), tmp_path, case, User(*named)) == expected
 
 
-@pytest.mark.parametrize(
-    ("edit", "deletes"), [(build_set_edit("/cluster/id", b"2"), False), (build_delete_edit("/cluster/id"), True)]
-)
-def test_plan_tells_whether_it_deletes_a_protected_znode(edit, deletes):
-    assert execute_edit(edit, make_tree(), User(), None).plan.deletes_protected is deletes
+@for_each({"set": row(SET_PROTECTED, deletes=False), "rm": row(build_delete_edit("/cluster/id"), deletes=True)})
+def test_plan_tells_whether_it_deletes_a_protected_znode(case, deletes):
+    assert execute_edit(case, make_tree(), User(), None).plan.deletes_protected is deletes
 
 
 def test_declined_change_is_not_sent(tmp_path):
@@ -140,7 +143,7 @@ def test_empty_plan_needs_no_confirmation_and_no_session(tmp_path):
     assert not user.was_asked
 
 
-@pytest.mark.parametrize("confirms", [False, True])
+@pytest.mark.parametrize("confirms", [False, True], ids=["declined", "confirmed"])
 def test_undo_with_nothing_left_to_restore_is_marked_only_if_confirmed(tmp_path, confirms):
     client = make_tree()
     apply_edit(client, tmp_path, create("/b"))
@@ -171,7 +174,7 @@ def test_stop_before_the_first_transaction_changes_nothing(tmp_path):
     assert not client.commits
 
 
-@pytest.mark.parametrize("is_read_only", [False, True])
+@pytest.mark.parametrize("is_read_only", [False, True], ids=["member with a quorum", "read-only member"])
 def test_plan_syncs_first_unless_the_member_has_no_quorum(is_read_only):
     client, requests_at_sync = make_tree(), []
     client.is_read_only, client.sync = is_read_only, lambda: requests_at_sync.append(client.requests)
@@ -193,7 +196,7 @@ def test_each_new_session_syncs_before_it_reads(tmp_path):
     assert syncs[1:] == first_requests and len(first_requests) == 2
 
 
-@pytest.mark.parametrize(("path", "is_kept"), [("/b", True), ("/missing/b", False)])
+@for_each({"created": row(path="/b", is_kept=True), "parent is gone": row(path="/missing/b", is_kept=False)})
 def test_session_of_an_ephemeral_znode_is_kept_only_if_it_was_created(tmp_path, path, is_kept):
     client, kept = make_tree().populate(missing=b""), []
     user = ConfirmingUser(lambda: client.reopen().commit([DeleteOp("/missing", 0)]))
@@ -272,31 +275,38 @@ def hide(client):
 
 @for_each(
     {
-        "write": ((SET, True), (1, 0)),
-        "write did not arrive": ((SET, False), (0, 1)),
-        "another wrote instead": ((SET, False, write), (0, 1)),
-        "another wrote the same since": ((SET, True, write_same), (0, 1)),
-        "deleted since": ((SET, True, delete), (0, 1)),
-        "unreadable since": ((build_set_edit("/a", None), True, hide), (0, 1)),
-        "delete": ((DELETE, True), (1, 0)),
-        "delete did not arrive": ((DELETE, False), (0, 1)),
-        "create": ((create("/b"), True), (1, 0)),
-        "create did not arrive": ((create("/b"), False), (0, 1)),
-        "sequential create": ((create("/b", CreateMode.SEQUENTIAL), False, lambda c: c.put("/b", b"new")), (0, 1)),
-        "ephemeral create": ((create("/b", CreateMode.EPHEMERAL), True), (0, 1)),
-        "ACL": ((SET_ACL, True), (1, 0)),
-        "ACL did not arrive": ((SET_ACL, False), (0, 1)),
-        "another set an ACL instead": ((SET_ACL, False, change_acl), (0, 1)),
-        "another set the same since": ((SET_ACL, True, lambda c: c.set_acl("/a", NO_CREATE_ACL, -1)), (0, 1)),
-        "move onto an equal znode": ((build_copy_edit("/id", "/same", move=True, overwrite=True), True), (1, 0)),
-    }
+        "write that arrived is found": row(SET, arrived=True, found=True),
+        "write that did not arrive is in doubt": row(SET, arrived=False),
+        "different data from another client proves no write": row(SET, arrived=False, then=write),
+        "write that another client has repeated is in doubt": row(SET, arrived=True, then=write_same),
+        "write to a znode deleted since is in doubt": row(SET, arrived=True, then=delete),
+        "write to a znode unreadable since is in doubt": row(build_set_edit("/a", None), arrived=True, then=hide),
+        "delete that arrived is found": row(DELETE, arrived=True, found=True),
+        "delete that did not arrive is in doubt": row(DELETE, arrived=False),
+        "create that arrived is found": row(create("/b"), arrived=True, found=True),
+        "create that did not arrive is in doubt": row(create("/b"), arrived=False),
+        "znode named like the prefix proves no sequential create": row(
+            create("/b", CreateMode.SEQUENTIAL), arrived=False, then=lambda c: c.put("/b", b"new")
+        ),
+        "ephemeral create is in doubt even if it arrived": row(create("/b", CreateMode.EPHEMERAL), arrived=True),
+        "ACL that arrived is found": row(SET_ACL, arrived=True, found=True),
+        "ACL that did not arrive is in doubt": row(SET_ACL, arrived=False),
+        "different ACL from another client proves nothing": row(SET_ACL, arrived=False, then=change_acl),
+        "ACL that another client has set again is in doubt": row(
+            SET_ACL, arrived=True, then=lambda c: c.set_acl("/a", NO_CREATE_ACL, -1)
+        ),
+        "move onto an equal znode is found": row(
+            build_copy_edit("/id", "/same", move=True, overwrite=True), arrived=True, found=True
+        ),
+    },
+    then=lambda _: None,
+    found=False,
 )
-def test_change_with_a_lost_reply_counts_only_if_it_is_found(tmp_path, case, expected):
+def test_change_with_a_lost_reply_counts_only_if_it_is_found(tmp_path, case, arrived, then, found):
     client = make_tree().populate(same=b"1")
-    edit, applied, *then = case
-    lose_connection(client, applied=applied, **dict(zip(["then"], then, strict=False)))
-    outcome = apply_edit(client, tmp_path, edit)
-    assert (outcome.applied, outcome.unknown) == expected
+    lose_connection(client, applied=arrived, then=then)
+    outcome = apply_edit(client, tmp_path, case)
+    assert (outcome.applied, outcome.unknown) == ((1, 0) if found else (0, 1))
     assert (outcome.error is None, outcome.temporary_acls.count) == (not outcome.unknown, 0)
     assert len(list_backups(tmp_path)) == 1
 
@@ -315,13 +325,18 @@ def test_temporary_acl_that_may_remain_is_reported(tmp_path):
     assert list(apply_edit(client, tmp_path, build_copy_edit("/a", "/z")).temporary_acls.listed) == ["/z"]
 
 
-@for_each({"changed": (lambda c: c.set_acl("/z", OPEN_ACL, -1), ["/z"]), "deleted": (lambda c: c.nodes.pop("/z"), [])})
-def test_temporary_acl_that_another_client_has_touched_is_not_replaced(tmp_path, case, expected):
+@for_each(
+    {
+        "changed ACL is reported": row(lambda c: c.set_acl("/z", OPEN_ACL, -1), reported=["/z"]),
+        "deleted znode is not reported": row(lambda c: c.nodes.pop("/z"), reported=[]),
+    }
+)
+def test_temporary_acl_that_another_client_has_touched_is_not_replaced(tmp_path, case, reported):
     client, user = make_tree().populate(a__b=b""), User()
     client.nodes["/a"].acl = NO_CREATE_ACL
     user.progress.advance = lambda *_: case(client)
     outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
-    assert (list(outcome.temporary_acls.listed), isinstance(outcome.error, ZnodeError)) == (expected, bool(expected))
+    assert (list(outcome.temporary_acls.listed), isinstance(outcome.error, ZnodeError)) == (reported, bool(reported))
 
 
 @pytest.mark.parametrize("edit", [SET, SET_ACL], ids=["set", "acl"])
@@ -346,17 +361,19 @@ def test_each_kind_of_warning_requires_a_confirmation(notes):
 
 @for_each(
     {
-        "write": (SET, ({ChangeKind.WRITE: 3}, [OPEN_ACL], 0)),
-        "ACL": (SET_ACL, ({ChangeKind.ACL: 0}, [NO_CREATE_ACL], 0)),
-        "ephemeral znode": (build_delete_edit("/lock"), ({ChangeKind.DELETE: 2}, [], 1)),
-    }
+        "write shows its size and the znode's ACL": row(SET, sizes={ChangeKind.WRITE: 3}, acls=[OPEN_ACL]),
+        "ACL change shows the new ACL": row(SET_ACL, sizes={ChangeKind.ACL: 0}, acls=[NO_CREATE_ACL]),
+        "ephemeral znode shows its owner": row(build_delete_edit("/lock"), sizes={ChangeKind.DELETE: 2}, owners=1),
+    },
+    acls=[],
+    owners=0,
 )
-def test_plan_shows_what_the_user_has_to_weigh(case, expected):
+def test_plan_shows_what_the_user_has_to_weigh(case, sizes, acls, owners):
     client = make_tree()
     client.put("/lock", b"me", CreateMode.EPHEMERAL)
     plan = execute_edit(case, client, User(), None).plan
-    assert (dict(plan.sizes), list(plan.resulting_acls), plan.sessions[f"0x{SESSION_ID:x}"]) == expected
-    assert len(plan.clients) == expected[2]
+    assert (dict(plan.sizes), list(plan.resulting_acls), plan.sessions[f"0x{SESSION_ID:x}"]) == (sizes, acls, owners)
+    assert len(plan.clients) == owners
 
 
 def test_sequence_counter_of_a_copy_is_advanced_in_small_transactions(tmp_path):
@@ -371,25 +388,30 @@ def test_sequence_counter_of_a_copy_is_advanced_in_small_transactions(tmp_path):
 
 @for_each(
     {
-        "many znodes": ((MAX_TRANSACTION_CHANGES, 0), [MAX_TRANSACTION_CHANGES, 1]),
-        "large backup": ((5, 1_000_000), [4, 2]),
+        "many znodes": row(children=MAX_TRANSACTION_CHANGES, bytes_each=0, batches=[MAX_TRANSACTION_CHANGES, 1]),
+        "large backup": row(children=5, bytes_each=1_000_000, batches=[4, 2]),
     }
 )
-def test_transaction_is_limited_in_changes_and_in_the_data_of_its_backup(tmp_path, case, expected):
+def test_transaction_is_limited_in_changes_and_in_the_data_of_its_backup(tmp_path, children, bytes_each, batches):
     client = FakeZnodeClient()
-    for number in range(case[0]):
-        client.put(f"/a/{number}", b"x" * case[1])
+    for number in range(children):
+        client.put(f"/a/{number}", b"x" * bytes_each)
     apply_edit(client, tmp_path, build_delete_edit("/a", recursive=True))
-    assert [len(ops) for ops in client.commits] == expected
+    assert [len(ops) for ops in client.commits] == batches
 
 
-@for_each({"at the limit": (0, False), "above it": (1, True)})
-def test_lost_connection_is_explained_by_a_request_that_is_too_large(tmp_path, case, expected):
+@for_each(
+    {
+        "request at jute.maxbuffer is not blamed": row(excess_bytes=0, blamed=False),
+        "request above jute.maxbuffer is blamed": row(excess_bytes=1, blamed=True),
+    }
+)
+def test_lost_connection_is_explained_by_a_request_that_is_too_large(tmp_path, excess_bytes, blamed):
     client = make_tree()
-    data = b"x" * (MAX_REQUEST_BYTES - compute_request_size(SetDataOp("/a", b"", 0), "") + case)
+    data = b"x" * (MAX_REQUEST_BYTES - compute_request_size(SetDataOp("/a", b"", 0), "") + excess_bytes)
     lose_connection(client, applied=False)
     outcome = apply_edit(client, tmp_path, build_set_edit("/a", data))
-    assert ("jute.maxbuffer" in outcome.error.reason, outcome.error.sent, outcome.unknown) == (expected, True, 1)
+    assert ("jute.maxbuffer" in outcome.error.reason, outcome.error.sent, outcome.unknown) == (blamed, True, 1)
 
 
 def test_move_onto_an_equal_znode_can_be_undone(tmp_path):
@@ -410,25 +432,26 @@ def test_progress_counts_the_bytes_that_are_written(tmp_path):
 
 @for_each(
     {
-        "full disk": ((False, lambda _: None), (StorageError, NO_CREATE_ACL)),
-        "after a stop": ((True, lambda _: None), (StoppedError, NO_CREATE_ACL)),
-        "ACL changed by another": (
-            (False, lambda c: c.set_acl("/z", UNREADABLE_ACL, -1)),
-            (StorageError, UNREADABLE_ACL),
+        "full disk is reported and the final ACL is set": row(error=StorageError, acl=NO_CREATE_ACL),
+        "stop is reported rather than the full disk": row(stopped=True, error=StoppedError, acl=NO_CREATE_ACL),
+        "ACL that another client has set is kept": row(
+            meanwhile=lambda c: c.set_acl("/z", UNREADABLE_ACL, -1), error=StorageError, acl=UNREADABLE_ACL
         ),
-    }
+    },
+    stopped=False,
+    meanwhile=lambda _: None,
 )
-def test_temporary_acl_is_replaced_even_without_a_backup(tmp_path, monkeypatch, case, expected):
-    client, user = FakeZnodeClient().populate(**{f"a__{n}": b"" for n in range(500 if case[0] else 1)}), User()
+def test_temporary_acl_is_replaced_even_without_a_backup(tmp_path, monkeypatch, stopped, meanwhile, error, acl):
+    client, user = FakeZnodeClient().populate(**{f"a__{n}": b"" for n in range(500 if stopped else 1)}), User()
     client.nodes["/a"].acl = NO_CREATE_ACL
 
     def fail(_):
-        case[1](client)
+        meanwhile(client)
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    user.progress.advance = lambda *_: (monkeypatch.setattr(os, "fsync", fail), case[0] and user.progress.stop.set())
+    user.progress.advance = lambda *_: (monkeypatch.setattr(os, "fsync", fail), stopped and user.progress.stop.set())
     outcome = apply_edit(client, tmp_path, build_copy_edit("/a", "/z"), user)
-    assert (type(outcome.error), client.nodes["/z"].acl, outcome.temporary_acls.count) == (*expected, 0)
+    assert (type(outcome.error), client.nodes["/z"].acl, outcome.temporary_acls.count) == (error, acl, 0)
 
 
 def test_first_error_is_reported_if_a_temporary_acl_then_remains(tmp_path):
