@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import FAILED, NOW, THREE, bind_to, list_events, make_other_pod, summarize, with_paths
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.test_uncordon import OPTIONS, FakeQuorumBoundMemberClient
@@ -15,18 +15,20 @@ from zktui.maintenance.engine import give_back, node_steps
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Until
 from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
-from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
+from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope, SnapshotScope
 from zktui.maintenance.state.run_state import PauseReason, QuorumObservation
 from zktui.maintenance.state.waits import Awaited
 
 
-def with_health(case, health=QuorumHealth.NO_QUORUM, *, late=False):
+def with_quorum(case, health, *, late=False):
     return case.observed_state(quorums={case.ensemble.key: QuorumObservation(health, 1, "", (NOW, NOW), late)})
 
 
 DRAINED = THREE.own_cordon(NodeStep.DRAINED).given(hold=Hold(HoldKind.ASK))
-WAITING = DRAINED.track("zk-0", PodStep.UNSCHEDULABLE)
-LOST = with_health(WAITING).waited(Awaited.GIVE_BACK_FOR_QUORUM, 30)
+MEMBER_PENDING = DRAINED.track("zk-0", PodStep.UNSCHEDULABLE)
+NO_QUORUM = with_quorum(MEMBER_PENDING, QuorumHealth.NO_QUORUM)
+OUTAGE = NO_QUORUM.waited(Awaited.GIVE_BACK_FOR_QUORUM, 30)
+PAUSED = OUTAGE.run(status=RunStatus.PAUSED)
 PENDING_DNS = make_other_pod("dns-2", node="", reason="Unschedulable", spec=PodSpec(node_affinity=bind_to("node-1")))
 EVICTED_DNS = (
     THREE.own_cordon(NodeStep.DRAIN)
@@ -35,45 +37,61 @@ EVICTED_DNS = (
     .drain_state(evicted_owners=frozenset({"uid-dns"}))
     .waited(Awaited.GIVE_BACK_FOR_POD, 30)
 )
-NO_NAMES = with_paths(EVICTED_DNS, "1 2 name", was_open=True)
+NAME_LOOKUP = "1 2 name"  # zk-1 looks up zk-2
+DNS_DOWN = with_paths(EVICTED_DNS, NAME_LOOKUP, was_open=True)
 GIVEN_BACK = "uncordon node-1"
 
 
 @for_each(
     {
-        "quorum is lost": (LOST, GIVEN_BACK),
-        "not for long enough": (LOST.waited(Awaited.GIVE_BACK_FOR_QUORUM, 29), "drained"),
-        "only by timeouts": (with_health(LOST, late=True), "drained"),
-        "only unknown": (with_health(LOST, QuorumHealth.UNKNOWN), "drained"),
-        "the member is on another node": (LOST.track("zk-0", PodStep.SCHEDULED), "drained"),
-        "the outage was accepted": (LOST.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True), "drained"),
-        "for another member": (LOST.track("zk-2", PodStep.DELETED, outage_accepted=True), "drained"),
-        "an outage is only ahead": (LOST.track("zk-2", PodStep.GATE, outage_accepted=True), GIVEN_BACK),
-        "the node cannot be read": (LOST.read("target_nodes", FAILED).read("nodes", FAILED), "drain"),
-        "the Lease cannot announce it": (LOST.unannounced, "drain"),
-        "a retry is not due": (LOST.cordon_state(retry_at=NOW + 1), "drain"),
-        "it is": (LOST.cordon_state(retry_at=NOW), GIVEN_BACK),
-        "the cordon is someone else's": (LOST.at(cordoned_by_us=False), "drained"),
-        "the node is held": (LOST.at(NodeStep.HOLD), "hold"),
-        "it was held before": (LOST.at(durations=((NodeStep.HOLD, 1.0),)), "drained"),
-        "its command has started": (LOST.at(work=NodeWork()), "drained"),
-        "a resume has continued the drain": (LOST.start_state(continued_node="node-1"), "drained"),
-        "the user has paused": (LOST.run(status=RunStatus.PAUSED), "pause"),
-        "the run has": (LOST.run(status=RunStatus.PAUSED).pause_state(cause=PauseReason("a", "b", "c")), GIVEN_BACK),
-        "names have stopped resolving": (NO_NAMES, GIVEN_BACK),
-        "they never did": (with_paths(EVICTED_DNS, "1 2 name"), "drain"),
-        "they still do": (with_paths(EVICTED_DNS), "drain"),
-        "the pod fits nowhere": (NO_NAMES.pod("dns-2", spec=PodSpec(node_affinity=bind_to("node-9"))), "drain"),
-        "it is being placed by preemption": (NO_NAMES.pod("dns-2", nominated_node="node-2"), "drain"),
-        "only the scheduler knows why it fits nowhere else": (NO_NAMES.pod("dns-2", spec=PodSpec()), GIVEN_BACK),
-        "it was not evicted": (NO_NAMES.drain_state(evicted_owners=frozenset()), "drain"),
-        "the member's pod is refused": (
+        "quorum lost for 30 s with a Pending member gives it back": (OUTAGE, GIVEN_BACK),
+        "quorum lost for 29 s is no reason yet": (OUTAGE.waited(Awaited.GIVE_BACK_FOR_QUORUM, 29), "drained"),
+        "mere timeouts are no reason": (with_quorum(OUTAGE, QuorumHealth.NO_QUORUM, late=True), "drained"),
+        "unknown quorum is no reason": (with_quorum(OUTAGE, QuorumHealth.UNKNOWN), "drained"),
+        "member scheduled elsewhere does not need the node": (OUTAGE.track("zk-0", PodStep.SCHEDULED), "drained"),
+        "accepted outage is no reason": (OUTAGE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True), "drained"),
+        "outage accepted for any evicted member keeps the cordon": (
+            OUTAGE.track("zk-2", PodStep.DELETED, outage_accepted=True),
+            "drained",
+        ),
+        "accepted outage counts only after its eviction": (
+            OUTAGE.track("zk-2", PodStep.GATE, outage_accepted=True),
+            GIVEN_BACK,
+        ),
+        "unreadable node delays the uncordon": (OUTAGE.read("target_nodes", FAILED).read("nodes", FAILED), "drain"),
+        "uncordon waits until the Lease announces it": (OUTAGE.unannounced, "drain"),
+        "failed uncordon waits for its backoff": (OUTAGE.cordon_state(retry_at=NOW + 1), "drain"),
+        "failed uncordon is retried after its backoff": (OUTAGE.cordon_state(retry_at=NOW), GIVEN_BACK),
+        "someone else's cordon stays": (OUTAGE.at(cordoned_by_us=False), "drained"),
+        "held node stays cordoned": (OUTAGE.at(NodeStep.HOLD), "hold"),
+        "node that was once held stays cordoned": (OUTAGE.at(durations=((NodeStep.HOLD, 1.0),)), "drained"),
+        "node whose work has begun stays cordoned": (OUTAGE.at(work=NodeWork()), "drained"),
+        "node of a resumed drain stays cordoned": (OUTAGE.start_state(continued_node="node-1"), "drained"),
+        "user's pause keeps the cordon": (PAUSED, "pause"),
+        "run's own pause does not keep the cordon": (PAUSED.pause_state(cause=PauseReason("a", "b", "c")), GIVEN_BACK),
+        "names that stop resolving while an evicted pod is Pending give it back": (DNS_DOWN, GIVEN_BACK),
+        "names that never resolved are no reason": (with_paths(EVICTED_DNS, NAME_LOOKUP), "drain"),
+        "Pending pod is no reason while names resolve": (with_paths(EVICTED_DNS), "drain"),
+        "pod that fits nowhere is no reason": (
+            DNS_DOWN.pod("dns-2", spec=PodSpec(node_affinity=bind_to("node-9"))),
+            "drain",
+        ),
+        "pod being placed by preemption is no reason": (DNS_DOWN.pod("dns-2", nominated_node="node-2"), "drain"),
+        "scheduler is trusted that no other node fits": (DNS_DOWN.pod("dns-2", spec=PodSpec()), GIVEN_BACK),
+        "Pending pod that replaces no evicted one is no reason": (
+            DNS_DOWN.drain_state(evicted_owners=frozenset()),
+            "drain",
+        ),
+        "member's FailedCreate while an evicted pod is Pending gives it back": (
             EVICTED_DNS.track("zk-0", PodStep.DELETED, cause="FailedCreate: x"),
             GIVEN_BACK,
         ),
-        "the member is slow": (EVICTED_DNS.track("zk-0", PodStep.SCHEDULED, cause="FailedMount: x"), "drain"),
-        "someone else has uncordoned it since": (
-            LOST.drain_state(give_back_reason="a").at(cordoned_by_us=False),
+        "member's FailedMount is no reason": (
+            EVICTED_DNS.track("zk-0", PodStep.SCHEDULED, cause="FailedMount: x"),
+            "drain",
+        ),
+        "someone else's uncordon completes the give-back": (
+            OUTAGE.drain_state(give_back_reason="a").at(cordoned_by_us=False),
             "block node-given-back",
         ),
     }
@@ -83,65 +101,95 @@ def test_node_is_given_back_only_while_nobody_can_be_working_on_it(case, expecte
 
 
 def test_nothing_is_sent_without_the_lease_and_the_users_pause_goes_on():
-    ctx = LOST.apply(give_back.advance_give_back, has_leases=False)
+    ctx = OUTAGE.apply(give_back.advance_give_back, has_leases=False)
     assert (summarize(ctx), list_events(ctx), ctx.node.durations) == ("drain", [], ((NodeStep.DRAINED, 0),))
-    assert NO_NAMES.apply(give_back.advance_give_back, has_leases=False).node.durations == ()
-    assert not give_back.advance_give_back(LOST.run(status=RunStatus.PAUSED).context, has_leases=True)
+    assert DNS_DOWN.apply(give_back.advance_give_back, has_leases=False).node.durations == ()
+    assert not give_back.advance_give_back(PAUSED.context, has_leases=True)
 
 
-def test_time_starts_over_when_the_reason_is_gone():
-    ctx = with_health(LOST, QuorumHealth.QUORUM).apply(give_back.advance_give_back, has_leases=True)
-    assert not ctx.state.wait_started
-
-
-def test_unscheduled_pods_are_read_only_once_the_members_lack_something():
-    def widen(case):
-        scope = give_back.widen_scope(case.context, SnapshotScope(()))
-        return scope.names_since, scope.all_nodes, scope.checks
-
-    nothing, unscheduled = (None, False, CheckScope()), frozenset({""})
-    assert widen(WAITING.track("zk-0", PodStep.DELETED, deleted_at=NOW)) == widen(NO_NAMES.at(NodeStep.HOLD)) == nothing
-    assert widen(EVICTED_DNS) == (NOW - 10, False, CheckScope())
-    assert widen(NO_NAMES) == (NOW - 10, True, CheckScope(unscheduled))
-    assert widen(NO_NAMES.pod("dns-2", spec=PodSpec(claims=("a",))))[2].claims == {"default"}
+def test_30_seconds_start_over_when_quorum_is_lost_again():
+    ctx = with_quorum(OUTAGE, QuorumHealth.QUORUM).apply(give_back.advance_give_back, has_leases=True)
+    ctx.update(observed=NO_QUORUM.context.state.observed)
+    lost_at = NOW + 5
+    for ctx.now in (lost_at, lost_at + 29):
+        assert not give_back.advance_give_back(ctx, has_leases=True)
+    ctx.now = lost_at + 30
+    assert give_back.advance_give_back(ctx, has_leases=True)
 
 
 @for_each(
     {
-        "with quorum": (with_health(WAITING, QuorumHealth.QUORUM), "hold"),
-        "without": (with_health(WAITING), "drained"),
-        "unknown": (with_health(WAITING, QuorumHealth.UNKNOWN), "drained"),
-        "to be left cordoned": (with_health(WAITING).given(hold=Hold(HoldKind.LEAVE)), "drained"),
-        "accepted outage": (with_health(DRAINED.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True)), "hold"),
-        "no hold": (with_health(WAITING).given(hold=NO_HOLD), GIVEN_BACK),
-        "no hold, but work": (with_health(WAITING).given(hold=NO_HOLD, until=Until.REBOOTED), "drained"),
-        "no hold, and uncordoned": (with_health(WAITING).given(hold=NO_HOLD).node(unschedulable=False), "annotate"),
-        "the node was replaced": (with_health(WAITING).node(uid="new", unschedulable=False), "hold"),
-        "at --timeout": (
-            with_health(WAITING).given(timeout=9).at(note="a").waited(Awaited.QUORUM, 9),
+        "evicted member adds no read": row(MEMBER_PENDING.track("zk-0", PodStep.DELETED, deleted_at=NOW)),
+        "held node adds no read": row(DNS_DOWN.at(NodeStep.HOLD)),
+        "evicted pod that is no member adds a name lookup every 10 s": row(EVICTED_DNS, names_since=NOW - 10),
+        "failed lookup adds the nodes and the unscheduled pods": row(
+            DNS_DOWN, names_since=NOW - 10, all_nodes=True, pods_on={UNSCHEDULED}
+        ),
+    },
+    names_since=None,
+    all_nodes=False,
+    pods_on=(),
+)
+def test_unscheduled_pods_are_read_only_once_the_members_lack_something(case, names_since, all_nodes, pods_on):
+    scope = give_back.widen_scope(case.context, SnapshotScope(()))
+    assert scope == SnapshotScope(
+        (), names_since=names_since, all_nodes=all_nodes, checks=CheckScope(frozenset(pods_on))
+    )
+
+
+def test_claims_of_a_pending_pod_that_the_members_may_lack_are_read():
+    case = DNS_DOWN.pod("dns-2", spec=PodSpec(claims=("a",)))
+    assert give_back.widen_scope(case.context, SnapshotScope(())).checks.claims == {"default"}
+
+
+@for_each(
+    {
+        "quorum starts the hold": (with_quorum(MEMBER_PENDING, QuorumHealth.QUORUM), "hold"),
+        "lost quorum delays the hold": (NO_QUORUM, "drained"),
+        "unknown quorum delays the hold": (with_quorum(MEMBER_PENDING, QuorumHealth.UNKNOWN), "drained"),
+        "node to be left cordoned needs quorum": (NO_QUORUM.given(hold=Hold(HoldKind.LEAVE)), "drained"),
+        "accepted outage needs no quorum": (
+            NO_QUORUM.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True),
+            "hold",
+        ),
+        "--hold 0 uncordons without quorum": (NO_QUORUM.given(hold=NO_HOLD), GIVEN_BACK),
+        "--until needs quorum even with --hold 0": (NO_QUORUM.given(hold=NO_HOLD, until=Until.REBOOTED), "drained"),
+        "--hold 0 only removes the annotations of an uncordoned node": (
+            NO_QUORUM.given(hold=NO_HOLD).node(unschedulable=False),
+            "annotate node-1",
+        ),
+        "replaced node needs no quorum": (NO_QUORUM.node(uid="new", unschedulable=False), "hold"),
+        "quorum lost for --timeout blocks the run": (
+            NO_QUORUM.given(timeout=9).at(note="a").waited(Awaited.QUORUM, 9),
             "block timeout",
         ),
-        "uncordoned meanwhile": (with_health(WAITING, QuorumHealth.QUORUM).node(unschedulable=False), "pause"),
+        "someone's uncordon before the hold pauses the run": (
+            with_quorum(MEMBER_PENDING, QuorumHealth.QUORUM).node(unschedulable=False),
+            "pause foreign-uncordon",
+        ),
     }
 )
 def test_node_is_ready_only_with_quorum(case, expected):
     ctx = case.apply(node_steps.advance_node, has_leases=True)
-    assert summarize(ctx).startswith(expected) and ("hold" in list_events(ctx)) is (expected == "hold")
+    assert summarize(ctx) == expected and ("hold" in list_events(ctx)) is (expected == "hold")
+
+
+RESUMED = NO_QUORUM.start_state(continued_node="node-1")
 
 
 @for_each(
     {
-        "it will be given back": (WAITING, False),
-        "it will not": (WAITING.start_state(continued_node="node-1"), True),
-        "no member waits for it": (DRAINED.track("zk-0", PodStep.REJOINED).start_state(continued_node="node-1"), False),
+        "node that the run will give back needs no hint": row(NO_QUORUM, suggests=False),
+        "node of a resumed drain, which is not given back, gets the hint": row(RESUMED, suggests=True),
+        "node that no member waits for needs no hint": row(RESUMED.track("zk-0", PodStep.REJOINED), suggests=False),
     }
 )
-def test_wait_for_quorum_suggests_an_uncordon_only_if_that_is_the_way_out(case, expected):
-    ctx = with_health(case).waited(Awaited.QUORUM, 9999).apply(node_steps.advance_node, has_leases=True)
-    assert ("kubectl" in ctx.run.message, summarize(ctx)) == (expected, "drained")
+def test_wait_for_quorum_suggests_an_uncordon_only_if_that_is_the_way_out(case, suggests):
+    ctx = case.waited(Awaited.QUORUM, 9999).apply(node_steps.advance_node, has_leases=True)
+    assert ("kubectl" in ctx.run.message, summarize(ctx)) == (suggests, "drained")
 
 
-@pytest.mark.parametrize("loses_reply", [False, True])
+@pytest.mark.parametrize("loses_reply", [False, True], ids=["uncordon is answered", "reply to the uncordon is lost"])
 async def test_run_that_lost_quorum_gives_the_node_back_and_a_resume_starts_it_over(tmp_path, loses_reply):
     harness = make_harness(tmp_path, spare_nodes=0, ordered=False)
     world = harness.world

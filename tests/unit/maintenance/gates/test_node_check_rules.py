@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.core.builders import make_pod
 from tests.unit.maintenance.cases import (
     ABSENT,
@@ -42,6 +42,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import Observation, OwnerKey
 from zktui.maintenance.state.run_state import QuorumObservation
 
 PASSED, UNMET, NOT_CHECKED = CheckStatus.PASSED, CheckStatus.UNMET, CheckStatus.NOT_CHECKED
+UNDECIDED = None  # the check needs a read that the snapshot lacks
 ROLE = {"node-role.kubernetes.io/control-plane": ""}
 CONTROL_PLANE = (
     THREE.node(labels=ROLE).node("node-2", labels=ROLE).add(make_other_pod("etcd-2", node="node-2", mirror=True))
@@ -50,25 +51,25 @@ CONTROL_PLANE = (
 
 @for_each(
     {
-        "healthy": (CONTROL_PLANE, PASSED),
-        "itself NotReady": (CONTROL_PLANE.node(ready=False), PASSED),
-        "worker NotReady": (CONTROL_PLANE.node("node-3", ready=False), PASSED),
-        "other NotReady": (CONTROL_PLANE.node("node-2", ready=None), UNMET),
-        "static pod unready": (CONTROL_PLANE.pod("etcd-2", ready=False), UNMET),
-        "static pod terminating": (CONTROL_PLANE.terminating("etcd-2"), UNMET),
-        "static pod completed": (CONTROL_PLANE.pod("etcd-2", ready=False, phase="Succeeded"), PASSED),
-        "other pod unready": (CONTROL_PLANE.pod("zk-1", ready=False), PASSED),
-        "nodes unreadable": (CONTROL_PLANE.read("nodes", FAILED), UNMET),
-        "pods unreadable": (CONTROL_PLANE.read("pods_by_node", FAILED), UNMET),
-        "pods not requested": (CONTROL_PLANE.read("pods_by_node", UNREAD), None),
+        "Ready peer with Ready static pods passes": (CONTROL_PLANE, PASSED),
+        "node under maintenance may be NotReady": (CONTROL_PLANE.node(ready=False), PASSED),
+        "worker may be NotReady": (CONTROL_PLANE.node("node-3", ready=False), PASSED),
+        "peer must be Ready": (CONTROL_PLANE.node("node-2", ready=None), UNMET),
+        "peer's static pod must be Ready": (CONTROL_PLANE.pod("etcd-2", ready=False), UNMET),
+        "peer's static pod must not be terminating": (CONTROL_PLANE.terminating("etcd-2"), UNMET),
+        "completed static pod is ignored": (CONTROL_PLANE.pod("etcd-2", ready=False, phase="Succeeded"), PASSED),
+        "unready pod that is not static is ignored": (CONTROL_PLANE.pod("zk-1", ready=False), PASSED),
+        "nodes must be readable": (CONTROL_PLANE.read("nodes", FAILED), UNMET),
+        "peer's pods must be readable": (CONTROL_PLANE.read("pods_by_node", FAILED), UNMET),
+        "peer's pods must be read first": (CONTROL_PLANE.read("pods_by_node", UNREAD), UNDECIDED),
     }
 )
-def test_control_plane(case, expected):
+def test_other_control_plane_nodes_must_be_healthy(case, expected):
     result = node_checks.check_control_plane(case.snapshot, "node-1")
     assert (result and result.status) == expected
 
 
-def with_volumes(in_use, *handles):
+def with_volumes(*, in_use, handles=()):
     """Return a case in which the pod that stays on node-1 has a volume for each handle."""
     names = tuple(f"v{number}" for number in range(len(handles)))
     volumes = tuple(
@@ -80,31 +81,35 @@ def with_volumes(in_use, *handles):
     return case.also_read(claims={"default": seen(claims)}, volumes=seen(volumes))
 
 
-OWN_VOLUME = with_volumes(["ebs^a"], "a")
+LEGACY = ""  # an in-tree volume has no CSI handle
+OWN_VOLUME = with_volumes(in_use=["ebs^a"], handles=["a"])
 
 
 @for_each(
     {
-        "its own": (OWN_VOLUME, PASSED),
-        "another's": (with_volumes(["ebs^ab"], "a"), UNMET),
-        "legacy volume": (with_volumes(["ebs^x"], ""), PASSED),
-        "of another driver": (with_volumes(["nfs^x"], ""), UNMET),
-        "legacy volume is matched last": (with_volumes(["ebs^a", "ebs^x"], "", "a"), PASSED),
-        "unbound claim": (OWN_VOLUME.read("volumes", {"value": ()}), UNMET),
-        "finished pod": (OWN_VOLUME.pod("agent-1", phase="Succeeded"), UNMET),
-        "terminating pod": (OWN_VOLUME.terminating("agent-1"), UNMET),
-        "claims not requested": (OWN_VOLUME.read("claims", UNREAD), None),
-        "in one namespace": (
+        "volume of a pod that stays may be in use": (OWN_VOLUME, PASSED),
+        "handle must match in full": (with_volumes(in_use=["ebs^ab"], handles=["a"]), UNMET),
+        "legacy volume matches any handle of its driver": (with_volumes(in_use=["ebs^x"], handles=[LEGACY]), PASSED),
+        "legacy volume does not match another driver": (with_volumes(in_use=["nfs^x"], handles=[LEGACY]), UNMET),
+        "legacy volume is matched last": (with_volumes(in_use=["ebs^a", "ebs^x"], handles=[LEGACY, "a"]), PASSED),
+        "unbound claim explains no volume": (OWN_VOLUME.read("volumes", {"value": ()}), UNMET),
+        "finished pod explains no volume": (OWN_VOLUME.pod("agent-1", phase="Succeeded"), UNMET),
+        "terminating pod explains no volume": (OWN_VOLUME.terminating("agent-1"), UNMET),
+        "claims must be read first": (OWN_VOLUME.read("claims", UNREAD), UNDECIDED),
+        "claims of every pod's namespace must be read first": (
             OWN_VOLUME.add(make_other_pod("log-1", namespace="other", spec=PodSpec(claims=("x",)))),
-            None,
+            UNDECIDED,
         ),
-        "claims unreadable": (OWN_VOLUME.read("claims", FAILED), UNMET),
-        "volumes forbidden": (OWN_VOLUME.read("volumes", DENIED), NOT_CHECKED),
-        "none in use": (with_volumes([], "a").read("claims", UNREAD), PASSED),
-        "no pod has a claim": (with_volumes(["ebs^a"]).read("claims", UNREAD), UNMET),
+        "claims must be readable": (OWN_VOLUME.read("claims", FAILED), UNMET),
+        "forbidden PersistentVolumes skip the check": (OWN_VOLUME.read("volumes", DENIED), NOT_CHECKED),
+        "no volume in use passes without reading claims": (
+            with_volumes(in_use=[], handles=["a"]).read("claims", UNREAD),
+            PASSED,
+        ),
+        "pods without claims explain no volume": (with_volumes(in_use=["ebs^a"]).read("claims", UNREAD), UNMET),
     }
 )
-def test_volumes(case, expected):
+def test_only_pods_that_stay_may_use_a_volume(case, expected):
     snapshot = case.snapshot
     result = node_checks.check_volumes(snapshot, case.nodes[0], snapshot.pods_by_node["node-1"].value)
     assert (result and result.status) == expected
@@ -118,14 +123,15 @@ def with_daemonset(case, name, **read):
     return case.also_read(owners={OwnerKey("default", "DaemonSet", name): Observation(NOW, **read)})
 
 
-WEB = Workload("default", "ReplicaSet", "web", True, ready=3)
-OLD_CUSTOM = [make_other_pod(f"db-{number}", "Custom") for number in (1, 2)]
-CUSTOM = Workload("default", "Custom", "db", ready=2, pods=Census.take(OLD_CUSTOM))
-NEW_CUSTOM = make_other_pod("db-3", "Custom")
-NO_CORDONS, CORDONS = Cordons(frozenset(), True), Cordons(frozenset({"node-1"}), True)
+WEB = Workload("default", "ReplicaSet", "web", is_replicated=True, ready=3)
+OLD_PODS = [make_other_pod(f"db-{number}", "Custom") for number in (1, 2)]
+CUSTOM = Workload("default", "Custom", "db", ready=2, pods=Census.take(OLD_PODS))
+OLD_POD, NEW_POD = OLD_PODS[0], make_other_pod("db-3", "Custom")
+OLD_UNREADY, NEW_UNREADY = replace(OLD_POD, ready=False), replace(NEW_POD, ready=False)
+NO_CORDONS, CORDONS = Cordons(frozenset(), is_settled=True), Cordons(frozenset({"node-1"}), is_settled=True)
 
 
-def counts(desired, created, ready, case=THREE):
+def replicas(case=THREE, *, ready, desired=3, created=3):
     return case.also_read(replica_counts={WEB.key: seen(ReplicaCounts(desired, created, ready))})
 
 
@@ -134,73 +140,87 @@ def listed(*pods):
 
 
 def with_pending(*nodes, **fields):
-    """Return a case with a rejected pod of WEB that fits only on these nodes. node-1 is cordoned."""
+    """Return a case in which WEB lacks one pod, which is rejected and fits only on these nodes. node-1 is cordoned."""
     pending = {"node": "", "ready": False, "reason": "Unschedulable", "spec": PodSpec(node_affinity=bind_to(*nodes))}
-    return THREE.cordoned_by("").add(make_other_pod("web-9", **pending | fields))
+    return replicas(ready=2).cordoned_by("").add(make_other_pod("web-9", **pending | fields))
 
 
 @for_each(
     {
-        "ReplicaSet": (make_other_pod("web-1"), [("ReplicaSet", True)]),
-        "custom kind": (make_other_pod("web-1", "Custom"), [("Custom", False)]),
-        "other API group": (
+        "ReplicaSet is counted by its status": row(make_other_pod("web-1"), kinds=["ReplicaSet"], by_status=True),
+        "custom kind is counted by its pods": row(make_other_pod("web-1", "Custom"), kinds=["Custom"]),
+        "StatefulSet of another API group is counted by its pods": row(
             make_other_pod("web-1", owner=OwnerReference("StatefulSet", "web", "u", "apps.kruise.io/v1")),
-            [("StatefulSet", False)],
+            kinds=["StatefulSet"],
         ),
-        "Job": (make_other_pod("web-1", "Job"), []),
-        "bare": (make_other_pod("web-1", owner=None), []),
-        "unready": (make_other_pod("web-1", ready=False), []),
-    }
+        "Job is not awaited": row(make_other_pod("web-1", "Job"), kinds=[]),
+        "bare pod has no workload": row(make_other_pod("web-1", owner=None), kinds=[]),
+        "owner of an unready pod is not awaited": row(make_other_pod("web-1", ready=False), kinds=[]),
+    },
+    by_status=False,
 )
-def test_workloads_of_evicted_pods(case, expected):
-    assert [(w.kind, w.is_replicated) for w in workload_check.list_workloads([case])] == expected
+def test_workloads_of_evicted_pods(case, kinds, by_status):
+    workloads = workload_check.list_workloads([case])
+    assert [(w.kind, w.is_replicated) for w in workloads] == [(kind, by_status) for kind in kinds]
 
 
 @for_each(
     {
-        "counted": ((counts(3, 3, 2), WEB), (2, "")),
-        "deleted": ((counts(3, 3, 2).read("replica_counts", ABSENT), WEB), (0, "")),
-        "unreadable": ((counts(3, 3, 2).read("replica_counts", FAILED), WEB), (None, "")),
-        "forbidden": ((counts(3, 3, 2).read("replica_counts", DENIED), WEB), (None, "forbidden")),
-        "not requested": ((THREE, WEB), (None, "")),
-        "by its pods": ((listed(OLD_CUSTOM[0], replace(NEW_CUSTOM, ready=False)), CUSTOM), (1, "")),
-        "namespace deleted": ((listed().read("workload_pods", ABSENT), CUSTOM), (0, "")),
-    }
+        "ReplicaSet's status gives the count": row(replicas(ready=2), ready=2),
+        "deleted ReplicaSet has no Ready pod": row(replicas(ready=2).read("replica_counts", ABSENT), ready=0),
+        "failed read gives no count yet": row(replicas(ready=2).read("replica_counts", FAILED), ready=None),
+        "forbidden read is an error": row(
+            replicas(ready=2).read("replica_counts", DENIED), ready=None, error="forbidden"
+        ),
+        "unread workload has no count yet": row(THREE, ready=None),
+        "custom kind counts its Ready pods": row(listed(OLD_POD, NEW_UNREADY), workload=CUSTOM, ready=1),
+        "deleted namespace has no Ready pod": row(listed().read("workload_pods", ABSENT), workload=CUSTOM, ready=0),
+    },
+    workload=WEB,
+    error="",
 )
-def test_ready_count_before_the_drain(case, expected):
-    workload = workload_check.count_ready(case[0].snapshot, replace(case[1], ready=None))
-    assert (workload.ready, workload.error) == expected
+def test_ready_count_before_the_drain(case, workload, ready, error):
+    counted = workload_check.count_ready(case.snapshot, replace(workload, ready=None))
+    assert (counted.ready, counted.error) == (ready, error)
 
 
 @for_each(
     {
-        "recovered": ((counts(3, 3, 3), [WEB]), PASSED),
-        "short": ((counts(3, 3, 2), [WEB]), UNMET),
-        "scaled down": ((counts(2, 2, 2), [WEB]), PASSED),
-        "scaled up": ((counts(5, 5, 3), [WEB]), PASSED),
-        "deleted": ((counts(3, 3, 0).read("replica_counts", ABSENT), [WEB]), PASSED),
-        "unreadable": ((counts(3, 3, 3).read("replica_counts", FAILED), [WEB]), UNMET),
-        "one not requested": ((counts(3, 3, 3), [WEB, CUSTOM]), None),
-        "but another is short": ((counts(3, 3, 2), [WEB, CUSTOM]), UNMET),
-        "never counted": ((counts(3, 3, 0).read("replica_counts", FAILED), [replace(WEB, ready=None)]), NOT_CHECKED),
-        "custom, recovered": ((listed(OLD_CUSTOM[0], NEW_CUSTOM), [CUSTOM]), PASSED),
-        "custom, new pod unready": ((listed(OLD_CUSTOM[0], replace(NEW_CUSTOM, ready=False)), [CUSTOM]), UNMET),
-        "custom, old pod unready": ((listed(NEW_CUSTOM, replace(OLD_CUSTOM[0], ready=False)), [CUSTOM]), PASSED),
-        "custom, no census": (
-            (listed(NEW_CUSTOM, replace(OLD_CUSTOM[0], ready=False)), [replace(CUSTOM, pods=None)]),
-            UNMET,
+        "as many Ready pods as before pass": (replicas(ready=3), PASSED),
+        "missing Ready pod is awaited": (replicas(ready=2), UNMET),
+        "scale-down lowers the required count": (replicas(ready=2, desired=2, created=2), PASSED),
+        "scale-up does not raise the required count": (replicas(ready=3, desired=5, created=5), PASSED),
+        "deleted workload is not awaited": (replicas(ready=0).read("replica_counts", ABSENT), PASSED),
+        "unreadable workload is awaited": (replicas(ready=3).read("replica_counts", FAILED), UNMET),
+        "every workload must be read to pass": row(replicas(ready=3), workloads=[WEB, CUSTOM], expected=UNDECIDED),
+        "short workload outweighs an unread one": row(replicas(ready=2), workloads=[WEB, CUSTOM], expected=UNMET),
+        "workload that was never counted is not checked": row(
+            replicas(ready=0).read("replica_counts", FAILED), workloads=[replace(WEB, ready=None)], expected=NOT_CHECKED
         ),
-        "custom, new pod terminating": (
-            (listed(OLD_CUSTOM[0], replace(NEW_CUSTOM, ready=False, deleting_since=1.0)), [CUSTOM]),
-            PASSED,
-        ),
-        "custom, scaled down": ((listed(NEW_CUSTOM), [CUSTOM]), PASSED),
-        "custom, scaled up": ((listed(*OLD_CUSTOM, replace(NEW_CUSTOM, ready=False)), [CUSTOM]), PASSED),
-    }
+    },
+    workloads=[WEB],
 )
-def test_workloads(case, expected):
-    result = workload_check.check_workloads(case[0].snapshot, Baseline(workloads=tuple(case[1])), NO_CORDONS)
+def test_workloads_must_regain_their_ready_pods(case, workloads, expected):
+    result = workload_check.check_workloads(case.snapshot, Baseline(workloads=tuple(workloads)), NO_CORDONS)
     assert (result and result.status) == expected
+
+
+@for_each(
+    {
+        "Ready replacement passes": (listed(OLD_POD, NEW_POD), PASSED),
+        "unready replacement is awaited": (listed(OLD_POD, NEW_UNREADY), UNMET),
+        "unready pod from before the drain is not awaited": (listed(NEW_POD, OLD_UNREADY), PASSED),
+        "any unready pod is awaited if the old pods are unknown": row(
+            listed(NEW_POD, OLD_UNREADY), workload=replace(CUSTOM, pods=None), expected=UNMET
+        ),
+        "terminating replacement is not awaited": (listed(OLD_POD, replace(NEW_UNREADY, deleting_since=1.0)), PASSED),
+        "scale-down lowers the required count": (listed(NEW_POD), PASSED),
+        "scale-up does not raise the required count": (listed(*OLD_PODS, NEW_UNREADY), PASSED),
+    },
+    workload=CUSTOM,
+)
+def test_workload_of_a_custom_kind_is_judged_by_its_pods(case, workload, expected):
+    assert workload_check.check_workloads(case.snapshot, Baseline(workloads=(workload,)), NO_CORDONS).status is expected
 
 
 def test_workloads_are_not_checked_without_a_baseline():
@@ -209,41 +229,37 @@ def test_workloads_are_not_checked_without_a_baseline():
     )
 
 
-UNSETTLED = replace(CORDONS, is_settled=False)
+BEFORE_RETRY = replace(CORDONS, is_settled=False)
+NEEDS_NODE, FITS_ELSEWHERE = with_pending("node-1"), with_pending("node-1", "node-2")
 
 
 @for_each(
     {
-        "kept Pending by the cordon": ((counts(3, 3, 2, with_pending("node-1")), CORDONS), PASSED),
-        "by another's cordon": ((counts(3, 3, 2, with_pending("node-1")), NO_CORDONS), UNMET),
-        "fits nowhere": ((counts(3, 3, 2, with_pending("node-9")), CORDONS), UNMET),
-        "too large for the node": (
-            (counts(3, 3, 2, with_pending(spec=PodSpec(cpu=8000)).node(cpu=1000)), CORDONS),
+        "pod that needs the run's cordoned node is excused": (NEEDS_NODE, PASSED),
+        "pod behind someone else's cordon is awaited": row(NEEDS_NODE, cordons=NO_CORDONS, expected=UNMET),
+        "pod that fits nowhere is awaited": (with_pending("node-9"), UNMET),
+        "pod too large for the cordoned node is awaited": (with_pending(spec=PodSpec(cpu=8000)).node(cpu=1000), UNMET),
+        "pod that the scheduler has not rejected is awaited": (with_pending("node-1", reason=""), UNMET),
+        "terminating pod excuses nothing": (with_pending("node-1", deleting_since=TIMESTAMP), UNMET),
+        "pod outside the workload excuses nothing": (with_pending("node-1", owner=None), UNMET),
+        "one Pending pod does not excuse two unready ones": (replicas(NEEDS_NODE, ready=1), UNMET),
+        "Pending pod excuses the uncreated ordinals after it": (replicas(NEEDS_NODE, ready=1, created=2), PASSED),
+        "Pending pod is excused despite surplus pods": (replicas(NEEDS_NODE, ready=2, created=4), PASSED),
+        "uncreated replacement is awaited": (replicas(ready=2, created=2), UNMET),
+        "pod that may fit elsewhere is awaited until the scheduler retries": row(
+            FITS_ELSEWHERE, cordons=BEFORE_RETRY, expected=UNMET
+        ),
+        "pod that may fit elsewhere is excused once the scheduler has retried": (FITS_ELSEWHERE, PASSED),
+        "pod that fits nowhere else is excused at once": row(NEEDS_NODE, cordons=BEFORE_RETRY, expected=PASSED),
+        "pod that was bound since its rejection is awaited": (
+            NEEDS_NODE.also_read(workload_pods={WEB.key: seen((replace(NEEDS_NODE.get_pod("web-9"), node="node-2"),))}),
             UNMET,
         ),
-        "not yet rejected": ((counts(3, 3, 2, with_pending("node-1", reason="")), CORDONS), UNMET),
-        "terminating": ((counts(3, 3, 2, with_pending("node-1", deleting_since=TIMESTAMP)), CORDONS), UNMET),
-        "of another owner": ((counts(3, 3, 2, with_pending("node-1", owner=None)), CORDONS), UNMET),
-        "another is short too": ((counts(3, 3, 1, with_pending("node-1")), CORDONS), UNMET),
-        "later ordinals wait for it": ((counts(3, 2, 1, with_pending("node-1")), CORDONS), PASSED),
-        "surplus pods": ((counts(3, 4, 2, with_pending("node-1")), CORDONS), PASSED),
-        "replacement not created": ((counts(3, 2, 2), CORDONS), UNMET),
-        "verdict may be old": ((counts(3, 3, 2, with_pending("node-1", "node-2")), UNSETTLED), UNMET),
-        "verdict is current": ((counts(3, 3, 2, with_pending("node-1", "node-2")), CORDONS), PASSED),
-        "verdict cannot change": ((counts(3, 3, 2, with_pending("node-1")), UNSETTLED), PASSED),
-        "bound since": (
-            (
-                counts(3, 3, 2, with_pending("node-1")).also_read(
-                    workload_pods={WEB.key: seen((replace(with_pending("node-1").pods[-1], node="node-2"),))}
-                ),
-                CORDONS,
-            ),
-            UNMET,
-        ),
-    }
+    },
+    cordons=CORDONS,
 )
-def test_pod_that_only_the_runs_cordon_keeps_pending_is_not_awaited(case, expected):
-    assert workload_check.check_workloads(case[0].snapshot, Baseline(workloads=(WEB,)), case[1]).status is expected
+def test_pod_that_only_the_runs_cordon_keeps_pending_is_not_awaited(case, cordons, expected):
+    assert workload_check.check_workloads(case.snapshot, Baseline(workloads=(WEB,)), cordons).status is expected
 
 
 def with_quorum(case, health, late=False):
@@ -252,7 +268,7 @@ def with_quorum(case, health, late=False):
 
 HELD = with_quorum(THREE.own_cordon(NodeStep.HOLD).at(work=NodeWork()), QuorumHealth.QUORUM)
 DRAINED = HELD.given(exec=ExecCommand("reboot")).pod("zk-0", node="node-4")
-LOST = with_quorum(DRAINED, QuorumHealth.NO_QUORUM)
+NO_QUORUM = with_quorum(DRAINED, QuorumHealth.NO_QUORUM)
 TOLERANT = PodSpec(tolerations=(Toleration(operator="Exists"),))
 SERVER = replace(TOLERANT, containers=(Container("zookeeper", "zookeeper:3.9"),))
 
@@ -269,59 +285,82 @@ def after_eviction(step=PodStep.DELETED, name="web-1", **fields):
 
 @for_each(
     {
-        "drained": (DRAINED, "start"),
-        "stale node": (DRAINED.read("target_nodes", STALE), "wait"),
-        "unreadable node": (DRAINED.read("target_nodes", FAILED), "wait"),
-        "unread node": (DRAINED.read("target_nodes", UNREAD), "wait"),
-        "another node of that name": (DRAINED.node(uid="new"), "wait"),
-        "uncordoned": (DRAINED.node(unschedulable=False), "wait"),
-        "another run's cordon": (DRAINED.cordoned_by("run-2"), "wait"),
-        "cordoned again by kubectl": (DRAINED.node(cordon_managers=("zktui", "kubectl")), "wait"),
-        "no boot ID": (DRAINED.node(info=NodeInfo()), "start"),
-        "no boot ID to compare": (DRAINED.node(info=NodeInfo()).given(until=Until.REBOOTED), "wait"),
-        "boot ID to compare": (DRAINED.given(until=Until.REBOOTED), "start"),
-        "stale pods": (DRAINED.read("pods_by_node", STALE), "wait"),
-        "unreadable pods": (DRAINED.read("pods_by_node", FAILED), "wait"),
-        "unread pods": (DRAINED.read("pods_by_node", UNREAD), "wait"),
-        "new pod": (DRAINED.add(make_other_pod("web-1")), "drain web-1"),
-        "new pod without a quorum": (LOST.add(make_other_pod("web-1")), "drain web-1"),
-        "pod that the drain refuses": (DRAINED.add(make_other_pod("bare", owner=None)), "drain bare"),
-        "static pod": (DRAINED.add(PROXY), "start"),
-        "DaemonSet": (with_daemonset(DRAINED.add(CNI), "cni", value=True), "start"),
-        "unreadable DaemonSet": (with_daemonset(DRAINED.add(CNI), "cni"), "wait"),
-        "tolerated replacement": (after_eviction(), "start web-2"),
-        "and one more": (after_eviction().add(make_other_pod("web-3", spec=TOLERANT)), "drain web-3"),
-        "that does not tolerate it": (after_eviction(spec=PodSpec()), "drain web-2"),
-        "that is a server": (after_eviction(spec=SERVER), "drain web-2"),
-        "of another owner": (after_eviction(owner=OwnerReference("ReplicaSet", "a", "a")), "drain web-2"),
-        "of a skipped pod": (after_eviction(PodStep.SKIPPED), "drain web-2"),
-        "of a member": (after_eviction(name="zk-0"), "drain web-2"),
-        "of a pod that another deleted": (after_eviction().drain_state(evicted=frozenset()), "drain web-2"),
-        "unselected member": (DRAINED.pod("zk-0", node="node-1").given(pod_selector="app=web"), "wait"),
-        "unselected server": (DRAINED.add(make_other_pod("x-1", spec=SERVER)).given(pod_selector="app=web"), "wait"),
-        "that has finished": (
+        "drained node under the run's cordon passes": (DRAINED, "start"),
+        "read of the node must be fresh": (DRAINED.read("target_nodes", STALE), "wait"),
+        "node must be readable": (DRAINED.read("target_nodes", FAILED), "wait"),
+        "node must have been read": (DRAINED.read("target_nodes", UNREAD), "wait"),
+        "node must not have been recreated": (DRAINED.node(uid="new"), "wait"),
+        "node must still be cordoned": (DRAINED.node(unschedulable=False), "wait"),
+        "another run's cordon does not count": (DRAINED.cordoned_by("run-2"), "wait"),
+        "cordon shared with kubectl does not count": (DRAINED.node(cordon_managers=("zktui", "kubectl")), "wait"),
+        "boot ID is not needed without --until": (DRAINED.node(info=NodeInfo()), "start"),
+        "--until rebooted needs a boot ID": (DRAINED.node(info=NodeInfo()).given(until=Until.REBOOTED), "wait"),
+        "--until rebooted starts with a boot ID": (DRAINED.given(until=Until.REBOOTED), "start"),
+        "pod list must be fresh": (DRAINED.read("pods_by_node", STALE), "wait"),
+        "pods must be readable": (DRAINED.read("pods_by_node", FAILED), "wait"),
+        "pods must have been read": (DRAINED.read("pods_by_node", UNREAD), "wait"),
+        "new pod repeats the drain": (DRAINED.add(make_other_pod("web-1")), "drain web-1"),
+        "new pod repeats the drain even without quorum": (NO_QUORUM.add(make_other_pod("web-1")), "drain web-1"),
+        "pod that the drain refuses may not stay": (DRAINED.add(make_other_pod("bare", owner=None)), "drain bare"),
+        "static pod may stay": (DRAINED.add(PROXY), "start"),
+        "DaemonSet's pod may stay": (with_daemonset(DRAINED.add(CNI), "cni", value=True), "start"),
+        "pod's DaemonSet must be readable": (with_daemonset(DRAINED.add(CNI), "cni"), "wait"),
+        "replacement that tolerates the cordon may stay": row(after_eviction(), expected="start", tolerated=["web-2"]),
+        "only one replacement for each evicted pod may stay": (
+            after_eviction().add(make_other_pod("web-3", spec=TOLERANT)),
+            "drain web-3",
+        ),
+        "replacement that does not tolerate the cordon must go": (after_eviction(spec=PodSpec()), "drain web-2"),
+        "replacement that is a ZooKeeper server must go": (after_eviction(spec=SERVER), "drain web-2"),
+        "tolerant pod of an unrelated owner must go": (
+            after_eviction(owner=OwnerReference("ReplicaSet", "a", "a")),
+            "drain web-2",
+        ),
+        "replacement of a skipped pod must go": (after_eviction(PodStep.SKIPPED), "drain web-2"),
+        "replacement of a member must go": (after_eviction(name="zk-0"), "drain web-2"),
+        "replacement of a pod that someone else deleted must go": (
+            after_eviction().drain_state(evicted=frozenset()),
+            "drain web-2",
+        ),
+        "member outside --pod-selector blocks": (
+            DRAINED.pod("zk-0", node="node-1").given(pod_selector="app=web"),
+            "wait",
+        ),
+        "unknown server outside --pod-selector blocks": (
+            DRAINED.add(make_other_pod("x-1", spec=SERVER)).given(pod_selector="app=web"),
+            "wait",
+        ),
+        "finished member outside --pod-selector may stay": (
             DRAINED.add(make_pod("zk-9", phase="Failed")).given(pod_selector="app=web"),
             "start",
         ),
-        "no quorum": (LOST, "wait"),
-        "unknown quorum": (with_quorum(DRAINED, QuorumHealth.UNKNOWN), "wait"),
-        "quorum with late replies": (with_quorum(DRAINED, QuorumHealth.QUORUM, late=True), "wait"),
-        "unobserved quorum": (DRAINED.observed_state(quorums={}), "wait"),
-        "accepted outage": (LOST.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True).track("zk-1"), "start"),
-        "outage not accepted": (LOST.track("zk-0", PodStep.UNSCHEDULABLE), "wait"),
-        "accepted outage is over": (LOST.track("zk-0", PodStep.REJOINED, outage_accepted=True), "wait"),
-        "outage of another ensemble": (
-            LOST.add(make_other_pod("x-1", node="")).track("x-1", PodStep.UNSCHEDULABLE, outage_accepted=True),
+        "lost quorum blocks": (NO_QUORUM, "wait"),
+        "unknown quorum blocks": (with_quorum(DRAINED, QuorumHealth.UNKNOWN), "wait"),
+        "quorum with late replies blocks": (with_quorum(DRAINED, QuorumHealth.QUORUM, late=True), "wait"),
+        "unobserved quorum blocks": (DRAINED.observed_state(quorums={}), "wait"),
+        "accepted outage needs no quorum": (
+            NO_QUORUM.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True).track("zk-1"),
+            "start",
+        ),
+        "outage that was not accepted blocks": (NO_QUORUM.track("zk-0", PodStep.UNSCHEDULABLE), "wait"),
+        "accepted outage ends when its member rejoins": (
+            NO_QUORUM.track("zk-0", PodStep.REJOINED, outage_accepted=True),
             "wait",
         ),
-        "deleted node": (DRAINED.read("target_nodes", ABSENT), "wait"),
-        "pods not found": (DRAINED.read("pods_by_node", ABSENT), "wait"),
-    }
+        "outage accepted outside the ensemble does not count": (
+            NO_QUORUM.add(make_other_pod("x-1", node="")).track("x-1", PodStep.UNSCHEDULABLE, outage_accepted=True),
+            "wait",
+        ),
+        "node must still exist": (DRAINED.read("target_nodes", ABSENT), "wait"),
+        "404 for the pod list is not an empty node": (DRAINED.read("pods_by_node", ABSENT), "wait"),
+    },
+    tolerated=[],
 )
-def test_checks_before_the_command(case, expected):
+def test_checks_before_the_command(case, expected, tolerated):
     verdict = check_exec(case.context)
     decision = "wait" if verdict.blocker else "drain" if verdict.undrained else "start"
-    assert " ".join((decision, *(pod.name for pod in (*verdict.undrained, *verdict.tolerated)))) == expected
+    assert " ".join((decision, *(pod.name for pod in verdict.undrained))) == expected
+    assert [pod.name for pod in verdict.tolerated] == tolerated
 
 
 RUNNING = NodeWork(result=ExecResult(ExecStatus.RUNNING))
@@ -330,27 +369,35 @@ LANDED = DRAINED.at(work=RUNNING, cordoned_by_us=False).add(make_other_pod("web-
 
 @for_each(
     {
-        "during the command": (LANDED, True),
-        "under the run's cordon": (LANDED.at(cordoned_by_us=True), False),
-        "before the command": (LANDED.at(work=NodeWork()).node(unschedulable=False), False),
-        "without work": (LANDED.at(work=None), False),
-        "no command, schedulable": (LANDED.given(exec=None).at(work=NodeWork()).node(unschedulable=False), True),
-        "no command, cordoned": (LANDED.given(exec=None), False),
-        "on a new node": (LANDED.node(uid="new"), False),
-        "unreadable node": (LANDED.read("target_nodes", FAILED), False),
-        "unreadable pods": (LANDED.read("pods_by_node", FAILED), False),
-        "finished pod": (LANDED.pod("web-1", phase="Succeeded"), False),
-        "bare pod": (LANDED.pod("web-1", owner=None), True),
-        "DaemonSet": (LANDED.pod("web-1", owner=CNI.owner), False),
+        "pod that lands during the command counts": (LANDED, ["web-1"]),
+        "nothing counts under the run's cordon": (LANDED.at(cordoned_by_us=True), []),
+        "nothing counts before the command": (LANDED.at(work=NodeWork()).node(unschedulable=False), []),
+        "nothing counts without --exec or --until": (LANDED.at(work=None), []),
+        "without --exec, a pod on a schedulable node counts": (
+            LANDED.given(exec=None).at(work=NodeWork()).node(unschedulable=False),
+            ["web-1"],
+        ),
+        "without --exec, nothing counts on a cordoned node": (LANDED.given(exec=None), []),
+        "nothing counts on a recreated node": (LANDED.node(uid="new"), []),
+        "nothing counts on an unreadable node": (LANDED.read("target_nodes", FAILED), []),
+        "unreadable pods do not count": (LANDED.read("pods_by_node", FAILED), []),
+        "finished pod does not count": (LANDED.pod("web-1", phase="Succeeded"), []),
+        "bare pod counts": (LANDED.pod("web-1", owner=None), ["web-1"]),
+        "DaemonSet's pod does not count": (LANDED.pod("web-1", owner=CNI.owner), []),
     }
 )
-def test_landed_pods(case, expected):
-    assert bool(list_landed_pods(case.context)) is expected
+def test_pods_that_someones_uncordon_let_onto_the_node(case, expected):
+    assert [pod.name for pod in list_landed_pods(case.context)] == expected
 
 
-@pytest.mark.parametrize(("count", "shown"), [(3, 3), (5, 4)])
-def test_result_names_only_the_first_problems(count, shown):
-    assert len(node_checks.build_result("agents", ["x"] * count, "").detail.split(";")) == shown
+@for_each(
+    {
+        "three problems are all named": (["a", "b", "c"], "a; b; c"),
+        "problems past the third are counted": (["a", "b", "c", "d", "e"], "a; b; c; and 2 more"),
+    }
+)
+def test_result_names_only_the_first_problems(case, expected):
+    assert node_checks.build_result("agents", case, "").detail == expected
 
 
 def test_member_of_any_ensemble_holds_the_command():
@@ -365,14 +412,14 @@ def test_member_of_any_ensemble_holds_the_command():
     assert check_exec(case.pod("zk-0", node="node-1").context).blocker
 
 
-@for_each({"node": ("target_nodes", "forbidden"), "pods": ("pods_by_node", "forbidden")})
-def test_failed_read_is_the_blocker_of_the_command(case, expected):
-    assert check_exec(DRAINED.read(case, DENIED).context).blocker == expected
+@pytest.mark.parametrize("read", ["target_nodes", "pods_by_node"])
+def test_failed_read_is_the_blocker_of_the_command(read):
+    assert check_exec(DRAINED.read(read, DENIED).context).blocker == "forbidden"
 
 
 def test_newest_pod_that_the_cordon_does_not_explain_is_named():
     pods = (make_other_pod(f"web-{n}", node="", ready=False, created_at=float(n)) for n in (1, 3, 2))
-    case = counts(5, 5, 1, with_pending("node-1", created_at=9.0).add(*pods))
+    case = replicas(with_pending("node-1", created_at=9.0).add(*pods), ready=1, desired=5, created=5)
     result = workload_check.check_workloads(case.snapshot, Baseline(workloads=(WEB,)), CORDONS)
     assert "default/web-3" in result.detail
 
