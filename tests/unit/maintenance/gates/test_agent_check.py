@@ -2,13 +2,14 @@
 
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import ABSENT, FAILED, NOW, THREE, bind_to, make_other_pod, seen
 from zktui.core.kube.objects import ContainerExit, NodeInfo, PodSpec, Taint, Toleration
 from zktui.maintenance.gates import agent_check, node_checks
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus
 
 PASSED, UNMET = CheckStatus.PASSED, CheckStatus.UNMET
+FIRST_READ = 1.0
 STARTED = 5000.0
 """When the agents' containers started before the drain, on the node's clock."""
 
@@ -39,23 +40,23 @@ def test_only_ready_daemonset_and_static_pods_are_agents():
 
 @for_each(
     {
-        "a short run ended less than a minute ago": ({"lasted": 599, "age": 59}, False),
-        "it has run for a minute since": ({"lasted": 3, "age": 60}, True),
-        "one exit after ten minutes is no crash loop": ({"lasted": 600, "age": 1}, True),
+        "a short run ended less than a minute ago": row(ran_for=599, up_for=59, is_healthy=False),
+        "a minute without an exit ends a crash loop": row(ran_for=3, up_for=60, is_healthy=True),
+        "one exit after ten minutes is no crash loop": row(ran_for=600, up_for=1, is_healthy=True),
     }
 )
-def test_ready_agent_is_healthy_unless_it_is_between_two_crashes(case, expected):
-    pod = replace(CNI, exits=(ContainerExit("main", 1, STARTED - case["lasted"], STARTED),))
-    assert agent_check.is_healthy(pod, STARTED + case["age"]) is expected
+def test_ready_agent_is_healthy_unless_it_is_between_two_crashes(ran_for, up_for, is_healthy):
+    pod = replace(CNI, exits=(ContainerExit("main", 1, STARTED - ran_for, STARTED),))
+    assert agent_check.is_healthy(pod, STARTED + up_for) is is_healthy
 
 
 @for_each(
     {
-        "unchanged": (WITH_AGENTS, PASSED),
-        "unready": (WITH_AGENTS.pod("cni-1", ready=False), UNMET),
-        "recreated": (WITH_AGENTS.terminating("cni-1").add(make_other_pod("cni-2", "DaemonSet")), PASSED),
-        "status from before the reboot": (REBOOTED, UNMET),
-        "restarted after the reboot": (REBOOTED.pod("cni-1", container_id="new"), PASSED),
+        "agents are as before the drain": (WITH_AGENTS, PASSED),
+        "DaemonSet pod is unready": (WITH_AGENTS.pod("cni-1", ready=False), UNMET),
+        "pod is recreated": (WITH_AGENTS.terminating("cni-1").add(make_other_pod("cni-2", "DaemonSet")), PASSED),
+        "pod's Ready status is from before the reboot": (REBOOTED, UNMET),
+        "container has restarted after the reboot": (REBOOTED.pod("cni-1", container_id="new"), PASSED),
         "a stale pod does not hide an older one that works": (
             REBOOTED.pod("cni-1", created_at=2.0).add(make_other_pod("cni-2", "DaemonSet", created_at=1.0)),
             PASSED,
@@ -63,26 +64,26 @@ def test_ready_agent_is_healthy_unless_it_is_between_two_crashes(case, expected)
         "without a container ID, Ready is enough": (REBOOTED.pod("cni-1", container_id=""), PASSED),
         "static pod missing": (WITH_AGENTS.remove("proxy-1"), UNMET),
         "pods unreadable": (WITH_AGENTS.read("pods_by_node", FAILED), UNMET),
-        "new pressure": (WITH_AGENTS.node(pressures=("MemoryPressure",)), UNMET),
-        "no network": (WITH_AGENTS.node(pressures=("NetworkUnavailable",)), UNMET),
-        "old pressure": (WITH_AGENTS.node(pressures=("DiskPressure",)), PASSED),
-        "healthy condition": (WITH_AGENTS.node(pressures=("EtcdIsVoter",)), PASSED),
+        "node has a new pressure condition": (WITH_AGENTS.node(pressures=("MemoryPressure",)), UNMET),
+        "node has NetworkUnavailable": (WITH_AGENTS.node(pressures=("NetworkUnavailable",)), UNMET),
+        "pressure from before the drain is ignored": (WITH_AGENTS.node(pressures=("DiskPressure",)), PASSED),
+        "condition that is not known to be bad is ignored": (WITH_AGENTS.node(pressures=("EtcdIsVoter",)), PASSED),
     }
 )
-def test_agents(case, expected):
+def test_agents_and_node_must_be_as_healthy_as_before_the_drain(case, expected):
     assert check(case).status is expected
 
 
 @for_each(
     {
-        "the reboot's own exit needs 10 s": ({"exit": ENDED_BY_REBOOT, "ready_for": 10}, PASSED),
-        "9.9 s are not enough": ({"exit": ENDED_BY_REBOOT, "ready_for": 9.9}, UNMET),
-        "an exit during this boot needs 60 s": ({"exit": CRASH, "ready_for": 60}, PASSED),
-        "59.9 s are not enough after an exit": ({"exit": CRASH, "ready_for": 59.9}, UNMET),
+        "10 s are enough after a reboot": row(last_exit=ENDED_BY_REBOOT, ready_for=10, expected=PASSED),
+        "9.9 s are not enough after a reboot": row(last_exit=ENDED_BY_REBOOT, ready_for=9.9, expected=UNMET),
+        "60 s are enough after a crash": row(last_exit=CRASH, ready_for=60, expected=PASSED),
+        "59.9 s are not enough after a crash": row(last_exit=CRASH, ready_for=59.9, expected=UNMET),
     }
 )
-def test_agent_must_stay_ready(case, expected):
-    assert check(REBOOTED.pod("cni-1", container_id="new", exits=(case["exit"],)), case["ready_for"]).status is expected
+def test_agent_must_stay_ready(last_exit, ready_for, expected):
+    assert check(REBOOTED.pod("cni-1", container_id="new", exits=(last_exit,)), ready_for).status is expected
 
 
 def test_exit_from_before_the_drain_does_not_count_without_a_reboot():
@@ -101,14 +102,14 @@ RESERVED = (Taint("dedicated", "NoSchedule"),)
 
 @for_each(
     {
-        "it wants a pod": (wanted_by(NO_POD), UNMET),
-        "it was not read": (NO_POD, UNMET),
-        "it cannot be read": (wanted_by(NO_POD).read("daemonsets", FAILED), UNMET),
-        "it was deleted": (wanted_by(NO_POD).read("daemonsets", ABSENT), PASSED),
-        "its selector excludes the node": (wanted_by(NO_POD, node_selector={"gpu": "yes"}), PASSED),
-        "its affinity excludes the node": (wanted_by(NO_POD, node_affinity=bind_to("node-2")), PASSED),
-        "a taint excludes it": (wanted_by(NO_POD.node(taints=RESERVED)), PASSED),
-        "it tolerates the taint": (
+        "DaemonSet fits the node but has no pod there": (wanted_by(NO_POD), UNMET),
+        "unread DaemonSet is awaited": (NO_POD, UNMET),
+        "unreadable DaemonSet is awaited": (wanted_by(NO_POD).read("daemonsets", FAILED), UNMET),
+        "deleted DaemonSet is not awaited": (wanted_by(NO_POD).read("daemonsets", ABSENT), PASSED),
+        "nodeSelector excludes the node": (wanted_by(NO_POD, node_selector={"gpu": "yes"}), PASSED),
+        "node affinity excludes the node": (wanted_by(NO_POD, node_affinity=bind_to("node-2")), PASSED),
+        "node's taint excludes the DaemonSet": (wanted_by(NO_POD.node(taints=RESERVED)), PASSED),
+        "DaemonSet tolerates the node's taint": (
             wanted_by(NO_POD.node(taints=RESERVED), tolerations=(Toleration("dedicated", "Exists"),)),
             UNMET,
         ),
@@ -124,7 +125,7 @@ RESERVED = (Taint("dedicated", "NoSchedule"),)
             wanted_by(WITH_AGENTS.terminating("cni-1").node(taints=RESERVED)),
             PASSED,
         ),
-        "a pod that stays despite the taint must be Ready": (
+        "a pod that stays on a tainted node must be Ready": (
             wanted_by(WITH_AGENTS.pod("cni-1", ready=False).node(taints=RESERVED)),
             UNMET,
         ),
@@ -135,7 +136,10 @@ def test_daemonset_is_awaited_only_where_it_wants_a_pod(case, expected):
 
 
 @for_each(
-    {"none recorded": (Baseline(), PASSED), "nothing recorded": (Baseline(is_missing=True), CheckStatus.NOT_CHECKED)}
+    {
+        "node had no agents before the drain": (Baseline(), PASSED),
+        "node's state before the drain was not recorded": (Baseline(is_missing=True), CheckStatus.NOT_CHECKED),
+    }
 )
 def test_pods_are_not_needed_without_agents(case, expected):
     snapshot = THREE.read("pods_by_node", FAILED).snapshot
@@ -157,37 +161,46 @@ SIDECAR_RESTARTED = replace(CNI, start_times=(("main", STARTED), ("sidecar", STA
 
 @for_each(
     {
-        "unchanged": (("a", [CNI]), {}),
-        "status from before the reboot": (("b", [CNI]), {}),
-        "restarted before the reboot": (("a", [RESTARTED]), {"container_id": "new", "started_at": STARTED + 50}),
-        "another container restarted": (("a", [SIDECAR_RESTARTED]), {"started_at": STARTED + 50}),
-        "restarted by the reboot": (
-            ("b", [RESTARTED]),
-            {"container_id": "new", "boot_id": "b", "started_at": STARTED + 50, "exits_after": STARTED},
+        "same container in the same boot": row(pods=[CNI], changes={}),
+        "status from before the reboot": row(boot_id="b", pods=[CNI], changes={}),
+        "container restarted before the reboot": row(
+            pods=[RESTARTED], changes={"container_id": "new", "started_at": STARTED + 50}
         ),
-        "the new container is not up yet": (("b", [replace(RESTARTED, ready=False)]), {}),
-        "of two pods, the later start counts": (("a", [CNI, RESTARTED]), {"started_at": STARTED + 50}),
-        "the old pod is still up": (("b", [RESTARTED, CNI]), {}),
-    }
+        "sidecar restarted": row(pods=[SIDECAR_RESTARTED], changes={"started_at": STARTED + 50}),
+        "container restarted by the reboot": row(
+            boot_id="b",
+            pods=[RESTARTED],
+            changes={"container_id": "new", "boot_id": "b", "started_at": STARTED + 50, "exits_after": STARTED},
+        ),
+        "new container is not Ready yet": row(boot_id="b", pods=[replace(RESTARTED, ready=False)], changes={}),
+        "of two pods, the later start counts": row(pods=[CNI, RESTARTED], changes={"started_at": STARTED + 50}),
+        "old pod is still Ready beside the new one": row(boot_id="b", pods=[RESTARTED, CNI], changes={}),
+    },
+    boot_id="a",
 )
-def test_agent_follows_its_containers(case, expected):
-    assert agent_check.follow_container(AGENTS[0], *case) == replace(AGENTS[0], **expected)
+def test_record_of_an_agent_follows_its_containers(boot_id, pods, changes):
+    assert agent_check.follow_container(AGENTS[0], boot_id, pods) == replace(AGENTS[0], **changes)
 
 
 @for_each(
     {
-        "nothing has changed": (WITH_AGENTS, 1.0),
+        "nothing has changed": (WITH_AGENTS, FIRST_READ),
         "the node has rebooted": (REBOOTED, NOW),
         "a container has restarted": (WITH_AGENTS.pod("cni-1", start_times=SIDECAR_RESTARTED.start_times), NOW),
         "the pod was unready between two reads": (WITH_AGENTS.pod("cni-1", ready_since=7.0), NOW),
     }
 )
 def test_ready_period_starts_over_with_any_change(case, expected):
-    period = agent_check.extend_ready_period(None, THREE.nodes[0], CNI, 1.0)
+    period = agent_check.extend_ready_period(None, THREE.nodes[0], CNI, FIRST_READ)
     assert agent_check.extend_ready_period(period, case.nodes[0], case.get_pod("cni-1"), NOW).since == expected
 
 
-@for_each({"old status": (REBOOTED, False), "unready": (WITH_AGENTS.pod("cni-1", ready=False), True)})
+@for_each(
+    {
+        "pod's Ready status is from before the reboot": (REBOOTED, False),
+        "pod is unready": (WITH_AGENTS.pod("cni-1", ready=False), True),
+    }
+)
 def test_agent_is_called_unready_only_if_it_is(case, expected):
     assert (check(case).detail == node_checks.describe_unready(case.get_pod("cni-1"))) is expected
 

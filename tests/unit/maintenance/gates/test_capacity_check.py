@@ -3,14 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.maintenance.cases import FAILED, THREE, make_node, make_other_pod
 from zktui.core.kube.objects import Taint
 from zktui.maintenance.gates import capacity_check
 from zktui.maintenance.model.node_checks import Agent, Baseline, Census, CheckStatus, PoolRecord
 
 PASSED, UNMET = CheckStatus.PASSED, CheckStatus.UNMET
-POOL = "agentpool=a"
+POOL, NO_POOL = "agentpool=a", ""
 OLD_CNI = Agent("default", "cni", False, "old")
 NONE_DELETED = PoolRecord(Census.take(THREE.nodes))
 
@@ -29,33 +29,38 @@ def check(case, pools, broken=()):
 
 @for_each(
     {
-        "replaced": ((joined(new_node()), {POOL: 1}), PASSED),
-        "no new node": ((THREE, {"": 1}), UNMET),
-        "other pool": ((joined(new_node(pool="b")), {POOL: 1}), UNMET),
-        "any pool": ((joined(new_node(pool="b")), {"": 1}), PASSED),
-        "one for two": ((joined(new_node()), {POOL: 1, "": 1}), UNMET),
-        "each to its own": ((joined(new_node(), new_node("other", "b")), {"": 1, POOL: 1}), PASSED),
-        "a pool's spare node replaces one without a pool": (
-            (joined(new_node(), new_node("other")), {"": 1, POOL: 1}),
-            PASSED,
+        "new node is in the deleted node's pool": (joined(new_node()), PASSED),
+        "no new node has joined": row(THREE, deleted={NO_POOL: 1}, expected=UNMET),
+        "new node is in a different pool": (joined(new_node(pool="b")), UNMET),
+        "any node replaces one without a pool": row(joined(new_node(pool="b")), deleted={NO_POOL: 1}, expected=PASSED),
+        "one node does not replace two": row(joined(new_node()), deleted={POOL: 1, NO_POOL: 1}, expected=UNMET),
+        "new node counts for its own pool first": row(
+            joined(new_node(), new_node("other", "b")), deleted={NO_POOL: 1, POOL: 1}, expected=PASSED
         ),
-        "NotReady": ((joined(new_node(ready=None)), {POOL: 1}), UNMET),
-        "cordoned": ((joined(new_node(unschedulable=True)), {POOL: 1}), UNMET),
-        "nodes unreadable": ((THREE.read("nodes", FAILED), {POOL: 1, "": 0}), UNMET),
-        "none deleted": ((THREE.read("nodes", FAILED), {POOL: 0}), PASSED),
-    }
+        "a pool's spare node replaces one without a pool": row(
+            joined(new_node(), new_node("other")), deleted={NO_POOL: 1, POOL: 1}, expected=PASSED
+        ),
+        "new node is NotReady": (joined(new_node(ready=None)), UNMET),
+        "new node is cordoned": (joined(new_node(unschedulable=True)), UNMET),
+        "nodes are unreadable": row(THREE.read("nodes", FAILED), deleted={POOL: 1, NO_POOL: 0}, expected=UNMET),
+        "no node list is needed if none was deleted": row(
+            THREE.read("nodes", FAILED), deleted={POOL: 0}, expected=PASSED
+        ),
+    },
+    deleted={POOL: 1},
 )
-def test_capacity(case, expected):
-    assert check(case[0], replace(NONE_DELETED, deleted=case[1])) is expected
+def test_each_deleted_node_needs_a_usable_replacement(case, deleted, expected):
+    assert check(case, replace(NONE_DELETED, deleted=deleted)) is expected
 
 
-def check_taint(key, *, had, pools=("a", "a"), effect="NoSchedule"):
-    """`had` are the taints of the deleted node. `pools` are those of the deleted node and of the new one."""
-    record = NONE_DELETED.add_deleted(pools[0] and f"agentpool={pools[0]}", None if had is None else frozenset(had))
-    return check(joined(new_node(pool=pools[1], taints=(Taint(key, effect),))), record)
+def check_taint(key, *, old_taints, old_pool="a", new_pool="a", effect="NoSchedule"):
+    """Check a new node with this taint as the replacement of an old one."""
+    taints = None if old_taints is None else frozenset(old_taints)
+    record = NONE_DELETED.add_deleted(old_pool and f"agentpool={old_pool}", taints)
+    return check(joined(new_node(pool=new_pool, taints=(Taint(key, effect),))), record)
 
 
-@pytest.mark.parametrize("pool", ["a", ""])
+@pytest.mark.parametrize("pool", ["a", NO_POOL], ids=["in a pool", "without a pool"])
 @pytest.mark.parametrize(
     "key",
     [
@@ -65,10 +70,10 @@ def check_taint(key, *, had, pools=("a", "a"), effect="NoSchedule"):
     ],
 )
 def test_taint_is_an_obstacle_unless_the_deleted_node_had_it(key, pool):
-    assert check_taint(key, had=["other"], pools=(pool, pool)) is UNMET
-    assert check_taint(key, had=[], pools=(pool, pool), effect="NoExecute") is UNMET
-    assert check_taint(key, had=[], pools=(pool, pool), effect="PreferNoSchedule") is PASSED
-    assert check_taint(key, had=[key], pools=(pool, pool)) is PASSED
+    assert check_taint(key, old_taints=["other"], old_pool=pool, new_pool=pool) is UNMET
+    assert check_taint(key, old_taints=[], old_pool=pool, new_pool=pool, effect="NoExecute") is UNMET
+    assert check_taint(key, old_taints=[], old_pool=pool, new_pool=pool, effect="PreferNoSchedule") is PASSED
+    assert check_taint(key, old_taints=[key], old_pool=pool, new_pool=pool) is PASSED
 
 
 @pytest.mark.parametrize(
@@ -81,21 +86,26 @@ def test_taint_is_an_obstacle_unless_the_deleted_node_had_it(key, pool):
     ],
 )
 def test_lifecycle_taint_is_always_an_obstacle(key):
-    assert (check_taint(key, had=[key]), check_taint(key, had=None)) == (UNMET, UNMET)
+    assert (check_taint(key, old_taints=[key]), check_taint(key, old_taints=None)) == (UNMET, UNMET)
 
 
-@pytest.mark.parametrize(
-    "deleted", [{"had": None}, {"had": [], "pools": ("", "b")}], ids=["not recorded", "other pool"]
+@for_each(
+    {
+        "deleted node's taints were not recorded": row(old_taints=None, old_pool="a", new_pool="a"),
+        "only the new node is in a pool": row(old_taints=[], old_pool=NO_POOL, new_pool="b"),
+    }
 )
-def test_without_a_comparable_node_the_name_of_a_taint_decides(deleted):
-    keys = ("dedicated", "example.com/high-pressure", "node.cilium.io/agent-not-ready", "node.kubernetes.io/x")
-    assert [check_taint(key, **deleted) for key in keys] == [PASSED, PASSED, UNMET, UNMET]
+def test_without_a_comparable_node_the_name_of_a_taint_decides(old_taints, old_pool, new_pool):
+    for key in ("dedicated", "example.com/high-pressure"):
+        assert check_taint(key, old_taints=old_taints, old_pool=old_pool, new_pool=new_pool) is PASSED
+    for key in ("node.cilium.io/agent-not-ready", "node.kubernetes.io/x"):
+        assert check_taint(key, old_taints=old_taints, old_pool=old_pool, new_pool=new_pool) is UNMET
 
 
 def test_pool_has_the_taints_of_all_its_deleted_nodes_unless_one_is_unknown():
     a, b = frozenset("a"), frozenset("b")
-    assert NONE_DELETED.add_deleted("", a).add_deleted("", b).taints == {"": a | b}
-    assert NONE_DELETED.add_deleted("", a).add_deleted("", None).add_deleted("", b).taints == {}
+    assert NONE_DELETED.add_deleted(NO_POOL, a).add_deleted(NO_POOL, b).taints == {NO_POOL: a | b}
+    assert NONE_DELETED.add_deleted(NO_POOL, a).add_deleted(NO_POOL, None).add_deleted(NO_POOL, b).taints == {}
 
 
 def test_agents_of_a_replacement_are_checked_until_it_is_accepted():
@@ -118,17 +128,25 @@ def test_only_the_newest_nodes_that_could_be_replacements_are_read():
 
 @for_each(
     {
-        "all but those that were broken": ((Agent("default", "logs"),), [OLD_CNI, Agent("default", "gpu")]),
-        "an older release recorded only the healthy ones": (None, [OLD_CNI]),
+        "all but those that were broken on the deleted node": row(
+            broken=(Agent("default", "logs"),), expected=[OLD_CNI, Agent("default", "gpu")]
+        ),
+        "only the healthy ones if an older release recorded no others": row(broken=None, expected=[OLD_CNI]),
     }
 )
-def test_daemonsets_that_a_replacement_needs(case, expected):
-    deleted = Baseline((OLD_CNI, Agent("default", "proxy", True)), broken=case)
+def test_daemonsets_that_a_replacement_needs(broken, expected):
+    deleted = Baseline((OLD_CNI, Agent("default", "proxy", True)), broken=broken)
     pods = tuple(make_other_pod(f"{name}-1", "DaemonSet") for name in ("logs", "gpu"))
     assert capacity_check.list_expected_agents(deleted, pods) == expected
 
 
-@for_each({"pool": ({"agentpool": "a"}, POOL), "none": ({}, ""), "Karpenter": ({"karpenter.sh/nodepool": "a"}, None)})
+@for_each(
+    {
+        "pool label names the pool": ({"agentpool": "a"}, POOL),
+        "node without a pool label": ({}, NO_POOL),
+        "Karpenter's node needs no replacement": ({"karpenter.sh/nodepool": "a"}, None),
+    }
+)
 def test_pool_of_a_node(case, expected):
     assert capacity_check.find_pool(make_node("n", labels=case)) == expected
 

@@ -1,11 +1,14 @@
-"""The rules of the six gates as tables. Each case is about the eviction of zk-0, unless it names another member."""
+"""The rules of the six gates as tables.
+
+Each case is about the eviction of zk-0, unless `pod` names another member. The other members are its peers.
+"""
 
 import re
 
 import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.core.builders import make_budget, make_config, make_pod, make_storage
 from tests.unit.maintenance.cases import (
     ABSENT,
@@ -49,26 +52,25 @@ def build_request(case, pod="zk-0", **fields):
     return GateInput(case.ensemble, member.key, member.node, case.options, HOLDER, **fields)
 
 
-def evaluate(name, case):
-    """Return the gate of a case, which may be paired with further fields of the `GateInput`."""
-    case, fields = case if isinstance(case, tuple) else (case, {})
+def evaluate(name, case, **fields):
     return next(gate for gate in evaluate_gates(case.snapshot, build_request(case, **fields), NOW) if gate.name is name)
 
 
 def summarize(gate):
-    """Return the status, whether it is final, and the action that is offered."""
+    """Return the status, "final" if the gate cannot be overridden, and the action that is offered."""
     action = f"{gate.action.kind} {gate.action.target}" if gate.action else ""
     return " ".join(filter(None, (gate.status, "final" * gate.final, action)))
 
 
-def moved(name, step, ensemble="sts-zk"):
-    return {"moved": (MovedMember(name, ensemble, step, f"uid-{name}"),)}
+def moved_member(name, step=PodStep.SCHEDULED, ensemble="sts-zk"):
+    return (MovedMember(name, ensemble, step, f"uid-{name}"),)
 
 
 # zk-2 is Pending, and fits only on node-3, which is cordoned.
-STRANDED = THREE.pending("zk-2").remove("node-4").cordoned_by("", "node-3")
-USED_UP = THREE.budget(disruptions_allowed=0)
-GRANTED = {"zk-0": TIMESTAMP - 10}
+NEEDS_UNCORDON = THREE.pending("zk-2").remove("node-4").cordoned_by("", "node-3")
+PDB_USED_UP = THREE.budget(disruptions_allowed=0)
+UNREADY = PDB_USED_UP.pod("zk-0", ready=False)
+IN_DISRUPTED_PODS = NEEDS_UNCORDON.budget(disruptions_allowed=0, disrupted_pods={"zk-0": TIMESTAMP - 10})
 
 
 def test_all_gates_wait_for_a_pod_that_is_not_listed():
@@ -90,11 +92,11 @@ def test_stale_pod_list_closes_the_shared_gates_and_leaves_a_blocked_one_blocked
 
 @for_each(
     {
-        "two seconds old": (Observation(NOW - 2, ()), True),
-        "older": (Observation(NOW - 2.01, ()), False),
-        "absent": (Observation(NOW, absent=True), True),
-        "absent long ago": (Observation(NOW - 3, absent=True), False),
-        "failed": (Observation(NOW), False),
+        "read from 2 s ago is fresh": (Observation(NOW - 2, ()), True),
+        "read from over 2 s ago is stale": (Observation(NOW - 2.01, ()), False),
+        "NotFound just now is fresh": (Observation(NOW, absent=True), True),
+        "NotFound from 3 s ago is stale": (Observation(NOW - 3, absent=True), False),
+        "failed read is never fresh": (Observation(NOW), False),
     }
 )
 def test_observation_is_fresh(case, expected):
@@ -110,60 +112,65 @@ def test_gate_is_open_only_if_ok_or_overridden(status, overridden):
 @for_each(
     {
         "no PDB": (THREE.change(budgets=()), "ok"),
-        "stale read": (THREE.read("budgets", STALE), "waiting"),
-        "forbidden": (THREE.read("budgets", DENIED), "blocked"),
-        "two PDBs": (THREE.change(budgets=(make_budget(), make_budget(name="other"))), "blocked"),
-        "stale status": (THREE.budget(generation=2, desired_healthy=3), "waiting"),
-        "status with an error": (THREE.budget(error="no scale subresource"), "blocked"),
-        "used up": (USED_UP, "waiting"),
-        "expects no pods yet": (USED_UP.budget(expected_pods=0), "waiting"),
-        "never allows one": (USED_UP.budget(desired_healthy=3), "blocked"),
-        "held by a rejected eviction": (STRANDED.budget(disruptions_allowed=0, disrupted_pods=GRANTED), "waiting"),
-        "held by this run's eviction": (
-            (STRANDED.budget(disruptions_allowed=0, disrupted_pods=GRANTED), {"evicted": {"uid-zk-0"}}),
+        "stale PDB list": (THREE.read("budgets", STALE), "waiting"),
+        "forbidden PDB list": (THREE.read("budgets", DENIED), "blocked"),
+        "two PDBs select the pod": (THREE.change(budgets=(make_budget(), make_budget(name="other"))), "blocked"),
+        "PDB status lags behind its generation": (THREE.budget(generation=2, desired_healthy=3), "waiting"),
+        "PDB status has an error": (THREE.budget(error="no scale subresource"), "blocked"),
+        "PDB allows no disruption now": (PDB_USED_UP, "waiting"),
+        "PDB expects no pods yet": (PDB_USED_UP.budget(expected_pods=0), "waiting"),
+        "PDB that needs every pod never allows a disruption": (PDB_USED_UP.budget(desired_healthy=3), "blocked"),
+        "rejected eviction in disruptedPods is waited out": (IN_DISRUPTED_PODS, "waiting"),
+        "run's own eviction in disruptedPods is not waited out": row(
+            IN_DISRUPTED_PODS, evicted={"uid-zk-0"}, expected="blocked uncordon node-3"
+        ),
+        "entry in disruptedPods is not waited out after 120 s": (
+            NEEDS_UNCORDON.budget(disruptions_allowed=0, disrupted_pods={"zk-0": TIMESTAMP - 120}),
             "blocked uncordon node-3",
         ),
-        "no longer held": (
-            STRANDED.budget(disruptions_allowed=0, disrupted_pods={"zk-0": TIMESTAMP - 120}),
-            "blocked uncordon node-3",
-        ),
-        "unready, others healthy": (USED_UP.pod("zk-0", ready=False).budget(current_healthy=2), "ok"),
-        "unready, too few healthy": (USED_UP.pod("zk-0", ready=False).budget(current_healthy=1), "waiting"),
-        "unready, stale status": (USED_UP.pod("zk-0", ready=False).budget(generation=2), "waiting"),
-        "unready, none required": (USED_UP.pod("zk-0", ready=False).budget(desired_healthy=0), "waiting"),
-        "unready, AlwaysAllow": (
-            USED_UP.pod("zk-0", ready=False).budget(current_healthy=1, unhealthy_policy="AlwaysAllow"),
-            "ok",
-        ),
-        "Ready, AlwaysAllow": (USED_UP.budget(unhealthy_policy="AlwaysAllow"), "waiting"),
-        "terminating": (USED_UP.terminating("zk-0"), "ok"),
+        "unready pod may go while enough are healthy": (UNREADY.budget(current_healthy=2), "ok"),
+        "unready pod waits while too few are healthy": (UNREADY.budget(current_healthy=1), "waiting"),
+        "unready pod waits for a current PDB status": (UNREADY.budget(generation=2), "waiting"),
+        "unready pod is not exempt if desiredHealthy is 0": (UNREADY.budget(desired_healthy=0), "waiting"),
+        "AlwaysAllow exempts an unready pod": (UNREADY.budget(current_healthy=1, unhealthy_policy="AlwaysAllow"), "ok"),
+        "AlwaysAllow does not exempt a Ready pod": (PDB_USED_UP.budget(unhealthy_policy="AlwaysAllow"), "waiting"),
+        "terminating pod is exempt from the PDB": (PDB_USED_UP.terminating("zk-0"), "ok"),
+    },
+    evicted=frozenset(),
+)
+def test_budget_gate(case, evicted, expected):
+    assert summarize(evaluate(GateName.BUDGET, case, evicted=evicted)) == expected
+
+
+@for_each(
+    {
+        "PDB is unchanged since the rejection": row(message="no!", pdb_version="1", is_shown=True),
+        "PDB has changed since the rejection": row(message="no!", pdb_version="0", is_shown=False),
+        "rejection has no message": row(message="", pdb_version="1", is_shown=False),
     }
 )
-def test_budget_gate(case, expected):
-    assert summarize(evaluate(GateName.BUDGET, case)) == expected
-
-
-@pytest.mark.parametrize(("rejection", "is_shown"), [(("no!", "1"), True), (("no!", "0"), False), (("", "1"), False)])
-def test_last_rejection_is_shown_while_the_pdb_is_unchanged(rejection, is_shown):
-    gate = evaluate(GateName.BUDGET, (THREE, {"last_rejection": rejection}))
-    assert (gate != evaluate(GateName.BUDGET, THREE)) is is_shown
-    assert summarize(evaluate(GateName.BUDGET, (THREE.change(budgets=()), {"last_rejection": rejection}))) == "ok"
+def test_last_rejection_is_shown_while_the_pdb_is_unchanged(message, pdb_version, is_shown):
+    rejection = (message, pdb_version)
+    assert (evaluate(GateName.BUDGET, THREE, last_rejection=rejection) != evaluate(GateName.BUDGET, THREE)) is is_shown
+    assert summarize(evaluate(GateName.BUDGET, THREE.change(budgets=()), last_rejection=rejection)) == "ok"
 
 
 def with_synced_followers(case, count):
     return case.report("zk-1", detail=MemberDetail(synced_followers=count))
 
 
-def with_lists(case, **voter_counts):
+def with_list_sizes(case, **voter_counts):
     counts = {pod.uid: voter_counts.get(pod.name.replace("-", ""), len(case.pods)) for pod in case.pods}
     views = {uid: VoterView(make_config(count).servers) for uid, count in counts.items()}
     return case.change(config=replace(case.config, voter_views=views))
 
 
-LOOKING, UNKNOWN, UNREACHABLE = ServerMode.LOOKING, ServerMode.UNKNOWN, ServerMode.UNREACHABLE
+LOOKING, UNKNOWN = ServerMode.LOOKING, ServerMode.UNKNOWN
 FOUR_OF_FIVE = FIVE.remove("zk-4").statefulset(replicas=4)
 FULL_DISK = THREE.also_read(storage={"uid-zk-2": make_storage(1)})
 SINGLE = ONE.change(config=None)
+EVICTION_GRANTED = THREE.budget(disrupted_pods={"zk-2": TIMESTAMP})
+ONE_SYNCED = with_synced_followers(THREE, 1)
 
 
 @for_each(
@@ -172,79 +179,75 @@ SINGLE = ONE.change(config=None)
         "unread voter list": (THREE.read("configs", UNREAD), "waiting"),
         "absent voter list is no outage": (THREE.given(accept_outage=True).read("configs", ABSENT), "waiting"),
         "forbidden voter list": (THREE.read("configs", DENIED), "blocked"),
-        "separate servers": (
+        "standalone servers are no ensemble": (
             TWO.change(config=None).report("zk-0", ServerMode.STANDALONE).report("zk-1", ServerMode.STANDALONE),
             "blocked",
         ),
-        "single server": (SINGLE, "blocked override zk-0"),
-        "single server, accepted": (SINGLE.given(accept_outage=True), "ok"),
-        "single server, no options": ((SINGLE, {"has_options": False}), "blocked"),
-        "single server, list unread": (SINGLE.given(accept_outage=True).read("configs", UNREAD), "waiting"),
-        "one pod of three voters": (THREE.remove("zk-1", "zk-2").given(accept_outage=True), "waiting"),
-        "several pods without a list": (THREE.change(config=None).given(accept_outage=True), "waiting"),
-        "observer of two voters": ((make_case(2, 1), {"pod": "zk-2"}), "ok"),
-        "another is starting": (THREE.report("zk-2", LOOKING), "waiting"),
-        "another is terminating": (THREE.terminating("zk-2"), "waiting"),
-        "another is yet to be created": (THREE.remove("zk-2"), "waiting"),
-        "another will not be created": (THREE.remove("zk-2").statefulset(replicas=2), "blocked"),
-        "and there is no quorum": (THREE.remove("zk-2").statefulset(replicas=2).down("zk-0"), "waiting"),
-        "another is standalone": (THREE.report("zk-2", ServerMode.STANDALONE), "blocked"),
-        "another has no node": (THREE.pending("zk-2").remove("node-3", "node-4"), "blocked"),
-        "another needs an uncordon": (STRANDED, "blocked uncordon node-3"),
-        "but is terminating": (STRANDED.terminating("zk-2"), "waiting"),
-        "but has a node": (STRANDED.pod("zk-2", node="node-3"), "waiting"),
-        "but has failed": (STRANDED.pod("zk-2", phase="Failed"), "blocked"),
-        "another's list is unknown": (with_lists(THREE, zk2=0), "blocked"),
-        "and a third is starting": (with_lists(FIVE, zk2=0).report("zk-4", LOOKING), "blocked"),
-        "another's eviction was granted": (THREE.budget(disrupted_pods={"zk-2": TIMESTAMP}), "waiting"),
-        "when it was created": (
-            THREE.budget(disrupted_pods={"zk-2": TIMESTAMP}).pod("zk-2", created_at=TIMESTAMP),
-            "waiting",
-        ),
-        "for its predecessor": (
-            THREE.budget(disrupted_pods={"zk-2": TIMESTAMP}).pod("zk-2", created_at=TIMESTAMP + 1),
-            "ok",
-        ),
-        "no spare voter": (FOUR_OF_FIVE, "blocked"),
-        "spare waived": (FOUR_OF_FIVE.given(spare=0), "ok"),
-        "spare that cannot be had": (THREE.given(spare=1), "ok"),
-        "no spare for a member that is down": (FIVE.down("zk-4").down("zk-0"), "ok"),
-        "or that is Ready and looking": (FOUR_OF_FIVE.report("zk-0", LOOKING), "ok"),
-        "spare for one that may be up": (FOUR_OF_FIVE.report("zk-0", UNKNOWN), "blocked"),
-        "spare for one that serves unready": (FOUR_OF_FIVE.pod("zk-0", ready=False), "blocked"),
-        "no spare for an observer": ((make_case(5, 1).down("zk-4").down("zk-3"), {"pod": "zk-5"}), "ok"),
-        "follower not in sync": (with_synced_followers(THREE, 1), "waiting"),
-        "followers in sync": (with_synced_followers(THREE, 2), "ok"),
-        "none in sync": (with_synced_followers(THREE, 0), "waiting"),
-        "count unavailable": (with_synced_followers(THREE, -1), "ok"),
-        "stale follower is not counted": (with_synced_followers(THREE, 1).report("zk-0", at=NOW - 3), "ok"),
-        "nor a voter that observes": (with_synced_followers(THREE, 1).report("zk-0", ServerMode.OBSERVER), "ok"),
-        "nor an unlisted follower": (
+        "evicting a single server is an outage": (SINGLE, "blocked override zk-0"),
+        "single server with --accept-outage": (SINGLE.given(accept_outage=True), "ok"),
+        "command without options offers no override of an outage": row(SINGLE, has_options=False, expected="blocked"),
+        "single server, voter list unread": (SINGLE.given(accept_outage=True).read("configs", UNREAD), "waiting"),
+        "last of three is no single server": (THREE.remove("zk-1", "zk-2").given(accept_outage=True), "waiting"),
+        "several pods without a voter list": (THREE.change(config=None).given(accept_outage=True), "waiting"),
+        "evicting the observer of two voters is no outage": row(make_case(2, 1), pod="zk-2", expected="ok"),
+        "peer is starting": (THREE.report("zk-2", LOOKING), "waiting"),
+        "peer is terminating": (THREE.terminating("zk-2"), "waiting"),
+        "peer is yet to be created": (THREE.remove("zk-2"), "waiting"),
+        "voter was scaled away and will not return": (THREE.remove("zk-2").statefulset(replicas=2), "blocked"),
+        "no quorum after a scale-down": (THREE.remove("zk-2").statefulset(replicas=2).down("zk-0"), "waiting"),
+        "peer runs standalone": (THREE.report("zk-2", ServerMode.STANDALONE), "blocked"),
+        "Pending peer fits no node": (THREE.pending("zk-2").remove("node-3", "node-4"), "blocked"),
+        "Pending peer fits only a cordoned node": (NEEDS_UNCORDON, "blocked uncordon node-3"),
+        "no uncordon for a Pending peer that is terminating": (NEEDS_UNCORDON.terminating("zk-2"), "waiting"),
+        "no uncordon for a Pending peer that has a node": (NEEDS_UNCORDON.pod("zk-2", node="node-3"), "waiting"),
+        "no uncordon for a peer in phase Failed": (NEEDS_UNCORDON.pod("zk-2", phase="Failed"), "blocked"),
+        "peer's voter list is unknown": (with_list_sizes(THREE, zk2=0), "blocked"),
+        "unknown voter list while a peer starts": (with_list_sizes(FIVE, zk2=0).report("zk-4", LOOKING), "blocked"),
+        "peer in disruptedPods counts as leaving": (EVICTION_GRANTED, "waiting"),
+        "peer as old as its eviction is leaving": (EVICTION_GRANTED.pod("zk-2", created_at=TIMESTAMP), "waiting"),
+        "successor of an evicted peer stays": (EVICTION_GRANTED.pod("zk-2", created_at=TIMESTAMP + 1), "ok"),
+        "four of five voters leave no spare": (FOUR_OF_FIVE, "blocked"),
+        "--spare 0 waives the spare": (FOUR_OF_FIVE.given(spare=0), "ok"),
+        "--spare is capped at what the ensemble can provide": (THREE.given(spare=1), "ok"),
+        "member that is down needs no spare": (FIVE.down("zk-4").down("zk-0"), "ok"),
+        "member that is Ready but looking needs no spare": (FOUR_OF_FIVE.report("zk-0", LOOKING), "ok"),
+        "Ready member of unknown state needs a spare": (FOUR_OF_FIVE.report("zk-0", UNKNOWN), "blocked"),
+        "unready member that serves needs a spare": (FOUR_OF_FIVE.pod("zk-0", ready=False), "blocked"),
+        "observer needs no spare": row(make_case(5, 1).down("zk-4").down("zk-3"), pod="zk-5", expected="ok"),
+        "leader has one of two followers in sync": (ONE_SYNCED, "waiting"),
+        "leader has both followers in sync": (with_synced_followers(THREE, 2), "ok"),
+        "leader has no follower in sync": (with_synced_followers(THREE, 0), "waiting"),
+        "negative zk_synced_followers is ignored": (with_synced_followers(THREE, -1), "ok"),
+        "follower with a stale reply need not be in sync": (ONE_SYNCED.report("zk-0", at=NOW - 3), "ok"),
+        "voter that runs as an observer need not be in sync": (ONE_SYNCED.report("zk-0", ServerMode.OBSERVER), "ok"),
+        "follower that is no voter need not be in sync": (
             with_synced_followers(make_case(3, 1), 2).report("zk-3", ServerMode.FOLLOWER),
             "ok",
         ),
-        "full disk": (FULL_DISK, "blocked final"),
+        "full disk of a voter": (FULL_DISK, "blocked final"),
         "full disk, acknowledged": (FULL_DISK.given(acknowledged={"disk-space"}), "ok"),
-        "full disk, no options": ((FULL_DISK, {"has_options": False}), "ok"),
+        "command without options leaves a full disk to its review": row(FULL_DISK, has_options=False, expected="ok"),
         "full disk of an observer": (make_case(3, 1).also_read(storage={"uid-zk-3": make_storage(1)}), "ok"),
-        "read-only volume": (
+        "read-only volume of a voter": (
             THREE.also_read(storage={"uid-zk-2": replace(make_storage(900), unwritable=("/data",))}),
             "blocked final",
         ),
-        "full disk and a member down": (FULL_DISK.down("zk-2"), "blocked final"),
-        "no spare below five voters": (with_weights(make_case(4), 0, 1, 1, 1).down("zk-2"), "ok"),
+        "full disk of a voter that is down": (FULL_DISK.down("zk-2"), "blocked final"),
+        "fewer than five voters need no spare": (with_weights(make_case(4), 0, 1, 1, 1).down("zk-2"), "ok"),
         "full disk of an observer that is down": (
             make_case(3, 1).down("zk-3").also_read(storage={"uid-zk-3": make_storage(1)}),
             "ok",
         ),
-        "another needs only the current node": (
+        "no uncordon of the draining node for a Pending peer": (
             THREE.pending("zk-2").cordoned_by("").members(spec=PodSpec(node_affinity=bind_to("node-1"))),
             "blocked",
         ),
-    }
+    },
+    pod="zk-0",
+    has_options=True,
 )
-def test_quorum_gate(case, expected):
-    assert summarize(evaluate(GateName.QUORUM, case)) == expected
+def test_quorum_gate(case, pod, has_options, expected):
+    assert summarize(evaluate(GateName.QUORUM, case, pod=pod, has_options=has_options)) == expected
 
 
 def test_quorum_gate_is_as_old_as_its_oldest_reply():
@@ -253,72 +256,95 @@ def test_quorum_gate_is_as_old_as_its_oldest_reply():
     assert evaluate(GateName.QUORUM, case).at == NOW - 1
 
 
-ORDERED = THREE.statefulset(pod_management="OrderedReady")
-LAST = {"pod": "zk-2"}
 UPDATE = THREE.statefulset(update_revision="two")
-HELD_UPDATE = UPDATE.statefulset(partition=3)
-SLOW_START = THREE.statefulset(min_ready_seconds=10, available_replicas=2)
+PAUSED_UPDATE = UPDATE.statefulset(partition=3)
+UPDATE_OF_ZK_2 = UPDATE.statefulset(partition=2)
+MIN_READY = THREE.statefulset(min_ready_seconds=10, available_replicas=2)
 
 
 @for_each(
     {
         "node NotReady": (THREE.node(ready=False), "blocked out-of-service node-1"),
         "node of unknown state": (THREE.node(ready=None), "blocked out-of-service node-1"),
-        "NotReady only in the list": (
-            (THREE.node("node-3", ready=False), LAST),
-            "blocked out-of-service node-3",
+        "node NotReady only in the node list": row(
+            THREE.node("node-3", ready=False), pod="zk-2", expected="blocked out-of-service node-3"
         ),
-        "Ready in the direct read": (THREE.also_read(nodes=seen((replace(THREE.nodes[0], ready=False),))), "ok"),
-        "another node is NotReady": ((THREE.node(ready=False), LAST), "ok"),
+        "node's own read outranks the list": (
+            THREE.also_read(nodes=seen((replace(THREE.nodes[0], ready=False),))),
+            "ok",
+        ),
+        "peer's node is NotReady": row(THREE.node(ready=False), pod="zk-2", expected="ok"),
         "stale StatefulSet": (THREE.read("statefulsets", STALE), "waiting"),
-        "unread StatefulSet": (THREE.read("statefulsets", FAILED), "waiting"),
+        "unreadable StatefulSet": (THREE.read("statefulsets", FAILED), "waiting"),
         "forbidden StatefulSet": (THREE.read("statefulsets", DENIED), "blocked"),
         "deleted StatefulSet": (THREE.read("statefulsets", {"value": ()}), "blocked"),
         "update in progress": (UPDATE, "waiting"),
-        "spec not yet observed": (THREE.statefulset(generation=2, observed_generation=1), "waiting"),
-        "paused update": (HELD_UPDATE, "ok"),
-        "paused by a running rollout": (HELD_UPDATE.lease_is(holder=ROLLOUT_HOLDER), "waiting"),
-        "paused, Lease unread": (HELD_UPDATE.read("leases", UNREAD), "ok"),
-        "paused, another run": (HELD_UPDATE.lease_is(holder=ANOTHER_HOLDER), "ok"),
-        "rollout without an update": (THREE.lease_is(holder=ROLLOUT_HOLDER), "ok"),
-        "outdated pod at the partition": (UPDATE.statefulset(partition=2), "waiting"),
-        "which is terminating": (UPDATE.statefulset(partition=2).terminating("zk-2"), "ok"),
-        "which has no revision": (with_revision(UPDATE.statefulset(partition=2), "zk-2", ""), "ok"),
-        "eviction at the partition upgrades": (
-            (UPDATE.statefulset(partition=2).terminating("zk-2"), LAST),
-            "blocked override zk-2",
+        "new generation is not yet observed": (THREE.statefulset(generation=2, observed_generation=1), "waiting"),
+        "update paused by the partition": (PAUSED_UPDATE, "ok"),
+        "paused update while a rollout holds the Lease": (PAUSED_UPDATE.lease_is(holder=ROLLOUT_HOLDER), "waiting"),
+        "paused update while the Lease is unread": (PAUSED_UPDATE.read("leases", UNREAD), "ok"),
+        "paused update while another drain holds the Lease": (PAUSED_UPDATE.lease_is(holder=ANOTHER_HOLDER), "ok"),
+        "rollout holds the Lease without an update": (THREE.lease_is(holder=ROLLOUT_HOLDER), "ok"),
+        "outdated pod at the partition": (UPDATE_OF_ZK_2, "waiting"),
+        "outdated pod at the partition is already terminating": (UPDATE_OF_ZK_2.terminating("zk-2"), "ok"),
+        "pod at the partition has no revision": (with_revision(UPDATE_OF_ZK_2, "zk-2", ""), "ok"),
+        "eviction at the partition would upgrade the pod": row(
+            UPDATE_OF_ZK_2.terminating("zk-2"), pod="zk-2", expected="blocked override zk-2"
         ),
-        "OnDelete upgrades": (HELD_UPDATE.statefulset(update_strategy="OnDelete"), "blocked override zk-0"),
-        "OnDelete during a rollout": (
+        "OnDelete upgrades the pod": (PAUSED_UPDATE.statefulset(update_strategy="OnDelete"), "blocked override zk-0"),
+        "OnDelete would upgrade the pod during a rollout": (
             UPDATE.statefulset(update_strategy="OnDelete").lease_is(holder=ROLLOUT_HOLDER),
             "blocked override zk-0",
         ),
         "pod without a revision": (with_revision(THREE, "zk-0", ""), "ok"),
         "StatefulSet without a revision": (THREE.statefulset(update_revision=""), "ok"),
-        "another is not yet available": (SLOW_START.pod("zk-1", ready_since=TIMESTAMP), "waiting"),
-        "itself is not yet available": (SLOW_START.pod("zk-0", ready_since=TIMESTAMP), "ok"),
-        "unready pod is not awaited": (SLOW_START.down("zk-2"), "ok"),
-        "scaling down": (THREE.statefulset(replicas=2), "waiting"),
-        "scaled down": (THREE.statefulset(replicas=2).terminating("zk-2"), "ok"),
-        "lower ordinal unready": ((ORDERED.down("zk-0"), LAST), "blocked"),
-        "lower ordinal terminating": ((ORDERED.terminating("zk-0"), LAST), "blocked"),
-        "lower ordinal missing": ((ORDERED.remove("zk-0"), LAST), "blocked"),
-        "higher ordinal unready": (ORDERED.down("zk-2"), "ok"),
-        "Parallel": ((THREE.down("zk-0"), LAST), "ok"),
-        "moved by this run": ((ORDERED.down("zk-0"), LAST | moved("zk-0", PodStep.SCHEDULED)), "waiting"),
-        "and has rejoined": ((ORDERED.down("zk-0"), LAST | moved("zk-0", PodStep.REJOINED)), "blocked"),
-        "in another ensemble": ((ORDERED.down("zk-0"), LAST | moved("zk-0", PodStep.SCHEDULED, "other")), "blocked"),
-        "Deployment": (under_controller(UPDATE), "ok"),
+        "minReadySeconds of a peer is awaited": (MIN_READY.pod("zk-1", ready_since=TIMESTAMP), "waiting"),
+        "minReadySeconds of the pod to evict is not awaited": (MIN_READY.pod("zk-0", ready_since=TIMESTAMP), "ok"),
+        "minReadySeconds of an unready peer is not awaited": (MIN_READY.down("zk-2"), "ok"),
+        "scale-down has yet to delete the surplus pod": (THREE.statefulset(replicas=2), "waiting"),
+        "surplus pod of a scale-down is terminating": (THREE.statefulset(replicas=2).terminating("zk-2"), "ok"),
+        "Deployment with one revision": (under_controller(UPDATE), "ok"),
         "Deployment with two revisions": (
             under_controller(THREE).pod("zk-2", owner=OwnerReference("Deployment", "zk", "new")),
             "waiting",
         ),
-        "bare pod": (under_controller(THREE, "Pod"), "blocked override zk-0"),
-        "terminating pod is not awaited": (SLOW_START.pod("zk-1", ready_since=TIMESTAMP).terminating("zk-1"), "ok"),
-    }
+        "bare pod would not be recreated": (under_controller(THREE, "Pod"), "blocked override zk-0"),
+        "minReadySeconds of a terminating peer is not awaited": (
+            MIN_READY.pod("zk-1", ready_since=TIMESTAMP).terminating("zk-1"),
+            "ok",
+        ),
+    },
+    pod="zk-0",
 )
-def test_no_rollout_gate(case, expected):
-    assert summarize(evaluate(GateName.NO_ROLLOUT, case)) == expected
+def test_no_rollout_gate(case, pod, expected):
+    assert summarize(evaluate(GateName.NO_ROLLOUT, case, pod=pod)) == expected
+
+
+ORDERED = THREE.statefulset(pod_management="OrderedReady")
+
+
+@for_each(
+    {
+        "lower ordinal is unready": (ORDERED.down("zk-0"), "blocked"),
+        "lower ordinal is terminating": (ORDERED.terminating("zk-0"), "blocked"),
+        "lower ordinal is missing": (ORDERED.remove("zk-0"), "blocked"),
+        "higher ordinal may be unready": row(ORDERED.down("zk-2"), pod="zk-0", expected="ok"),
+        "under Parallel, a lower ordinal may be unready": (THREE.down("zk-0"), "ok"),
+        "ordinal that the run moved is awaited": row(
+            ORDERED.down("zk-0"), moved=moved_member("zk-0"), expected="waiting"
+        ),
+        "ordinal that failed after it rejoined is not awaited": row(
+            ORDERED.down("zk-0"), moved=moved_member("zk-0", PodStep.REJOINED), expected="blocked"
+        ),
+        "move in another ensemble does not excuse an unready ordinal": row(
+            ORDERED.down("zk-0"), moved=moved_member("zk-0", ensemble="other"), expected="blocked"
+        ),
+    },
+    pod="zk-2",
+    moved=(),
+)
+def test_ordered_ready_needs_the_lower_ordinals_ready(case, pod, moved, expected):
+    assert summarize(evaluate(GateName.NO_ROLLOUT, case, pod=pod, moved=moved)) == expected
 
 
 def test_update_of_another_statefulset_of_the_ensemble_closes_the_no_rollout_gate():
@@ -331,14 +357,13 @@ def test_update_of_another_statefulset_of_the_ensemble_closes_the_no_rollout_gat
 
 NO_ROOM = THREE.remove("node-4")
 SPARE_CORDONED = THREE.cordoned_by("", "node-4")
-LEFT = {"left_cordoned": {"node-4"}}
 EMPTY_DIR, ONLY_EMPTY_DIR = (with_data_on(case, empty_dirs=("data",)) for case in (THREE, ONE))
 HOST_PATH, ONLY_HOST_PATH = (with_data_on(case, host_paths=("data",)) for case in (THREE, ONE))
-DATA_LOSS = {"acknowledged": {"data-loss:default/zk-0"}}
-STRAY = THREE.report("zk-0", ServerMode.STANDALONE)
+LOSS_ACKNOWLEDGED = {"acknowledged": {"data-loss:default/zk-0"}}
+STANDALONE = THREE.report("zk-0", ServerMode.STANDALONE)
 
 
-def replaced(case):
+def until_replaced(case):
     return case.given(until=Until.REPLACED).planned_for()
 
 
@@ -346,115 +371,159 @@ def replaced(case):
     {
         "stale nodes": (THREE.read("nodes", STALE), "waiting"),
         "forbidden nodes": (THREE.read("nodes", DENIED), "blocked"),
-        "PVC": (with_claim(THREE), "ok"),
+        "PVC that any node can mount": (with_claim(THREE), "ok"),
         "stale PVCs": (with_claim(THREE).read("claims", STALE), "waiting"),
         "unread PVCs": (with_claim(THREE).read("claims", UNREAD), "waiting"),
         "stale volumes": (with_claim(THREE).read("volumes", STALE), "waiting"),
-        "volumes are not needed": (THREE.read("volumes", DENIED), "ok"),
-        "no room": (NO_ROOM, "blocked override zk-0"),
-        "no room any more": (NO_ROOM.planned_for("node-4"), "blocked override zk-0"),
-        "as planned": (NO_ROOM.planned_for(), "ok"),
-        "as planned, and stays cordoned": ((NO_ROOM.planned_for(), {"stays_cordoned": True}), "ok"),
-        "own cordon is no remedy": (NO_ROOM.cordoned_by(""), "blocked override zk-0"),
+        "pod without a PVC needs no access to volumes": (THREE.read("volumes", DENIED), "ok"),
+        "no other node fits": (NO_ROOM, "blocked override zk-0"),
+        "planned node is gone": (NO_ROOM.planned_for("node-4"), "blocked override zk-0"),
+        "plan foresaw that no node fits": (NO_ROOM.planned_for(), "ok"),
+        "plan foresaw that no node fits, and the node stays cordoned": row(
+            NO_ROOM.planned_for(), stays_cordoned=True, expected="ok"
+        ),
+        "uncordon of the draining node is not offered": (NO_ROOM.cordoned_by(""), "blocked override zk-0"),
         "spare node cordoned": (SPARE_CORDONED, "blocked uncordon node-4"),
-        "by the user's choice": ((SPARE_CORDONED, LEFT), "ok"),
-        "and so will this one be": ((SPARE_CORDONED, LEFT | {"stays_cordoned": True}), "blocked uncordon node-4"),
-        "replacement may join": (NO_ROOM.given(until=Until.REPLACED), "waiting override zk-0"),
-        "emptyDir": (EMPTY_DIR, "blocked override zk-0"),
-        "emptyDir of a StatefulSet": (EMPTY_DIR.given(delete_emptydir_data=True), "blocked override zk-0"),
+        "user left the spare node cordoned": row(SPARE_CORDONED, left_cordoned={"node-4"}, expected="ok"),
+        "user leaves both the spare and the draining node cordoned": row(
+            SPARE_CORDONED, left_cordoned={"node-4"}, stays_cordoned=True, expected="blocked uncordon node-4"
+        ),
+        "--until replaced waits for a node that fits": (NO_ROOM.given(until=Until.REPLACED), "waiting override zk-0"),
+        "emptyDir of a StatefulSet": (EMPTY_DIR, "blocked override zk-0"),
+        "--delete-emptydir-data does not cover a StatefulSet": (
+            EMPTY_DIR.given(delete_emptydir_data=True),
+            "blocked override zk-0",
+        ),
         "emptyDir of a Deployment": (under_controller(EMPTY_DIR), "blocked override zk-0"),
-        "accepted": (under_controller(EMPTY_DIR).given(delete_emptydir_data=True), "ok"),
-        "hostPath": (HOST_PATH, "ok"),
-        "hostPath, itself down": (HOST_PATH.down("zk-0"), "ok"),
-        "hostPath, another down": (HOST_PATH.down("zk-2"), "blocked final"),
-        "hostPath, a voter has no pod": (HOST_PATH.remove("zk-2"), "blocked final"),
+        "--delete-emptydir-data covers a Deployment": (
+            under_controller(EMPTY_DIR).given(delete_emptydir_data=True),
+            "ok",
+        ),
+        "hostPath while all peers are up": (HOST_PATH, "ok"),
+        "hostPath of a member that is down": (HOST_PATH.down("zk-0"), "ok"),
+        "hostPath while a peer is down": (HOST_PATH.down("zk-2"), "blocked final"),
+        "hostPath while a voter has no pod": (HOST_PATH.remove("zk-2"), "blocked final"),
         "only copy on a hostPath": (ONLY_HOST_PATH, "blocked final"),
-        "which the flag does not cover": (
+        "--delete-emptydir-data does not cover the only copy on a hostPath": (
             under_controller(ONLY_HOST_PATH).given(delete_emptydir_data=True),
             "blocked final",
         ),
-        "which it returns to": (ONLY_HOST_PATH.remove("node-2").planned_for(), "ok"),
-        "unless the node is replaced": (replaced(ONLY_HOST_PATH.remove("node-2")), "blocked final"),
+        "only copy on a hostPath to which the pod returns": (ONLY_HOST_PATH.remove("node-2").planned_for(), "ok"),
+        "only copy on a hostPath of a node to replace": (
+            until_replaced(ONLY_HOST_PATH.remove("node-2")),
+            "blocked final",
+        ),
         "only copy on an emptyDir": (ONLY_EMPTY_DIR, "blocked final"),
-        "acknowledged": (ONLY_EMPTY_DIR.given(**DATA_LOSS), "ok"),
-        "for another pod": (ONLY_EMPTY_DIR.given(acknowledged={"data-loss:default/zk-1"}), "blocked final"),
-        "under its planned name": (
-            (
-                ONLY_EMPTY_DIR.given(**DATA_LOSS).planned_for("node-2").pod("zk-0", name="zk-x"),
-                {"pod": "zk-x"},
-            ),
+        "loss of the only copy is acknowledged": (ONLY_EMPTY_DIR.given(**LOSS_ACKNOWLEDGED), "ok"),
+        "acknowledgment for another pod does not count": (
+            ONLY_EMPTY_DIR.given(acknowledged={"data-loss:default/zk-1"}),
+            "blocked final",
+        ),
+        "acknowledgment under the pod's planned name counts": row(
+            ONLY_EMPTY_DIR.given(**LOSS_ACKNOWLEDGED).planned_for("node-2").pod("zk-0", name="zk-x"),
+            pod="zk-x",
+            expected="ok",
+        ),
+        "--delete-emptydir-data covers a Deployment's only copy": (
+            under_controller(ONLY_EMPTY_DIR).given(delete_emptydir_data=True),
             "ok",
         ),
-        "by the flag": (under_controller(ONLY_EMPTY_DIR).given(delete_emptydir_data=True), "ok"),
-        "standalone member": (STRAY, "blocked final"),
-        "standalone member, acknowledged": (STRAY.given(**DATA_LOSS), "ok"),
-        "standalone member and the flag": (
-            under_controller(with_data_on(STRAY, empty_dirs=("data",))).given(delete_emptydir_data=True),
+        "standalone member would lose its own data": (STANDALONE, "blocked final"),
+        "loss of a standalone member's data is acknowledged": (STANDALONE.given(**LOSS_ACKNOWLEDGED), "ok"),
+        "--delete-emptydir-data does not cover a standalone member": (
+            under_controller(with_data_on(STANDALONE, empty_dirs=("data",))).given(delete_emptydir_data=True),
             "blocked final",
         ),
-        "another is standalone": (THREE.report("zk-2", ServerMode.STANDALONE), "ok"),
-        "local volume": (with_claim(ONE, bind_to("node-1")).planned_for(), "ok"),
-        "local volume, replaced": (replaced(with_claim(ONE, bind_to("node-1"))), "blocked final"),
-        "bound to its hostname": (replaced(with_claim(ONE, bind_to("host"))), "blocked final"),
-        "bound by another label": (replaced(with_claim(ONE, bind_to("node-1", key="csi/node"))), "blocked final"),
-        "and to a zone": (
-            replaced(with_claim(ONE, ((*bind_to("node-1")[0], *bind_to("a", key="zone")[0]),))),
-            "blocked final",
-        ),
-        "zonal volume": (replaced(with_claim(ONE, bind_to("a", key="zone"))), "ok"),
-        "volume of two nodes": (replaced(with_claim(ONE, bind_to("node-1", "node-2"))), "ok"),
-        "volume of a node or a zone": (replaced(with_claim(ONE, bind_to("node-1") + bind_to("a", key="zone"))), "ok"),
-        "volume that avoids a node": (replaced(with_claim(ONE, bind_to("node-9", operator="NotIn"))), "ok"),
-        "network volume": (replaced(with_claim(ONE, ())), "ok"),
-    }
+        "standalone peer loses no data": (THREE.report("zk-2", ServerMode.STANDALONE), "ok"),
+        "only copy on a local volume of a node that stays": (with_claim(ONE, bind_to("node-1")).planned_for(), "ok"),
+    },
+    pod="zk-0",
+    left_cordoned=frozenset(),
+    stays_cordoned=False,
 )
-def test_schedulable_gate(case, expected):
-    assert summarize(evaluate(GateName.SCHEDULABLE, case)) == expected
+def test_schedulable_gate(case, pod, left_cordoned, stays_cordoned, expected):
+    gate = evaluate(GateName.SCHEDULABLE, case, pod=pod, left_cordoned=left_cordoned, stays_cordoned=stays_cordoned)
+    assert summarize(gate) == expected
 
 
-def stable_for(seconds, name="zk-2"):
-    return {"stable_since": {f"uid-{name}": NOW - seconds}}
-
-
-RESTARTED = THREE.pod("zk-2", ready_since=TIMESTAMP - 59)
-MOVED = moved("zk-2", PodStep.SCHEDULED)
+(ON_NODE,), (IN_ZONE,) = bind_to("node-1"), bind_to("a", key="zone")
 
 
 @for_each(
     {
-        "moved, no successor": ((THREE.remove("zk-2"), MOVED), ("waiting", None)),
-        "moved, not in sync": ((THREE, MOVED), ("waiting", None)),
-        "moved, stabilizing": ((THREE, MOVED | stable_for(4)), ("waiting", (4, 10))),
-        "while unready": ((THREE.pod("zk-2", ready=False), MOVED | stable_for(4)), ("waiting", (4, 10))),
-        "stable but unready": ((THREE.pod("zk-2", ready=False), MOVED | stable_for(10)), ("waiting", None)),
-        "stable, not yet recorded": ((THREE, MOVED | stable_for(11)), ("waiting", (10, 10))),
-        "moved, no room": ((NO_ROOM.pending("zk-2").remove("node-3"), MOVED), ("blocked", None)),
-        "moved, needs an uncordon": ((STRANDED, MOVED), ("blocked uncordon node-3", None)),
-        "rejoined": ((THREE, moved("zk-2", PodStep.REJOINED)), ("ok", None)),
-        "moved in another ensemble": ((THREE, moved("zk-2", PodStep.SCHEDULED, "other")), ("ok", None)),
-        "restarted": ((RESTARTED, stable_for(4)), ("waiting", (4, 10))),
-        "default period": ((RESTARTED.given(dwell=None), stable_for(4)), ("waiting", (4, 15))),
-        "two restarted": (
-            (RESTARTED.pod("zk-1", ready_since=None), {"stable_since": {"uid-zk-1": NOW - 2, "uid-zk-2": NOW - 4}}),
-            ("waiting", (2, 10)),
-        ),
-        "restarted and stable": ((RESTARTED, stable_for(10)), ("ok", None)),
-        "restarted a minute ago": ((THREE.pod("zk-2", ready_since=TIMESTAMP - 60), stable_for(4)), ("ok", None)),
-        "restarted, and itself down": ((RESTARTED.down("zk-0"), stable_for(4)), ("ok", None)),
-        "restarted, and a third down": ((RESTARTED.down("zk-1"), stable_for(4)), ("waiting", (4, 10))),
-        "restarted and terminating": ((RESTARTED.terminating("zk-2"), stable_for(4)), ("ok", None)),
-        "itself restarted": ((THREE.pod("zk-0", ready_since=TIMESTAMP), stable_for(4, "zk-0")), ("ok", None)),
+        "volume bound to the node's name": ((ON_NODE,), "blocked final"),
+        "volume bound to a hostname that is not the node's name": (bind_to("host"), "blocked final"),
+        "volume bound to the node by a CSI label": (bind_to("node-1", key="csi/node"), "blocked final"),
+        "volume bound to the node and a zone": ((ON_NODE + IN_ZONE,), "blocked final"),
+        "volume bound to a zone": ((IN_ZONE,), "ok"),
+        "volume bound to either of two nodes": (bind_to("node-1", "node-2"), "ok"),
+        "volume bound to the node or a zone": ((ON_NODE, IN_ZONE), "ok"),
+        "volume that only avoids a node": (bind_to("node-9", operator="NotIn"), "ok"),
+        "volume without a node affinity": ((), "ok"),
     }
 )
-def test_settled_gate(case, expected):
-    gate = evaluate(GateName.SETTLED, case)
-    assert (summarize(gate), gate.progress) == expected
+def test_node_is_not_replaced_if_the_only_copy_is_on_its_local_volume(case, expected):
+    assert summarize(evaluate(GateName.SCHEDULABLE, until_replaced(with_claim(ONE, node_affinity=case)))) == expected
+
+
+def evaluate_settled(case, stable_for, moved=()):
+    """Return the gate's summary and progress, when members have been in sync for these seconds."""
+    since = {f"uid-{name}": NOW - seconds for name, seconds in stable_for.items()}
+    gate = evaluate(GateName.SETTLED, case, stable_since=since, moved=moved)
+    return summarize(gate) + ("" if gate.progress is None else " at {:g} of {:g} s".format(*gate.progress))
+
+
+RESTARTED = THREE.pod("zk-2", ready_since=TIMESTAMP - 59)
+ZK_2_UNREADY = THREE.pod("zk-2", ready=False)
+
+
+@for_each(
+    {
+        "new pod does not exist yet": (THREE.remove("zk-2"), "waiting"),
+        "new pod is not in sync": (THREE, "waiting"),
+        "new pod is early in its dwell": row(THREE, stable_for={"zk-2": 4}, expected="waiting at 4 of 10 s"),
+        "dwell runs while unready": row(ZK_2_UNREADY, stable_for={"zk-2": 4}, expected="waiting at 4 of 10 s"),
+        "new pod is still unready after the dwell": row(ZK_2_UNREADY, stable_for={"zk-2": 10}, expected="waiting"),
+        "progress stops at the end of the dwell": row(THREE, stable_for={"zk-2": 11}, expected="waiting at 10 of 10 s"),
+        "new pod fits no node": (NO_ROOM.pending("zk-2").remove("node-3"), "blocked"),
+        "new pod fits only a cordoned node": (NEEDS_UNCORDON, "blocked uncordon node-3"),
+        "member has rejoined": row(THREE, moved=moved_member("zk-2", PodStep.REJOINED), expected="ok"),
+        "member is of another ensemble": row(THREE, moved=moved_member("zk-2", ensemble="other"), expected="ok"),
+    },
+    stable_for={},
+    moved=moved_member("zk-2"),
+)
+def test_settled_gate_awaits_a_moved_member(case, stable_for, moved, expected):
+    assert evaluate_settled(case, stable_for, moved) == expected
+
+
+@for_each(
+    {
+        "peer that is Ready for under a minute is awaited": (RESTARTED, "waiting at 4 of 10 s"),
+        "without a dwell, the ensemble's own period applies": (RESTARTED.given(dwell=None), "waiting at 4 of 15 s"),
+        "later of two restarted peers sets the progress": row(
+            RESTARTED.pod("zk-1", ready_since=None), stable_for={"zk-1": 2, "zk-2": 4}, expected="waiting at 2 of 10 s"
+        ),
+        "peer in sync for all of the dwell has settled": row(RESTARTED, stable_for={"zk-2": 10}, expected="ok"),
+        "peer that is Ready for a minute has settled": (THREE.pod("zk-2", ready_since=TIMESTAMP - 60), "ok"),
+        "member that is down is evicted without waiting": (RESTARTED.down("zk-0"), "ok"),
+        "peer is awaited even while a second peer is down": (RESTARTED.down("zk-1"), "waiting at 4 of 10 s"),
+        "terminating peer is not awaited": (RESTARTED.terminating("zk-2"), "ok"),
+        "restart of the member to evict is not awaited": row(
+            THREE.pod("zk-0", ready_since=TIMESTAMP), stable_for={"zk-0": 4}, expected="ok"
+        ),
+    },
+    stable_for={"zk-2": 4},
+)
+def test_settled_gate_awaits_a_restarted_peer(case, stable_for, expected):
+    assert evaluate_settled(case, stable_for) == expected
 
 
 def tainted(name, key="karpenter.sh/disrupted"):
     return THREE.node(name, taints=(Taint(key, "NoSchedule"),))
 
 
+FOREIGN_LEASE = THREE.lease_is(holder=ANOTHER_HOLDER)
 DISRUPTED = THREE.pod("zk-2", disruption_target="EvictionByEvictionAPI")
 
 
@@ -463,29 +532,31 @@ DISRUPTED = THREE.pod("zk-2", disruption_target="EvictionByEvictionAPI")
         "stale Lease": (THREE.read("leases", STALE), "waiting final"),
         "forbidden Lease": (THREE.read("leases", DENIED), "blocked final"),
         "no Lease": (THREE.read("leases", ABSENT), "waiting final"),
-        "released": (THREE.lease_is(holder=""), "waiting final"),
-        "write not confirmed": ((THREE, {"leases": {}}), "waiting final"),
-        "held by another": (THREE.lease_is(holder=ANOTHER_HOLDER), "blocked final"),
-        "which has expired": (THREE.lease_is(holder=ANOTHER_HOLDER, renewed_at=TIMESTAMP - 41), "waiting final"),
-        "which was never renewed": (THREE.lease_is(holder=ANOTHER_HOLDER, renewed_at=None), "waiting final"),
-        "member disrupted": (DISRUPTED, "blocked"),
-        "by this run": ((DISRUPTED, {"evicted": {"uid-zk-2"}}), "ok"),
-        "member's node tainted": (tainted("node-3"), "blocked"),
-        "own node tainted": (tainted("node-4").at(name="node-4"), "blocked"),
-        "unrelated node tainted": (tainted("node-4"), "ok"),
-        "harmless taint": (tainted("node-3", "dedicated"), "ok"),
-        "taint only in the direct read": (tainted("node-1").also_read(nodes=seen(THREE.nodes)), "blocked"),
-        "taint only in the list": (tainted("node-1").read("target_nodes", FAILED), "blocked"),
-    }
+        "Lease has no holder": (THREE.lease_is(holder=""), "waiting final"),
+        "run's write of the Lease is unconfirmed": row(THREE, held_leases={}, expected="waiting final"),
+        "another run holds the Lease": (FOREIGN_LEASE, "blocked final"),
+        "another run's Lease has expired": (FOREIGN_LEASE.lease_is(renewed_at=TIMESTAMP - 41), "waiting final"),
+        "another run's Lease was never renewed": (FOREIGN_LEASE.lease_is(renewed_at=None), "waiting final"),
+        "peer is evicted by someone else": (DISRUPTED, "blocked"),
+        "peer is evicted by this run": row(DISRUPTED, evicted={"uid-zk-2"}, expected="ok"),
+        "disruption taint on a peer's node": (tainted("node-3"), "blocked"),
+        "disruption taint on a node of the run": (tainted("node-4").at(name="node-4"), "blocked"),
+        "disruption taint on an unrelated node": (tainted("node-4"), "ok"),
+        "ordinary taint on a peer's node": (tainted("node-3", "dedicated"), "ok"),
+        "taint shows only in the node's own read": (tainted("node-1").also_read(nodes=seen(THREE.nodes)), "blocked"),
+        "taint shows only in the node list": (tainted("node-1").read("target_nodes", FAILED), "blocked"),
+    },
+    held_leases={"default": LEASE},
+    evicted=frozenset(),
 )
-def test_alone_gate(case, expected):
-    assert summarize(evaluate(GateName.ALONE, case)) == expected
+def test_alone_gate(case, held_leases, evicted, expected):
+    assert summarize(evaluate(GateName.ALONE, case, leases=held_leases, evicted=evicted)) == expected
 
 
 def test_accepted_disruption_opens_the_alone_gate_only_for_itself():
-    accepted = {"accepted_disruptions": {evaluate(GateName.ALONE, DISRUPTED).evidence}}
-    assert summarize(evaluate(GateName.ALONE, (DISRUPTED, accepted))) == "ok"
-    assert summarize(evaluate(GateName.ALONE, (tainted("node-3"), accepted))) == "blocked"
+    accepted = {evaluate(GateName.ALONE, DISRUPTED).evidence}
+    assert summarize(evaluate(GateName.ALONE, DISRUPTED, accepted_disruptions=accepted)) == "ok"
+    assert summarize(evaluate(GateName.ALONE, tainted("node-3"), accepted_disruptions=accepted)) == "blocked"
 
 
 def test_alone_gate_is_as_old_as_its_lease():
@@ -494,8 +565,8 @@ def test_alone_gate_is_as_old_as_its_lease():
 
 @for_each(
     {
-        "direct read": (THREE.read("nodes", STALE), NOW),
-        "list": (THREE.read("target_nodes", FAILED).read("nodes", STALE), STALE["at"]),
+        "node's own read is preferred": (THREE.read("nodes", STALE), NOW),
+        "node list stands in for a failed read": (THREE.read("target_nodes", FAILED).read("nodes", STALE), STALE["at"]),
     }
 )
 def test_gate_of_a_not_ready_node_is_as_old_as_the_read_that_shows_it(case, expected):
@@ -504,22 +575,25 @@ def test_gate_of_a_not_ready_node_is_as_old_as_the_read_that_shows_it(case, expe
 
 @for_each(
     {
-        "uncordon": (STRANDED, ("blocked uncordon node-3", RemedyKind.CLUSTER_CHANGE)),
-        "discard": (
+        "cordoned node that fits is to be uncordoned": row(
+            NEEDS_UNCORDON, expected="blocked uncordon node-3", remedy=RemedyKind.CLUSTER_CHANGE
+        ),
+        "volume on a deleted node is discarded only with a confirmation": row(
             with_claim(THREE, bind_to("node-9")).pending("zk-2"),
-            ("blocked discard-member default/zk-2", RemedyKind.CONFIRMATION),
+            expected="blocked discard-member default/zk-2",
+            remedy=RemedyKind.CONFIRMATION,
         ),
     }
 )
-def test_remedy_for_a_moved_member_that_is_pending(case, expected):
-    gate = evaluate(GateName.SETTLED, (case, MOVED))
-    assert (summarize(gate), gate.remedy_kind) == expected
+def test_remedy_for_a_moved_member_that_is_pending(case, expected, remedy):
+    gate = evaluate(GateName.SETTLED, case, moved=moved_member("zk-2"))
+    assert (summarize(gate), gate.remedy_kind) == (expected, remedy)
 
 
 @for_each(
     {
-        "observer": (make_case(3, 1).report("zk-3", ServerMode.FOLLOWER), ["2/3"]),
-        "voter that observes": (THREE.report("zk-2", ServerMode.OBSERVER), ["1/3"]),
+        "observer that runs as a follower is left out": (make_case(3, 1).report("zk-3", ServerMode.FOLLOWER), ["2/3"]),
+        "voter that runs as an observer is left out": (THREE.report("zk-2", ServerMode.OBSERVER), ["1/3"]),
     }
 )
 def test_quorum_gate_shows_only_the_voters_that_count(case, expected):
@@ -528,12 +602,14 @@ def test_quorum_gate_shows_only_the_voters_that_count(case, expected):
 
 @for_each(
     {
-        "two for quorum and spare": (FIVE.down("zk-3").down("zk-4"), False),
-        "one by the lists in use": (with_lists(FIVE, zk1=3, zk2=3).down("zk-3").down("zk-4"), True),
+        "quorum and spare need both voters that are down": row(FIVE.down("zk-3").down("zk-4"), asks_for_one=False),
+        "peers that list three voters need only one more": row(
+            with_list_sizes(FIVE, zk1=3, zk2=3).down("zk-3").down("zk-4"), asks_for_one=True
+        ),
     }
 )
-def test_remedy_asks_for_no_more_voters_than_are_needed(case, expected):
-    assert ("1 of " in evaluate(GateName.QUORUM, case).remedy) is expected
+def test_remedy_asks_for_no_more_voters_than_are_needed(case, asks_for_one):
+    assert ("1 of " in evaluate(GateName.QUORUM, case).remedy) is asks_for_one
 
 
 @for_each({"uncordon": (ActionKind.UNCORDON, False), "override": (ActionKind.OVERRIDE, True)})

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.core.builders import make_pod
 from tests.unit.maintenance.cases import (
     FAILED,
@@ -33,9 +33,9 @@ def plan(case, kind, target):
 
 @for_each(
     {
-        "already": (THREE.node(ready=False, taints=(OUT_OF_SERVICE_TAINT,)), "already-out-of-service"),
+        "already tainted": (THREE.node(ready=False, taints=(OUT_OF_SERVICE_TAINT,)), "already-out-of-service"),
         "nodes unreadable": (THREE.read("nodes", FAILED), "nodes-unknown"),
-        "no nodes": (THREE.change(nodes=()), "nodes-unknown"),
+        "node list is empty": (THREE.change(nodes=()), "nodes-unknown"),
     }
 )
 def test_out_of_service_is_rejected(case, expected):
@@ -48,46 +48,51 @@ NOT_STRANDED = "no-stranded-volume"
 
 @for_each(
     {
-        "stranded": (STRANDED, ["DeleteClaim", "DeletePod"]),
-        "has a node": (STRANDED.pod("zk-0", node="node-1"), NOT_STRANDED),
-        "terminating": (STRANDED.terminating("zk-0"), NOT_STRANDED),
-        "no node is listed": (STRANDED.change(nodes=()), NOT_STRANDED),
+        "Pending pod's volume is bound to a deleted node": (STRANDED, ["DeleteClaim", "DeletePod"]),
+        "pod is already scheduled": (STRANDED.pod("zk-0", node="node-1"), NOT_STRANDED),
+        "pod is terminating": (STRANDED.terminating("zk-0"), NOT_STRANDED),
+        "empty node list proves no deletion": (STRANDED.change(nodes=()), NOT_STRANDED),
         "volumes unreadable": (STRANDED.read("volumes", FAILED), NOT_STRANDED),
         "volume not listed": (STRANDED.read("volumes", {"value": ()}), NOT_STRANDED),
-        "another pod's claim": (STRANDED.pod("zk-0", spec=PodSpec()), NOT_STRANDED),
+        "stranded PVC is not the pod's": (STRANDED.pod("zk-0", spec=PodSpec()), NOT_STRANDED),
         "another member is terminating": (STRANDED.terminating("zk-2"), "members-down"),
-        "no other member": (with_claim(ONE, bind_to("node-9")).pending("zk-0"), "only-copy"),
+        "no other member has the data": (with_claim(ONE, bind_to("node-9")).pending("zk-0"), "only-copy"),
     }
 )
-def test_discard(case, expected):
+def test_member_is_discarded_only_if_its_volume_is_stranded_and_the_others_are_up(case, expected):
     changes = plan(case, ActionKind.DISCARD_MEMBER, "default/zk-0")
     assert (changes if isinstance(changes, str) else [type(change).__name__ for change in changes]) == expected
 
 
-UNCOVERED = THREE.change(budgets=())
-OPERATOR = under_controller(UNCOVERED, "StrimziPodSet")
-STRANGER = make_pod("client", owner=None)
+NO_PDB = THREE.change(budgets=())
+OPERATOR = under_controller(NO_PDB, "StrimziPodSet")
+NON_MEMBER = make_pod("client", owner=None)
+
+
+def get_limits(budget):
+    limits = {"minAvailable": budget.min_available, "maxUnavailable": budget.max_unavailable}
+    return {field: value for field, value in limits.items() if value != ""}
 
 
 @for_each(
     {
-        "StatefulSet": ((UNCOVERED, "default/zk"), ("", "1")),
-        "another name": ((UNCOVERED, "default/other"), "not-an-ensemble"),
-        "PDBs unreadable": ((UNCOVERED.read("budgets", FAILED), "default/zk"), "budgets-unknown"),
-        "empty selector": ((UNCOVERED.statefulset(selector=Selector.from_labels({})), "default/zk"), "no-selector"),
-        "a StatefulSet's own selector": ((UNCOVERED.add(STRANGER), "default/zk"), ("", "1")),
-        "operator": ((OPERATOR.add(make_other_pod("web-1")), "default/zk"), ("2", "")),
-        "selects a stranger": ((OPERATOR.add(STRANGER), "default/zk"), "selector-too-wide"),
-        "in another namespace": ((OPERATOR.add(replace(STRANGER, namespace="other")), "default/zk"), ("2", "")),
-    }
+        "StatefulSet gets maxUnavailable": (NO_PDB, {"maxUnavailable": "1"}),
+        "target is no known ensemble": row(NO_PDB, target="default/other", expected="not-an-ensemble"),
+        "PDBs unreadable": (NO_PDB.read("budgets", FAILED), "budgets-unknown"),
+        "empty selector": (NO_PDB.statefulset(selector=Selector.from_labels({})), "no-selector"),
+        "StatefulSet's selector may match a non-member": (NO_PDB.add(NON_MEMBER), {"maxUnavailable": "1"}),
+        "operator without a scale gets minAvailable": (OPERATOR.add(make_other_pod("web-1")), {"minAvailable": "2"}),
+        "operator's selector must not match a non-member": (OPERATOR.add(NON_MEMBER), "selector-too-wide"),
+        "operator's selector may match a pod in another namespace": (
+            OPERATOR.add(replace(NON_MEMBER, namespace="other")),
+            {"minAvailable": "2"},
+        ),
+    },
+    target="default/zk",
 )
-def test_new_pdb(case, expected):
-    """The result is minAvailable and maxUnavailable."""
-    changes = plan(case[0], ActionKind.CREATE_BUDGET, case[1])
-    limits = (
-        changes if isinstance(changes, str) else (changes[0].budget.min_available, changes[0].budget.max_unavailable)
-    )
-    assert limits == expected
+def test_new_pdb_gets_a_limit_or_is_rejected(case, target, expected):
+    changes = plan(case, ActionKind.CREATE_BUDGET, target)
+    assert (changes if isinstance(changes, str) else get_limits(changes[0].budget)) == expected
 
 
 def test_pdb_counts_pods_if_one_owner_has_no_scale():

@@ -1,9 +1,8 @@
 """The rules about election paths, missing objects and Terminating PVCs, each on one moment of a cluster."""
 
-import pytest
 from msgspec.structs import replace
 
-from tests.tables import for_each
+from tests.tables import for_each, row
 from tests.unit.core.builders import make_storage
 from tests.unit.maintenance.cases import (
     DENIED,
@@ -34,6 +33,13 @@ from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 
 STOP, WARN = ["stop peer-connections"], ["warn peer-connections"]
+UNCHECKED = ["info storage-unchecked"]
+HEAVY_ZK_1 = with_weights(FIVE, 1, 5, 1, 1, 1)
+
+
+def failing(case, *paths, **result):
+    """Let these name lookups, and connections to election or quorum ports, fail."""
+    return with_paths(case, *(path.replace("zk-", "").replace(" to ", " ") for path in paths), **result)
 
 
 def review(case, *names, restart=Restart.EVICTION, **facts):
@@ -51,29 +57,41 @@ def find_gate(case, *acknowledged):
 
 @for_each(
     {
-        "healthy": (with_paths(THREE), []),
-        "no voter list": (with_paths(THREE, "2 1 election").read("configs", FAILED), []),
-        "election port of the lower id": (with_paths(THREE, "2 1 election"), STOP),
-        "election port of the higher id": (with_paths(THREE, "1 2 election"), WARN),
-        "quorum port": (with_paths(THREE, "1 2 quorum"), STOP),
-        "the leader's is not tried": (with_paths(THREE, "2 1 quorum"), []),
-        "name, from the lower id": (with_paths(THREE, "1 2 name"), STOP),
-        "name, from the higher id": (with_paths(THREE, "2 1 name"), STOP),
-        "only the evicted member is cut off": (with_paths(THREE, "0 1 name", "2 0 election"), WARN),
-        "the evicted member is down": (with_paths(THREE.down("zk-0"), "2 1 election"), WARN),
-        "a member that is down is not tried": (with_paths(FIVE.down("zk-4"), "1 4 name", "2 4 name"), []),
-        "nor is one that terminates": (with_paths(FIVE.terminating("zk-4"), "1 4 name", "2 4 name"), []),
-        "too few even if linked": (with_paths(FIVE.down("zk-4").down("zk-3"), "2 1 name"), WARN),
-        "an outage anyway": (with_paths(TWO, "1 0 name"), WARN),
-        "one pair of five": (with_paths(FIVE, "4 1 election"), WARN),
-        "a linked majority, and one with one link": (with_paths(FIVE, "4 1 election", "4 2 election"), STOP),
-        "observer": (with_paths(make_case(3, 1), "3 1 name", "3 2 name", "1 3 name"), []),
-        "by weight": (with_paths(with_weights(FIVE, 1, 5, 1, 1, 1), "4 1 election"), STOP),
-        "light voters need not be linked": (
-            with_paths(with_weights(FIVE, 1, 5, 1, 1, 1), "4 2 name", "4 3 name"),
+        "all paths are open": (with_paths(THREE), []),
+        "no path is judged without a voter list": (failing(THREE, "zk-2 to zk-1 election").read("configs", FAILED), []),
+        "election port of the lower id is needed": (failing(THREE, "zk-2 to zk-1 election"), STOP),
+        "election port of the higher id is not needed": (failing(THREE, "zk-1 to zk-2 election"), WARN),
+        "follower's quorum port is needed": (failing(THREE, "zk-1 to zk-2 quorum"), STOP),
+        "leader's quorum port is not tried": (failing(THREE, "zk-2 to zk-1 quorum"), []),
+        "lower id must resolve the higher id's name": (failing(THREE, "zk-1 to zk-2 name"), STOP),
+        "higher id must resolve the lower id's name": (failing(THREE, "zk-2 to zk-1 name"), STOP),
+        "only the evicted member is cut off": (failing(THREE, "zk-0 to zk-1 name", "zk-2 to zk-0 election"), WARN),
+        "member that is down may go despite a broken link": (
+            failing(THREE.down("zk-0"), "zk-2 to zk-1 election"),
             WARN,
         ),
-        "not verified": (with_paths(THREE, "2 1 election", status="UNVERIFIED"), ["info storage-unchecked"]),
+        "peer that is down is not tried": (failing(FIVE.down("zk-4"), "zk-1 to zk-4 name", "zk-2 to zk-4 name"), []),
+        "terminating peer is skipped": (
+            failing(FIVE.terminating("zk-4"), "zk-1 to zk-4 name", "zk-2 to zk-4 name"),
+            [],
+        ),
+        "too few voters are left to the quorum rule": (
+            failing(FIVE.down("zk-4").down("zk-3"), "zk-2 to zk-1 name"),
+            WARN,
+        ),
+        "unavoidable outage is left to the quorum rule": (failing(TWO, "zk-1 to zk-0 name"), WARN),
+        "five voters tolerate one broken link": (failing(FIVE, "zk-4 to zk-1 election"), WARN),
+        "linked majority does not excuse a voter with one link": (
+            failing(FIVE, "zk-4 to zk-1 election", "zk-4 to zk-2 election"),
+            STOP,
+        ),
+        "observer's links are not tried": (
+            failing(make_case(3, 1), "zk-3 to zk-1 name", "zk-3 to zk-2 name", "zk-1 to zk-3 name"),
+            [],
+        ),
+        "link to the voter with most of the weight is needed": (failing(HEAVY_ZK_1, "zk-4 to zk-1 election"), STOP),
+        "light voters need not be linked": (failing(HEAVY_ZK_1, "zk-4 to zk-2 name", "zk-4 to zk-3 name"), WARN),
+        "unverified path is only noted": (failing(THREE, "zk-2 to zk-1 election", status="UNVERIFIED"), UNCHECKED),
     }
 )
 def test_voters_that_stay_must_be_linked_to_a_quorum(case, expected):
@@ -83,16 +101,16 @@ def test_voters_that_stay_must_be_linked_to_a_quorum(case, expected):
 
 
 def test_broken_member_may_go_first_but_not_later():
-    case = with_paths(THREE, "0 1 name", "0 2 name")
+    case = failing(THREE, "zk-0 to zk-1 name", "zk-0 to zk-2 name")
     assert (summarize(review(case, "zk-0", "zk-2")), summarize(review(case, "zk-2", "zk-0"))) == (WARN, STOP)
 
 
 def test_stop_names_the_pair_the_port_and_the_failure():
-    (stop,) = review(with_paths(THREE, "2 1 election", "1 2 quorum", "2 0 election"))
+    (stop,) = review(failing(THREE, "zk-2 to zk-1 election", "zk-1 to zk-2 quorum", "zk-2 to zk-0 election"))
     assert stop.text.endswith("without zk-0: zk-2 cannot connect to zk-1 on election port 3888 (timed out)")
-    (weighted,) = review(with_paths(with_weights(FIVE, 1, 5, 1, 1, 1), "3 2 election", "4 1 election"))
+    (weighted,) = review(failing(HEAVY_ZK_1, "zk-3 to zk-2 election", "zk-4 to zk-1 election"))
     assert "zk-4" in weighted.text and "zk-3" not in weighted.text
-    (warning,) = review(with_paths(FIVE, *(f"0 {n} name" for n in range(1, 5))))
+    (warning,) = review(failing(FIVE, *(f"zk-0 to zk-{n} name" for n in range(1, 5))))
     assert "zk-0 cannot resolve zk-2.zk-hs" in warning.text and warning.text.endswith("(and 2 more pairs)")
     assert "DNS" in warning.remedy and "NetworkPolicies" in stop.remedy
 
@@ -104,14 +122,19 @@ def test_each_voter_uses_its_own_list_and_one_of_several_addresses_is_enough():
     case = case.change(config=replace(case.config, voter_views={"uid-zk-2": VoterView((first, second, third))}))
     paths = list_paths(case.snapshot, case.ensemble)
     assert {path.source.myid for path in paths} == {3} and "other" in {path.host for path in paths}
-    failures = with_paths(case, "2 1 election").snapshot.paths
+    failures = failing(case, "zk-2 to zk-1 election").snapshot.paths
     assert summarize(review(case, paths={p: r for p, r in failures.items() if p.host == "other"})) == []
     assert summarize(review(case, paths=failures)) == STOP
 
 
-@pytest.mark.parametrize(("age", "status"), [(59, GateStatus.WAITING), (60, GateStatus.BLOCKED)])
+@for_each(
+    {
+        "DNS may lag for a pod under a minute old": row(age=59, status=GateStatus.WAITING),
+        "name of a pod a minute old must resolve": row(age=60, status=GateStatus.BLOCKED),
+    }
+)
 def test_closed_gate_has_no_override_and_only_waits_while_an_address_is_new(age, status):
-    gate = find_gate(with_paths(THREE.pod("zk-2", created_at=TIMESTAMP - age), "1 2 name"))
+    gate = find_gate(failing(THREE.pod("zk-2", created_at=TIMESTAMP - age), "zk-1 to zk-2 name"))
     assert (gate.status, gate.final) == (status, True)
 
 
@@ -130,29 +153,45 @@ IN_TEMPLATE, IN_PODS = THREE.statefulset(template=NEEDY_SPEC), THREE.members(spe
 
 @for_each(
     {
-        "exists": ((lacking(IN_TEMPLATE, value=True), Restart.EVICTION), []),
-        "missing": ((lacking(IN_TEMPLATE), Restart.EVICTION), MISSING),
-        "the member is down": ((lacking(IN_TEMPLATE).down("zk-0"), Restart.EVICTION), []),
-        "only the old template needs it": ((lacking(IN_PODS), Restart.EVICTION), []),
-        "a partition keeps that template": ((lacking(IN_PODS).statefulset(partition=1), Restart.EVICTION), MISSING),
-        "but not in a rollout": ((lacking(IN_PODS).statefulset(partition=1), Restart.UPDATE), []),
-        "under a Deployment": ((under_controller(lacking(IN_PODS)), Restart.EVICTION), MISSING),
-        "a container keeps its volumes": ((lacking(IN_PODS), Restart.CONTAINER), []),
-        "but reads its environment again": ((lacking(IN_PODS, PASSWORD), Restart.CONTAINER), MISSING),
-        "denied": ((lacking(IN_TEMPLATE, **DENIED), Restart.EVICTION), ["info storage-unchecked"]),
-        "unanswered": ((lacking(IN_TEMPLATE, **FAILED), Restart.EVICTION), ["info storage-unchecked"]),
-    }
+        "template's ConfigMap exists": (lacking(IN_TEMPLATE, value=True), []),
+        "template's ConfigMap is missing": (lacking(IN_TEMPLATE), MISSING),
+        "member that is down may go despite a missing ConfigMap": (lacking(IN_TEMPLATE).down("zk-0"), []),
+        "only the old template needs the missing ConfigMap": (lacking(IN_PODS), []),
+        "pod below the partition needs the old template's ConfigMap": (
+            lacking(IN_PODS).statefulset(partition=1),
+            MISSING,
+        ),
+        "rollout needs only the new template, despite a partition": row(
+            lacking(IN_PODS).statefulset(partition=1), restart=Restart.UPDATE, expected=[]
+        ),
+        "Deployment's pod needs the ConfigMap in its own spec": (under_controller(lacking(IN_PODS)), MISSING),
+        "restarted container keeps its mounted ConfigMap": row(
+            lacking(IN_PODS), restart=Restart.CONTAINER, expected=[]
+        ),
+        "restarted container needs the Secret in its environment": row(
+            lacking(IN_PODS, PASSWORD), restart=Restart.CONTAINER, expected=MISSING
+        ),
+        "forbidden read of the ConfigMap is only noted": (lacking(IN_TEMPLATE, **DENIED), UNCHECKED),
+        "failed read of the ConfigMap is only noted": (lacking(IN_TEMPLATE, **FAILED), UNCHECKED),
+    },
+    restart=Restart.EVICTION,
 )
-def test_objects_that_the_restarted_member_needs_must_exist(case, expected):
-    assert summarize(review(case[0], restart=case[1])) == expected
+def test_objects_that_the_restarted_member_needs_must_exist(case, restart, expected):
+    assert summarize(review(case, restart=restart)) == expected
 
 
 def test_new_address_does_not_excuse_a_missing_object():
     assert find_gate(lacking(IN_TEMPLATE).members(created_at=TIMESTAMP)).status is GateStatus.BLOCKED
 
 
-@pytest.mark.parametrize(("free_mib", "expected"), [(73, ["stop disk-space"]), (74, ["warn disk-space-low"]), (75, [])])
-def test_later_logs_only_warn(free_mib, expected):
+@for_each(
+    {
+        "no room for the next snapshot and log": row(free_mib=73, expected=["stop disk-space"]),
+        "no room for the snapshot to grow by the later logs": row(free_mib=74, expected=["warn disk-space-low"]),
+        "room for the snapshot to grow by the later logs": row(free_mib=75, expected=[]),
+    }
+)
+def test_space_for_logs_written_since_the_last_snapshot_only_warns(free_mib, expected):
     storage = replace(make_storage(free_mib), later_log_bytes=1 << 20)
     assert summarize(review(THREE, storage={"uid-zk-2": storage})) == expected
 
@@ -163,7 +202,7 @@ def test_failed_mount_only_warns():
 
 
 def test_everything_that_lacks_a_permission_is_one_line():
-    case = with_paths(lacking(IN_TEMPLATE, PASSWORD, **DENIED), "2 1 name", status="UNVERIFIED")
+    case = failing(lacking(IN_TEMPLATE, PASSWORD, **DENIED), "zk-2 to zk-1 name", status="UNVERIFIED")
     denied = {
         path: replace(result, reason="no permission for pods/exec") for path, result in case.snapshot.paths.items()
     }
@@ -171,7 +210,7 @@ def test_everything_that_lacks_a_permission_is_one_line():
     assert "peer connections" in note.text and "pods/exec" in note.text and "get secrets" in note.text
 
 
-@pytest.mark.parametrize(("replaces_pod", "is_lost"), [(True, True), (False, False)])
+@for_each({"new pod": row(replaces_pod=True, is_lost=True), "new container": row(replaces_pod=False, is_lost=False)})
 def test_terminating_pvc_is_lost_with_the_pod(replaces_pod, is_lost):
     claim = VolumeClaim("default", "data", "claim", "Bound", "pv", is_terminating=True)
     case = with_claim(ONE).also_read(claims={"default": seen((claim,))})
