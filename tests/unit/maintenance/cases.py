@@ -9,7 +9,7 @@ import dataclasses
 from collections.abc import Mapping
 from functools import partialmethod
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from tests.unit.core.builders import make_budget, make_config, make_pod, make_report, make_statefulset
 from zktui.core.interfaces import Success
@@ -30,11 +30,21 @@ from zktui.core.zookeeper.types import DataDirs, Ensemble, PeerAddress, ServerMo
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.options import NO_HOLD, Options
 from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import (
+    LEASE_NAME,
+    RUN_ANNOTATION,
+    STATE_ANNOTATION,
+    NodeRun,
+    PodRun,
+    PodStep,
+    Run,
+    RunStatus,
+)
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state import effects
+from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.run_state import LeaseState, MachineState, StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
 
@@ -353,6 +363,18 @@ def with_paths(case, *failed, status="FAILED", was_open=False):
         for path in list_paths(case.snapshot, case.ensemble)
     }
     return case.also_read(paths=paths)
+
+
+def after(ctx, cluster):
+    """Return the case in which the run goes on from `ctx`, with a new snapshot of `cluster`."""
+    return cluster.state(**asdict(ctx.state) | {"snapshot": cluster.snapshot})
+
+
+def list_announcements(ctx):
+    """Return the changes that the records written to the Lease announce."""
+    leases = (effect.lease for effect in ctx.effects if isinstance(effect, effects.UpdateLease))
+    records = (decode_record(lease.annotations[STATE_ANNOTATION]) for lease in leases)
+    return [" ".join(record.intent) for record in records if record.intent and not record.status.has_ended]
 
 
 def list_events(ctx):

@@ -9,6 +9,7 @@ from tests.unit.maintenance.cases import (
     NOW,
     THREE,
     UNREAD,
+    after,
     bind_to,
     list_events,
     make_node,
@@ -253,6 +254,22 @@ def test_check_is_journaled_when_its_result_changes_and_overdue_after_25_seconds
     assert (overdue, list_events(ctx)) == ([False, False, True], ["check"])
     check_waits.wait_before_uncordon(ctx, restores_quorum=True)
     assert list_events(ctx) == ["check", "check"]
+
+
+UNREADY_AGENT = AGENT_MISSING.add(replace(CNI, ready=False, reason="ErrImagePull"))
+
+
+@for_each(
+    {
+        "new status of the same pod is no news": row(UNREADY_AGENT.pod("cni-1", reason="ImagePullBackOff"), events=[]),
+        "another unready pod is journaled": row(UNREADY_AGENT.pod("cni-1", name="cni-2"), events=["check"]),
+        "another kind of problem is journaled": row(AGENT_MISSING, events=["check"]),
+    }
+)
+def test_unmet_check_is_journaled_again_only_for_a_new_problem(case, events):
+    first = UNREADY_AGENT.apply(check_waits.wait_before_uncordon, restores_quorum=False)
+    second = after(first, case).apply(check_waits.wait_before_uncordon, restores_quorum=False)
+    assert list_events(second) == events and second.run.message != first.run.message
 
 
 def test_check_that_passes_does_not_end_the_wait_for_another():

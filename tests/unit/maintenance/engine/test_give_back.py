@@ -30,6 +30,7 @@ NO_QUORUM = with_quorum(MEMBER_PENDING, QuorumHealth.NO_QUORUM)
 OUTAGE = NO_QUORUM.waited(Awaited.GIVE_BACK_FOR_QUORUM, 30)
 PAUSED = OUTAGE.run(status=RunStatus.PAUSED)
 PENDING_DNS = make_other_pod("dns-2", node="", reason="Unschedulable", spec=PodSpec(node_affinity=bind_to("node-1")))
+SUCCESSOR = THREE.get_pod("zk-0").key
 EVICTED_DNS = (
     THREE.own_cordon(NodeStep.DRAIN)
     .add(PENDING_DNS, make_other_pod("dns-1"))
@@ -87,7 +88,11 @@ GIVEN_BACK = "uncordon node-1"
             GIVEN_BACK,
         ),
         "member's FailedMount is no reason": (
-            EVICTED_DNS.track("zk-0", PodStep.SCHEDULED, cause="FailedMount: x"),
+            EVICTED_DNS.track("zk-0", PodStep.SCHEDULED, successor=SUCCESSOR, cause="FailedMount: x"),
+            "drain",
+        ),
+        "member's FailedCreatePodSandBox is no reason": (
+            EVICTED_DNS.track("zk-0", PodStep.SCHEDULED, successor=SUCCESSOR, cause="FailedCreatePodSandBox: x"),
             "drain",
         ),
         "someone else's uncordon completes the give-back": (

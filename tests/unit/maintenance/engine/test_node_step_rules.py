@@ -1,6 +1,6 @@
 """When a node is cordoned and drained, as tables."""
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import (
@@ -10,6 +10,8 @@ from tests.unit.maintenance.cases import (
     STALE,
     THREE,
     UNREAD,
+    after,
+    list_announcements,
     list_events,
     make_other_pod,
     seen,
@@ -23,12 +25,10 @@ from zktui.maintenance.engine import cordon_ahead, node_steps, pause, state_mach
 from zktui.maintenance.model.node_checks import Baseline, Workload
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import (
-    STATE_ANNOTATION,
     NodeStep,
     PodStep,
 )
-from zktui.maintenance.state.effects import AnnotateNode, CordonNode, ReadSnapshot, TimerInput, UpdateLease
-from zktui.maintenance.state.lease_record import decode_record
+from zktui.maintenance.state.effects import AnnotateNode, CordonNode, ReadSnapshot, TimerInput
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.maintenance.state.waits import Awaited
 
@@ -47,13 +47,7 @@ def advance(case, has_lease=True):
 
 
 def advance_again(ctx, case):
-    """Take the next step of the run in `ctx`, on a new read that shows the cluster of `case`."""
-    return advance(case.state(**asdict(ctx.state) | {"snapshot": case.snapshot}))
-
-
-def list_announcements(ctx):
-    leases = (effect.lease for effect in ctx.effects if isinstance(effect, UpdateLease))
-    return [decode_record(lease.annotations[STATE_ANNOTATION]).intent for lease in leases]
+    return advance(after(ctx, case))
 
 
 @for_each(
@@ -375,7 +369,7 @@ MOVED = DRAINING.track("zk-0", PodStep.REJOINED)
 
 @for_each(
     {
-        "pod awaits its eviction": (DRAINING, [("evict", "uid-zk-0")]),
+        "pod awaits its eviction": (DRAINING, ["evict uid-zk-0"]),
         "no pod is left to evict": (MOVED, []),
         "drain has not begun": (DRAINING.at(NodeStep.ACQUIRE), []),
         "change in flight": (DRAINING.state(pending_effect=CordonNode(NODE_1, True)), []),

@@ -12,6 +12,7 @@ from tests.unit.maintenance.cases import (
     RUN_ID,
     STALE,
     THREE,
+    list_announcements,
     list_events,
     make_other_pod,
     summarize,
@@ -27,7 +28,7 @@ from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
 from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.plan import Action, ActionKind
-from zktui.maintenance.model.run import STATE_ANNOTATION, CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import (
     Change,
     CommandInput,
@@ -42,7 +43,7 @@ from zktui.maintenance.state.effects import (
     TimerInput,
     UpdateLease,
 )
-from zktui.maintenance.state.lease_record import decode_record, encode_record
+from zktui.maintenance.state.lease_record import encode_record
 from zktui.maintenance.state.run_state import PauseReason, QuorumObservation, StepContext, Surroundings
 from zktui.maintenance.state.waits import Awaited
 
@@ -256,12 +257,6 @@ def take_step(case, event):
 
 def list_requests(ctx, kind=ReadSnapshot | Change | ExecEffect):
     return [effect for effect in ctx.effects if isinstance(effect, kind)]
-
-
-def list_announcements(ctx):
-    """Return the changes that the records written to the Lease announce."""
-    records = (decode_record(write.lease.annotations[STATE_ANNOTATION]) for write in list_requests(ctx, UpdateLease))
-    return [" ".join(record.intent) for record in records if record.intent and not record.status.has_ended]
 
 
 HELD = MOVED.track("zk-0", PodStep.REJOINED).at(NodeStep.HOLD)

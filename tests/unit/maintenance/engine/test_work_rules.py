@@ -1,10 +1,10 @@
 """When the command starts, when --until is met, and what the user can choose, as tables."""
 
 import pytest
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import FAILED, NOW, THREE, UNREAD, list_events, make_other_pod, seen, summarize
+from tests.unit.maintenance.cases import FAILED, NOW, THREE, UNREAD, after, list_events, make_other_pod, seen, summarize
 from zktui.core.kube.objects import Lease, NodeInfo
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
@@ -63,11 +63,6 @@ DELETED = REPLACING.remove("node-1").at(name="node-4")
 
 def advance(case, has_leases=True):
     return case.apply(node_work.advance_work, has_leases=has_leases)
-
-
-def after(ctx, cluster):
-    """Return the case in which the run goes on from `ctx`, with a new snapshot of `cluster`."""
-    return cluster.state(**asdict(ctx.state) | {"snapshot": cluster.snapshot})
 
 
 def summarize_work(ctx):

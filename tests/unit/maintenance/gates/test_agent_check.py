@@ -202,7 +202,7 @@ def test_ready_period_starts_over_with_any_change(case, expected):
     }
 )
 def test_agent_is_called_unready_only_if_it_is(case, expected):
-    assert (check(case).detail == node_checks.describe_unready(case.get_pod("cni-1"))) is expected
+    assert (check(case).detail == str(node_checks.describe_unready(case.get_pod("cni-1")))) is expected
 
 
 def test_latest_crash_is_named():

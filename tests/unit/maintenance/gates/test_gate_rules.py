@@ -37,6 +37,7 @@ from tests.unit.maintenance.cases import (
 from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
+from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, RemedyKind
@@ -554,7 +555,9 @@ def test_alone_gate(case, held_leases, evicted, expected):
 
 
 def test_accepted_disruption_opens_the_alone_gate_only_for_itself():
-    accepted = {evaluate(GateName.ALONE, DISRUPTED).evidence}
+    accepted = {
+        found.subject for found in find_foreign_disruptions(DISRUPTED.snapshot, DISRUPTED.ensemble, frozenset())
+    }
     assert summarize(evaluate(GateName.ALONE, DISRUPTED, accepted_disruptions=accepted)) == "ok"
     assert summarize(evaluate(GateName.ALONE, tainted("node-3"), accepted_disruptions=accepted)) == "blocked"
 

@@ -33,7 +33,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.gates import node_checks, workload_check
 from zktui.maintenance.gates.exec_checks import check_exec, list_landed_pods
 from zktui.maintenance.gates.workload_check import Cordons
-from zktui.maintenance.model.node_checks import Baseline, Census, CheckResult, CheckStatus, Workload
+from zktui.maintenance.model.node_checks import Baseline, Census, CheckResult, CheckStatus, WaitReason, Workload
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Until
 from zktui.maintenance.model.run import NodeStep, PodStep
@@ -397,7 +397,7 @@ def test_pods_that_someones_uncordon_let_onto_the_node(case, expected):
     }
 )
 def test_result_names_only_the_first_problems(case, expected):
-    assert node_checks.build_result("agents", case, "").detail == expected
+    assert node_checks.build_result("agents", list(map(WaitReason, case)), "").detail == expected
 
 
 def test_member_of_any_ensemble_holds_the_command():

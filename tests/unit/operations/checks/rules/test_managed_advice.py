@@ -6,11 +6,17 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.cases import THREE, with_paths
 from tests.unit.operations.checks.builders import PS_OUTPUT, make_exec_result, with_command_result
 from tests.unit.operations.checks.manifest_inventory import make_inventory, make_owner_references
 from tests.unit.operations.checks.rules.test_fixes import format_host, make_server_lines, make_statefulset_objects
 from zktui.cli.handlers.document import format_document
+from zktui.maintenance.gates.restart_checks import check_restart_facts
+from zktui.maintenance.snapshot.dependencies import Restart
+from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.document import build_report_document
+from zktui.operations.checks.inventory.drain_preview import DrainPreview
+from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import CheckResult, changes_template
 from zktui.operations.checks.runner import run_checks
 from zktui.tui.checks.rows import format_for_clipboard
@@ -126,3 +132,16 @@ def test_leftover_voters_are_removed_with_reconfig_only_if_it_works(settings, me
     assert "zk-3 and zk-4" in members.advice and ("reconfig" in members.advice) is mentions_reconfig
     assert [command.endswith(" reconfig -remove 4,5") for command in members.fix_commands] == [True] * has_command
     assert (checks["deploy.budget"].result, checks["deploy.budget"].fix_commands) == (CheckResult.FAIL, ())
+
+
+@pytest.mark.parametrize(("stopped", "has_cost"), [("zk", True), ("zk2", False)])
+def test_restart_has_a_cost_only_for_the_ensemble_that_has_the_stop(stopped, has_cost):
+    inventory, case = make(), with_paths(THREE, "2 1 election")
+    own = inventory.ensemble.key
+    (stop,) = check_restart_facts(case.snapshot, case.ensemble, RestartFacts(), case.pods[:1], Restart.EVICTION)
+    assert stop.ensemble == case.ensemble.key
+    other = own._replace(name="zk2", uid="other")
+    stop = replace(stop, text=f"space/{stopped} may not form a quorum", ensemble=own if has_cost else other)
+    plan = replace(case.context.run.plan, ensembles=(own, other), nodes=(), findings=(stop,))
+    checks = get_checks(replace(inventory, drain_preview=Lookup(DrainPreview(plan, {}), "")))
+    assert ("peer-connections" in checks["process.resources"].advice) is has_cost
