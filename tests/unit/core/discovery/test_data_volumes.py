@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.tables import for_each, row
 from zktui.core.discovery.data_volumes import find_volatile_dirs, parse_data_dirs
 from zktui.core.kube.objects import Container, Pod, PodSpec
 from zktui.core.zookeeper.types import DataDirs
@@ -81,6 +82,28 @@ def test_host_path_is_lost_only_if_pod_leaves_node():
     }
     assert list_volatile_dirs(**spec) == [("/data", "HOST_PATH", "data")]
     assert list_volatile_dirs(leaves_node=False, **spec) == []
+
+
+@for_each(
+    {
+        "data on a lost PVC is lost": row(lost=["pvc"], expected=["CLAIM"]),
+        "data on a Terminating PVC is lost": row(terminating=["pvc"], expected=["TERMINATING_CLAIM"]),
+        "loss of a PVC without the data is harmless": row(lost=["logs"], expected=[]),
+        "unknown dataDir may be on any lost PVC": row(data_dir="", lost=["logs"], expected=["CLAIM"]),
+        "volume that is named like a lost PVC is kept": row(data_dir="/nfs", lost=["nfs"], expected=[]),
+        "image's VOLUME hides the PVC above it": row(mounts={"/zk/data": "/zk/data"}, expected=["IMAGE"]),
+    },
+    data_dir="/zk/data",
+    lost=(),
+    terminating=(),
+    mounts=None,
+)
+def test_durable_volumes(data_dir, lost, terminating, mounts, expected):
+    volumes = {"data": "/zk", "nfs": "/nfs"}
+    spec = PodSpec(mounts=tuple(volumes.items()), durable_volumes=tuple(volumes), claim_volumes=(("data", "pvc"),))
+    pod, dirs = Pod("default", "zk-0", "uid", spec=spec), DataDirs(data_dir)
+    found = find_volatile_dirs(pod, "zk", dirs, lost_claims=lost, terminating_claims=terminating, mounts=mounts)
+    assert [directory.storage.kind.name for directory in found] == expected
 
 
 @pytest.mark.parametrize(

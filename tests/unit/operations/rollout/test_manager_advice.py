@@ -81,6 +81,10 @@ def get_warning(plan):
         (written_by("argocd-application-controller"), Manager("Argo CD", "", profiles.ARGO_CD)),
         ({"labels": FLUX_LABELS}, Manager("Flux Kustomization", "flux-system/apps", profiles.FLUX_KUSTOMIZE)),
         (written_by("helm-controller"), Manager("Flux HelmRelease", "", profiles.FLUX_HELM)),
+        (
+            written_by("kustomize-controller") | {"labels": {f"{FLUX}namespace": "flux-system"}},
+            Manager("Flux Kustomization", "", profiles.FLUX_KUSTOMIZE),
+        ),
         (written_by("helm", "fleetagent"), Manager("field manager fleetagent", "")),
         (owned_by("example.org/v1", controller=False), None),
         (written_by("helm", "kubectl", "kubectl-client-side-apply", "zktui") | {"labels": HELM_LABELS}, None),

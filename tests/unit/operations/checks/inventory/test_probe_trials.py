@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from tests.tables import for_each, row
 from tests.unit.core.zookeeper.test_secrets_stay_in_pod import Container
 from tests.unit.operations.checks.builders import PROBE_SCRIPT
 from tests.unit.operations.checks.rules.test_process_failure import TUTORIAL_PROBE_SCRIPT
@@ -42,6 +43,7 @@ def test_script_is_found(command, path):
         f'# calls no other.sh\n[[ "$({RUOK})" == imok ]] 2>/dev/null',
         "exec 3<>/dev/tcp/127.0.0.1/2282 && echo srvr >&3 && grep '^Mode: ' <&3",
         "zkServer.sh status",
+        'echo srvr | nc localhost 2181 | grep -E "leader|follower"',
     ],
 )
 def test_probe_that_only_reads_is_run(script):
@@ -64,6 +66,7 @@ def test_probe_that_only_reads_is_run(script):
         "bash <<END\npromote\nEND",
         "$HOOK",
         "zkServer.sh restart",
+        "promote status",
         "printf srst | nc localhost 2181",
         "echo 2 > /data/myid",
         "kill 1",
@@ -76,6 +79,17 @@ def test_probe_that_may_change_something_is_not_run(change):
     for found in MISSING, Lookup():
         assert not is_safe_to_run(make_container("sh", "-c", f"cd /opt; {script}"), "readinessProbe", found)
     assert not is_safe_to_run(make_container("sh", "-c", script), "readinessProbe", Lookup())
+
+
+@for_each(
+    {
+        "probe without a command is not run": row(command=[], is_run=False),
+        "file that is only printed is not judged as a script": row(command=["cat", "/data/state"], is_run=True),
+        "script that is named like a reading program is not run": row(command=["/opt/test.sh"], is_run=False),
+    }
+)
+def test_probe_whose_file_names_an_unknown_program(command, is_run):
+    assert is_safe_to_run(make_container(*command), "readinessProbe", Lookup("promote")) is is_run
 
 
 def test_unread_script_is_run_only_if_it_is_certain_to_be_missing():
