@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import make_other_pod
+from tests.unit.maintenance.cases import FAILED, THREE, make_other_pod
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     EXEC,
@@ -15,9 +15,10 @@ from tests.unit.maintenance.engine.work_helpers import (
     resume_by_id,
     wait_for_command,
 )
+from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
-from zktui.maintenance.planner.own_machine import OWN_MACHINE_CODE, OwnMachine
+from zktui.maintenance.planner.own_machine import OWN_MACHINE_CODE, OwnMachine, check_own_machine
 
 DRAIN = replace(EXEC, exec=None)
 ON_NODE = OwnMachine(boot_id="own-1", hostname="web-4")
@@ -76,6 +77,25 @@ async def test_boot_id_that_several_nodes_share_identifies_none(tmp_path):
     assert await judge(make(tmp_path, ON_NODE, "node-4", "node-5"), REBOOT) == ""
 
 
+ON_NODE_2 = THREE.node("node-2", info=NodeInfo("own-1")).at(name="node-2")
+
+
+@for_each(
+    {
+        "run's nodes stand in for an unreadable list": (ON_NODE_2.read("nodes", FAILED), ["node-2"]),
+        "deleted node is passed over": (ON_NODE_2.read("nodes", FAILED).remove("node-1"), ["node-2"]),
+        "empty boot ID matches no node": row(THREE.node(info=NodeInfo()), machine=OwnMachine(), expected=[]),
+        "each of two matching nodes gets a warning": row(
+            ON_NODE_2, machine=replace(in_pod("zk-0"), boot_id="own-1"), expected=["node-1", "node-2"]
+        ),
+    },
+    machine=ON_NODE,
+)
+def test_nodes_on_which_exec_gets_a_warning(case, machine, expected):
+    findings = check_own_machine(machine, case.snapshot, case.context.run.plan.nodes, EXEC)
+    assert [node.name for finding in findings for node in case.nodes if node.name in finding.text] == expected
+
+
 @for_each(
     {
         "pod's name matches": row(hostname="job-x1", is_own=True),
@@ -84,6 +104,7 @@ async def test_boot_id_that_several_nodes_share_identifies_none(tmp_path):
         "name shortened by the kubelet matches": row(hostname="j" * 62, pod={"name": f"{'j' * 62}-x1"}, is_own=True),
         "pod's name as a mere prefix does not match": row(hostname="job-x12", is_own=False),
         "pod in a different namespace does not match": row(hostname="job-x1", pod={"namespace": "other"}, is_own=False),
+        "finished pod does not match": row(hostname="job-x1", pod={"phase": "Succeeded"}, is_own=False),
     },
     pod={},
 )

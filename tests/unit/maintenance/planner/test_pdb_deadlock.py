@@ -3,10 +3,15 @@
 import pytest
 from msgspec.structs import replace
 
+from tests.tables import for_each
+from tests.unit.core.builders import make_budget
+from tests.unit.maintenance.cases import FAILED, NOW, THREE, TIMESTAMP, make_other_pod
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
 from zktui.maintenance.model.plan import FindingLevel
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.snapshot.cluster_snapshot import Observation
 
 DEADLOCK_CODE = "pdb-deadlock:default/broker"
 LABELS = {"app": "broker"}
@@ -75,3 +80,44 @@ def test_deadlock_is_acknowledged_only_by_its_own_code():
 def test_unknown_storage_only_warns():
     plan = plan_with_brokers(PodSpec(claims=("unread-0",)), PodSpec(claims=("unread-1",)))
     assert [finding.level for finding in plan.list_findings() if finding.code == DEADLOCK_CODE] == [FindingLevel.WARN]
+
+
+SELECTOR = Selector.from_labels(LABELS)
+ONE_STUCK = THREE.budget(name="broker", selector=SELECTOR).add(make_other_pod("broker-0", spec=PINNED_SPEC))
+TWO_STUCK = ONE_STUCK.add(make_other_pod("broker-1", spec=PINNED_SPEC))
+SHARED = ONE_STUCK.budget(selector=Selector())
+STUCK_MEMBERS = ONE_STUCK.budget(selector=make_budget().selector).members(node="node-1", spec=PINNED_SPEC)
+UNUSED_BUDGET = make_budget(selector=None)
+FAILED_QUERY = {("default", SELECTOR): Observation(NOW, **FAILED)}
+STOP, WARN = FindingLevel.STOP, FindingLevel.WARN
+
+
+def list_deadlocks(case):
+    plan = build_plan(case.snapshot, ("node-1",), case.options, TIMESTAMP, (case.ensemble,))
+    return [finding for finding in plan.list_findings() if finding.code == DEADLOCK_CODE]
+
+
+@for_each(
+    {
+        "pod that stays needs no disruption": (ONE_STUCK.add(make_other_pod("broker-1", "DaemonSet")), []),
+        "pod without an owner is stuck": (
+            TWO_STUCK.pod("broker-0", owner=None, spec=MOVABLE_SPEC).given(force=True),
+            [STOP],
+        ),
+        "stuck pod blocks a member under the same PDB": (SHARED, [STOP]),
+        "member that stays needs no disruption": (SHARED.given(pod_selector="app=broker"), []),
+        "PDB of only members is left to the gates": (STUCK_MEMBERS, []),
+        "PDB without pods hides no deadlock": (TWO_STUCK.change(budgets=(UNUSED_BUDGET, *TWO_STUCK.budgets)), [STOP]),
+        "partly used PDB counts with what it allows now": (TWO_STUCK.budget(expected_pods=4), [STOP]),
+        "used-up PDB counts with what it can allow": (TWO_STUCK.budget(expected_pods=4, disruptions_allowed=0), []),
+        "unreadable pods of a node leave a doubt": (TWO_STUCK.read("pods_by_node", FAILED, "node-4"), [WARN]),
+        "failed query for pods leaves a doubt": (TWO_STUCK.also_read(pods_by_query=FAILED_QUERY), [WARN]),
+    }
+)
+def test_level_of_the_deadlock_finding(case, expected):
+    assert [finding.level for finding in list_deadlocks(case)] == expected
+
+
+def test_acknowledged_deadlock_is_a_warning_that_still_needs_its_code():
+    (finding,) = list_deadlocks(TWO_STUCK.given(acknowledged=frozenset({DEADLOCK_CODE})))
+    assert (finding.level, finding.needs_acknowledgment) == (WARN, True)

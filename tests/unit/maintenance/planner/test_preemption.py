@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import MEMBER_SPEC, OPTIONS, THREE, TIMESTAMP, bind_to, make_other_pod
+from tests.unit.maintenance.cases import FAILED, MEMBER_SPEC, THREE, TIMESTAMP, bind_to, make_other_pod
 from zktui.core.kube.objects import PodSpec, Taint, Toleration
 from zktui.maintenance.planner.build_plan import build_plan
 
@@ -13,7 +13,7 @@ CASE = THREE.change(nodes=tuple(replace(node, cpu=1000) for node in THREE.nodes)
 
 
 def plan_node(case):
-    return build_plan(case.snapshot, ("node-1",), OPTIONS, TIMESTAMP, (case.ensemble,)).nodes[0]
+    return build_plan(case.snapshot, ("node-1",), case.options, TIMESTAMP, (case.ensemble,)).nodes[0]
 
 
 def filled(case=CASE, node="node-4", **spec):
@@ -41,6 +41,7 @@ def urgent(case, kind="ReplicaSet", **spec):
 
 
 FULL = filled(priority=9)
+WITH_URGENT_ZK_1 = FULL.remove("node-2").pod("zk-1", node="node-3", spec=PodSpec(priority=9))
 
 
 @for_each(
@@ -54,6 +55,10 @@ FULL = filled(priority=9)
         "pod that fits nowhere is harmless": (urgent(FULL, cpu=1001), None),
         "pod that tolerates the cordon returns": (urgent(FULL, tolerations=(Toleration(operator="Exists"),)), None),
         "DaemonSet pod is not evicted": (urgent(FULL, "DaemonSet"), None),
+        "pod outside --pod-selector is not evicted": (urgent(FULL).given(pod_selector="app=zk"), None),
+        "pod without an owner has no replacement": (urgent(FULL).pod("dns-1", owner=None).given(force=True), None),
+        "node with unreadable pods may have room": (urgent(FULL).read("pods_by_node", FAILED, "node-4"), None),
+        "member of the pod's priority is no victim": (urgent(WITH_URGENT_ZK_1), "zk-2"),
     }
 )
 def test_pod_that_fits_only_in_the_place_of_a_member_is_a_warning(case, expected):

@@ -114,8 +114,10 @@ async def test_node_that_is_down_counts_against_etcd_only_if_the_run_would_not_w
     label_control_plane(harness, "node-2", "node-3", "node-4")
     harness.world.nodes["node-4"].ready = False
     options = replace(REBOOT, no_wait_for=frozenset(() if waits else {NodeCheck.CONTROL_PLANE}))
-    (finding,) = (finding for finding in (await review(harness, options)).findings if finding.code == "control-plane")
-    assert ("API is unavailable" in finding.text) is not waits
+    plan = await harness.run_until_complete(harness.service.review(("node-2", "node-3", "node-4"), options))
+    texts = {finding.code: finding.text for finding in plan.findings}
+    assert ("API is unavailable" in texts["control-plane"]) is not waits
+    assert ("control-plane-not-ready" in texts) is waits
 
 
 async def test_plain_drain_of_a_control_plane_node_gets_no_warning(tmp_path):

@@ -1,26 +1,23 @@
-"""Tests that read JAAS files and probe scripts with a real shell, and FailedMount Events."""
+"""Tests that read JAAS files and probe scripts with a real shell."""
 
 import os
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
 
 from tests.local_shell import LocalExecutor
-from tests.unit.maintenance.cases import DENIED, NOW, THREE, TIMESTAMP
+from tests.unit.maintenance.cases import NOW, THREE, TIMESTAMP
 from zktui.core.exec_batch import BatchingExecutor
-from zktui.core.interfaces import Success
+from zktui.core.interfaces import NoResponse
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.core.kube.required_objects import RequiredObject
-from zktui.maintenance.snapshot.cluster_snapshot import Observation
-from zktui.maintenance.snapshot.dependencies import find_failed_mounts
 from zktui.maintenance.snapshot.server_files import check_server_files
-from zktui.util.text import format_rfc3339
 
 
 async def check(folder, *arguments, **container):
     (folder / "proc/7").mkdir(parents=True)
     (folder / "proc/7/cmdline").write_text("\0".join(("java", "-Dpassword=hunter2", *arguments, "")))
-    spec = PodSpec((Container("zookeeper", **container),))
+    spec = PodSpec((Container("exporter"), Container("zookeeper", **container)))
     pod, shell = replace(THREE.pods[0], spec=spec, start_times=(("zookeeper", TIMESTAMP),)), LocalExecutor(folder)
     findings = await check_server_files(BatchingExecutor(shell), THREE.ensemble, [pod])
     assert len(shell.commands) <= 2 and "hunter2" not in str(findings)
@@ -50,6 +47,9 @@ async def test_jaas_file_that_is_newer_than_the_server_warns(tmp_path, source, d
         ("'{script}'; exit $?", "grep zk_learners", True),
         ("/usr/bin/timeout 5 /usr/bin/env bash ./live.sh", "grep zk_learners", True),
         ("zk-live 2181", "grep zk_learners", True),
+        ("sh live.sh", "grep zk_learners", True),
+        ("cd . && bin/zk-live", "grep zk_learners", True),
+        ("echo zk-live", "grep zk_learners", False),
         ("zk-live 2181", "echo ruok", False),
         ("{script}.missing", "", False),
         ("echo mntr | nc localhost 2181 > {script} && grep -q zk_version {script}", "zk_synced_followers 2", False),
@@ -68,18 +68,8 @@ async def test_liveness_probe_that_counts_followers_warns(tmp_path, monkeypatch,
     assert [finding.code for finding in findings] == ["liveness-counts-followers"] * warns
 
 
-@pytest.mark.parametrize(
-    ("uid", "age", "name", "counts"),
-    [("uid-zk-0", 600, "a", True), ("uid-zk-0", 601, "a", False), ("old", 0, "a", False), ("uid-zk-0", 0, "ab", False)],
-)
-async def test_only_a_recent_failed_mount_of_a_current_member_counts(uid, age, name, counts):
-    class Events:
-        async def list(self, _resource, namespace, *, fields):
-            assert (namespace, fields) == ("default", "reason=FailedMount")
-            message = f'MountVolume.SetUp failed for volume "v" : configmap "{name}" not found'
-            timestamp = format_rfc3339(TIMESTAMP - age)
-            return Success(({"involvedObject": {"uid": uid}, "message": message, "lastTimestamp": timestamp},), NOW)
-
-    dependency = "default", RequiredObject("ConfigMap", "a")
-    snapshot = THREE.also_read(dependencies={dependency: Observation(NOW, **DENIED)}).snapshot
-    assert (dependency in await find_failed_mounts(Events(), snapshot, THREE.ensemble)) is counts
+async def test_one_counting_probe_warns_even_if_exec_fails():
+    case = THREE.pod("zk-1", spec=PodSpec((Container("zookeeper", liveness_command=("grep", "zk_followers")),)))
+    executor = AsyncMock(run=AsyncMock(return_value=NoResponse("timed out", NOW)))
+    findings = await check_server_files(executor, case.ensemble, case.pods)
+    assert [finding.code for finding in findings] == ["liveness-counts-followers"]
