@@ -197,7 +197,7 @@ class RunLoader:
         record = run.record or _reconstruct_record(run, await self._list_ensemble_keys(run.lease.namespace))
         ensembles = await self._read_ensembles(record, allow_missing=True)
         now = self._clock.now()
-        nodes = Observation(now, run.nodes, "" if run.nodes is not None else "cannot list nodes")
+        nodes = Observation(now, run.nodes)
         leases = await self._read_leases({part.namespace for e in ensembles for part in e.parts})
         snapshot = ClusterSnapshot(now, self._clock.timestamp(), nodes=nodes)
         new_plan = build_empty_plan(record.options, snapshot.timestamp)
@@ -254,13 +254,14 @@ class RunLoader:
             elif not allow_missing:
                 reason = failure_reason(reply)
                 raise RunStartError(f"Cannot list StatefulSets in {namespace}: {reason}.", "Nothing was changed.")
-        known.update(_restore_grouped_ensembles(record, known))
+        recognized_uids = {key.uid for key in known}
+        known = _restore_grouped_ensembles(record, known)
         missing = [key for key in keys if key not in known]
         if missing and not allow_missing:
             existing_uids = {
                 statefulset.uid for reply in replies if isinstance(reply, Success) for statefulset in reply.value
             }
-            raise _build_missing_ensemble_error(record, missing[0], existing_uids, {key.uid for key in known})
+            raise _build_missing_ensemble_error(record, missing[0], existing_uids, recognized_uids)
         return tuple(known.get(key) or Ensemble(StatefulSet(*key), "") for key in keys)
 
     async def _list_ensemble_keys(self, namespace: str) -> tuple[EnsembleKey, ...]:
@@ -299,13 +300,15 @@ def _build_missing_ensemble_error(
 def _restore_grouped_ensembles(
     record: LeaseRecord, statefulset_ensembles: Mapping[EnsembleKey, Ensemble]
 ) -> dict[EnsembleKey, Ensemble]:
-    """Rebuild the ensembles that are not a single StatefulSet. One with an unusable record counts as deleted."""
+    """Add the ensembles that are not a single StatefulSet. One with an unusable record counts as deleted."""
     by_uid = {key.uid: ensemble for key, ensemble in statefulset_ensembles.items()}
-    ensembles: dict[EnsembleKey, Ensemble] = {}
+    ensembles = dict(statefulset_ensembles)
     for key, groups in zip(record.ensembles, record.owner_groups, strict=False):
+        if not groups:
+            continue
+        ensembles.pop(key, None)  # its first StatefulSet can have the same key, and must not stand in for all
         with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError):
-            ensemble = ensemble_from_json(key, groups, by_uid) if groups else None
-            if ensemble is not None:
+            if (ensemble := ensemble_from_json(key, groups, by_uid)) is not None:
                 ensembles[key] = ensemble
     return ensembles
 

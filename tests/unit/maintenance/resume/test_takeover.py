@@ -189,7 +189,7 @@ async def test_resume(tmp_path, case, run, until, answers, error):
     groups=(),
 )
 async def test_ensemble_at_a_resume(tmp_path, groups, found, error):
-    run = make_run(ensembles=(KEY._replace(name="merged") if groups else KEY,), owner_groups=groups)
+    run = make_run(owner_groups=groups)
     with refused_with(error):
         state = await resume(tmp_path, run=run, list_statefulsets=found)
         assert tuple(part.statefulset for part in state.ensembles[0].parts) == found
