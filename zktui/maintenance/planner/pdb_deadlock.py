@@ -49,7 +49,8 @@ def find_preemptions(state: SchedulingState, selection: DrainSelection, members:
         if node := find_first_node(pod, state, uids):
             state = state.move(pod, node)
         elif not pod.spec.tolerates_cordon and (nodes := set(iter_preemption_nodes(pod, state))):
-            victims = [m.name for m in members if m.node in nodes and m.spec.priority < pod.spec.priority]
+            present = {other.uid for name in nodes for other in state.pods_by_node[name]}  # some have just moved there
+            victims = [m.name for m in members if m.uid in present and m.spec.priority < pod.spec.priority]
             target = f"one of {summarize_names(victims)}" if victims[1:] else victims[0]
             text = (
                 f"{pod.namespace}/{pod.name} fits on another node only by preempting {target}, whatever the PDB allows"

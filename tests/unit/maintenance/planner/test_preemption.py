@@ -48,6 +48,13 @@ WITH_URGENT_ZK_1 = FULL.remove("node-2").pod("zk-1", node="node-3", spec=PodSpec
     {
         "only members can make room": (urgent(FULL), "one of zk-1 and zk-2"),
         "node affinity narrows down the victims": (urgent(FULL, node_affinity=bind_to("node-1", "node-3")), "zk-2"),
+        "member that has just moved can be the victim": (
+            CASE.pod("zk-0", spec=PodSpec(cpu=600, priority=5))
+            .pod("zk-2", node="node-1", spec=PodSpec(cpu=600, priority=9))
+            .remove("node-3")
+            .node("node-2", unschedulable=True),
+            "zk-0",
+        ),
         "free node spares the members": (urgent(CASE), None),
         "victim that is no member spares the members": (urgent(filled()), None),
         "pod with preemptionPolicy Never is harmless": (urgent(FULL, can_preempt=False), None),
