@@ -243,7 +243,10 @@ def _evict_next_other(ctx: StepContext, others: list[PodRun]) -> None:
         observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
         if observed is None:
             continue
-        gate = _check_other_pod(ctx, observed) or unknown_servers.check_gate(ctx, pod)
+        if (gate := _check_other_pod(ctx, observed)) is None:
+            gate = unknown_servers.check_gate(ctx, pod)
+        elif pod.unknown_server is not None:
+            gate = replace(gate, final=True)  # an override applies only to the server's own gate
         if gate is not None and not gate.is_open:
             ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
             continue

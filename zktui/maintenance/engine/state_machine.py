@@ -51,6 +51,7 @@ from zktui.maintenance.model.run import (
     Run,
     RunStatus,
 )
+from zktui.maintenance.snapshot.cluster_snapshot import Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,
@@ -72,7 +73,7 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
-from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
+from zktui.maintenance.state.run_state import MachineState, StepContext
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
@@ -378,7 +379,10 @@ def _uncordon_now(ctx: StepContext) -> None:
 def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
     """Uncordon the other node that the user named. Return True while that is in progress."""
     name = ctx.state.requests.extra_uncordon
-    node = find_node(ctx.snapshot, name) if name else None
+    read = ctx.snapshot.target_nodes.get(name, Observation[Node]())
+    if read.absent:  # the confirmation must not pass to a new node of the same name
+        ctx.update_requests(extra_uncordon="")
+    node = read.value
     if node is None or not has_leases:
         return False
     is_allowed = ctx.state.requests.extra_uncordon_confirmed or ctx.has_own_cordon(node)

@@ -5,17 +5,19 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import (
+    ABSENT,
     LEASE,
     NOW,
     RUN_ID,
     THREE,
     TWO,
+    after,
     list_events,
     seen,
     summarize,
 )
 from tests.unit.maintenance.engine.test_check_wait_rules import AGENT_AWAITED, AGENTS, write_record
-from tests.unit.maintenance.engine.test_eviction_rules import CLOSED, EMPTY, MEMBER, OPEN, WEB
+from tests.unit.maintenance.engine.test_eviction_rules import CLOSED, EMPTY, MEMBER, OPEN, WEB, WEB_BLOCKED
 from tests.unit.maintenance.engine.test_uncordon_rules import AFTER_HOLD, ASK, NO_AGENT, UNKNOWN_SERVER, heartbeats
 from tests.unit.maintenance.engine.test_work_rules import DUE, RUNNING, SUCCEEDED
 from tests.unit.maintenance.gates.test_remediation_rules import STRANDED
@@ -28,6 +30,7 @@ from zktui.maintenance.model.node_work import NodeWork, WorkChoice
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.snapshot.cluster_snapshot import Observation
 from zktui.maintenance.state import effects
 from zktui.maintenance.state.out_of_service import OUT_OF_SERVICE_ANNOTATION, OUT_OF_SERVICE_TAINT
 
@@ -297,3 +300,20 @@ def test_skip_of_an_earlier_node_is_dropped_from_the_lease():
 def test_skipped_node_keeps_its_baseline_only_if_it_was_disturbed(case, kept):
     ctx = case.at(baseline=Baseline()).request_state(skipping="node-1").apply(commands.advance_skip)
     assert (ctx.node.baseline is not None) is kept
+
+
+def test_confirmed_uncordon_does_not_pass_to_a_new_node_of_the_same_name():
+    ctx = HELD.apply(commands.apply_command, uncordon("node-4", "node-4"))
+    deleted = HELD.also_read(target_nodes={"node-1": seen(HELD.nodes[0]), "node-4": Observation(NOW, **ABSENT)})
+    ctx.state, _ = state_machine.step(ctx.state, effects.SnapshotInput(deleted.snapshot), NOW)
+    assert not find_next_request(after(ctx, HELD.cordoned_by("", "node-4").node("node-4", uid="new")), RESUME)
+
+
+def test_pdb_of_an_unknown_server_cannot_be_overridden():
+    ctx = WEB_BLOCKED.track("web-1", **UNKNOWN_SERVER).apply(evict.advance_drain)
+    commands.apply_command(ctx, RunCommand(CommandKind.OVERRIDE, GateName.BUDGET, "web-1"))
+    assert list_events(ctx) == [] and "cannot be overridden" in ctx.run.message
+
+
+def test_pdb_of_an_ordinary_pod_is_shown_without_a_word_on_overrides():
+    assert [gate.final for gate in WEB_BLOCKED.apply(evict.advance_drain).run.gates] == [False]
