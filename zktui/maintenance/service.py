@@ -252,7 +252,7 @@ class MaintenanceService:
 
     def _check_unfinished_runs(self, snapshot: ClusterSnapshot, plan: Plan) -> Iterator[Finding]:
         """Yield a STOP finding for each Lease with another unfinished run, because two runs would undo each other."""
-        own_run_id = self.engine.run.id if self.engine is not None else ""
+        own_run_id = self.engine.run.id if self.engine is not None and self._is_in_progress(self.engine.run.id) else ""
         for namespace in sorted({key.namespace for key in plan.ensembles}):
             lease = snapshot.leases[namespace].value if namespace in snapshot.leases else None
             text = unfinished_run_reason(lease, own_run_id) if lease is not None else ""

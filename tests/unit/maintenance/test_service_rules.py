@@ -88,12 +88,13 @@ async def test_review_checks_each_ensemble_on_a_shared_node(instant):
     assert len(plan.ensembles) == 2 and list_codes(plan).count(LIVENESS_CODE) == 1
 
 
-async def test_review_does_not_report_the_sessions_active_run_as_unfinished(harness):
+async def test_sessions_own_run_is_unfinished_only_after_it_is_detached(harness):
     harness.service.start(await harness.run_until_complete(harness.service.review(["node-4"], OPTIONS)))
     await harness.clock.advance_until(lambda: harness.world.leases)
     plan = await harness.run_until_complete(harness.service.review(["node-4"], OPTIONS))
     await harness.run_until_complete(harness.service.detach())
     assert "unfinished" not in list_codes(plan)
+    assert "unfinished" in list_codes(await harness.run_until_complete(harness.service.review(["node-4"], OPTIONS)))
 
 
 @for_each(

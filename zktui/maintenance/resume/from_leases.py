@@ -162,7 +162,8 @@ class LeaseObserver:
         unfinished: list[JournaledRun] = []
         for run in journaled:
             if run.run_id in leased:
-                ended = not needs_attention(leased[run.run_id])
+                found = leased[run.run_id]
+                ended = not needs_attention(found) and not (found.from_journal and scan.read_failures)
             else:
                 # The Lease now belongs to another run, or was deleted along with the run's nodes.
                 ended = run.run_id in in_cluster and not scan.read_failures

@@ -328,3 +328,18 @@ EXECUTING, EXITED = with_command("running"), ExecResult(ExecStatus.SUCCEEDED, 0)
 def test_manual_commands(case, selector, has, lacks):
     text = "\n".join(summarize(case, selector).manual_commands)
     assert has in text and (lacks is None or lacks not in text)
+
+
+@for_each(
+    {
+        "all Leases are deleted": row(Cluster(), is_forgotten=True),
+        "one Lease is deleted and one is unreadable": row(Cluster(a=TIMEOUT), is_forgotten=False),
+        "the run's Lease says that it is done, beside an unreadable one": row(
+            Cluster(lease(record(node(2), status="done")), a=TIMEOUT), is_forgotten=True
+        ),
+    }
+)
+async def test_killed_run_without_a_cordon_is_forgotten_only_on_evidence(tmp_path, case, is_forgotten):
+    with written(tmp_path, Journal(record(node(2), namespaces=("a", "default")))):
+        await case.observe(tmp_path).scan(["default"])
+        assert bool(list_journaled_runs(tmp_path)) is not is_forgotten
