@@ -45,12 +45,15 @@ _READING_PROGRAMS = to_word_set(
     "[ : cat cut echo egrep exit false getent grep head hostname mapfile nc ncat netcat printf read set sleep socat "
     "tail test tr true wc"
 )
+_SYSTEM_PROGRAM_PATTERN = re.compile(r"(?:(?:/usr)?/s?bin/)?[^/]+")
 _SYNTAX_PATTERN = re.compile(r"\d?<>?(?:/dev/tcp/\S+)?|[^/]*[*:]|\$")
 """Matches the redirections, the patterns of `case` and the start of `$(` that the parser takes for programs."""
 _CHANGE_PATTERN = re.compile(
     r"""\b(?:srst|crst|stmk)\b|\\[x0]|\0  # words that change a server, raw requests, and binaries
-    |>(?![>&]|\s*"?/(?:dev|proc|tmp)/)  # a write to a file
-    |(?i:exec|system):|\|\s*[\w/]*sh\b|<<|(?<!\S)(?:source|\.)\s  # code that the parser does not see
+    |>(?![>&]|\s*"?/(?:dev/|proc/|tmp/(?!zookeeper/)))|\b(?i:create|g?open|file):  # a write to a file
+    |\b(?:nc|ncat|netcat)\b[^|;&\n]{0,200}\s(?:-[ce]|--[\w-]*exec)\b  # a program that nc starts
+    |(?i:exec|system):|\|\s*(?:timeout\s+\S+\s+)?[\w/]*sh\b|(?:^|[;\n]|sh)[ \t]*<  # a shell's input
+    |<<|(?<!\S)(?:source|\.)\s  # other code that the parser does not see
     |(?<!zkServer)\.(?:sh|bash|py)\b|entrypoint  # another script, which may be named like a harmless program
     """,
     re.VERBOSE,
@@ -138,7 +141,8 @@ def _iter_unknown_programs(command: Sequence[str]) -> Iterator[Program]:
         is_syntax = (
             program.arguments[:1] == ("in",) or "]]" in program.arguments or _SYNTAX_PATTERN.fullmatch(program.path)
         )
-        if not (program.name in _READING_PROGRAMS or is_status or is_syntax):
+        is_reading = program.name in _READING_PROGRAMS and _SYSTEM_PROGRAM_PATTERN.fullmatch(program.path)
+        if not (is_reading or is_status or is_syntax):
             yield program
 
 
