@@ -36,7 +36,7 @@ class PermissionChecker:
         """Return an ACL that grants the permissions: `acl` itself, or `acl` with one more entry.
 
         The entry includes the admin permission, so that it can be removed again. It names the login if there is one, or
-        else the client's address, and `world` only if the server is too old to report that.
+        else the client's IPv4 address, and `world` only if the server reports none.
         """
         if self.allows(acl, permissions):
             return acl

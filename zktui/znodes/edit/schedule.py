@@ -225,8 +225,8 @@ class _Scheduler:
         if node.highest_sequence < 0:
             return 0
         stat = node.current.stat if node.current is not None else Stat()
-        # The counter is the number of children ever created. cversion counts their deletions too.
-        counter = (stat.cversion + stat.num_children) // 2 + node.child_creates
+        # The counter is the number of children ever created. cversion counts their deletions too, and can overflow.
+        counter = (stat.cversion + stat.num_children) % 2**32 // 2 + node.child_creates
         steps = node.highest_sequence + 1 - counter
         if steps <= 0:
             return 0

@@ -261,7 +261,7 @@ def test_read_only_root_denies_only_changes_of_its_children(case, denials):
             [create(numbered(5))], client=tree(cversion=5, num_children=1), steps=2
         ),
         "counter that the creates move far enough is left": row([create(numbered(0)), create(numbered(1))]),
-        "overflowed counter does not matter to a plain name": row([create("/a/b")], client=tree(cversion=-(2**31))),
+        "counter is far enough if cversion has overflowed": row([create(numbered(5))], client=tree(cversion=-(2**31))),
         "plain create leaves the counter": row([create(numbered(5))], advances_counters=False),
         "steps may reach the limit": row([create(numbered(MAX_COUNTER_STEPS))], steps=MAX_COUNTER_STEPS),
         "largest sequence number is out of reach": row([create(numbered(2**31 - 1))], warnings={"/a": "limit"}),
