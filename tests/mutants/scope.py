@@ -104,7 +104,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "znodes/edit/undo.py": WHOLE_MODULE,
     },
     "evidence": {
-        "core/discovery/data_volumes.py": r"find_volatile_dirs|is_deleted_with_pod",
+        "core/discovery/data_volumes.py": r"find_volatile_dirs|DataVolume\.is_deleted_with_pod",
         "core/kube/managers.py": WHOLE_MODULE,
         "core/kube/required_objects.py": WHOLE_MODULE,
         "core/member_storage.py": WHOLE_MODULE,
