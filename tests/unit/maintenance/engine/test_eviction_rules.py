@@ -18,6 +18,7 @@ from tests.unit.maintenance.cases import (
     make_other_pod,
     summarize,
 )
+from tests.unit.maintenance.engine.test_node_step_rules import get_event
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, StatusCause, Success
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodSpec
@@ -350,6 +351,7 @@ def drain_again(ctx, case):
 def test_eviction_that_may_have_happened_stays_on_record(reply, step):
     ctx = reply_to_eviction(reply)
     assert (ctx.node.pods[0].step, list_recorded_evictions(ctx)) == (step, ["uid-zk-0"])
+    assert get_event(ctx, "reply").is_routine is isinstance(reply, Success)
     assert drain_again(ctx, SENT.budget(resource_version="2")) == "drain"
 
 

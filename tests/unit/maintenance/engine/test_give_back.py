@@ -3,7 +3,17 @@
 import pytest
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import FAILED, NOW, THREE, bind_to, list_events, make_other_pod, summarize, with_paths
+from tests.unit.maintenance.cases import (
+    FAILED,
+    NOW,
+    THREE,
+    after,
+    bind_to,
+    list_events,
+    make_other_pod,
+    summarize,
+    with_paths,
+)
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.test_uncordon import OPTIONS, FakeQuorumBoundMemberClient
 from tests.unit.maintenance.sim.fakes import make_harness
@@ -149,12 +159,31 @@ def test_claims_of_a_pending_pod_that_the_members_may_lack_are_read():
 
 @for_each(
     {
+        "ordinary pod's Pending replacement gives it back": row(evicted="dns-1", given_back=True),
+        "member's Pending replacement is no reason": row(evicted="zk-0", given_back=False),
+        "pod without an owner has no replacement": row(evicted="bare", given_back=False),
+    }
+)
+def test_node_when_names_stop_resolving_after_an_eviction(evicted, given_back):
+    case = EVICTED_DNS.drain_state(evicted_owners=frozenset()).add(make_other_pod("bare", owner=None)).track(evicted)
+    ctx = case.apply(node_steps.advance_node, has_leases=True)
+    assert summarize(ctx) == f"evict {evicted}"
+    later = after(ctx, DNS_DOWN.pod("dns-2", owner=case.get_pod(evicted).owner)).state(pending_effect=None)
+    assert (summarize(later.apply(give_back.advance_give_back, has_leases=True)) == GIVEN_BACK) is given_back
+
+
+@for_each(
+    {
         "quorum starts the hold": (with_quorum(MEMBER_PENDING, QuorumHealth.QUORUM), "hold"),
         "lost quorum delays the hold": (NO_QUORUM, "drained"),
         "unknown quorum delays the hold": (with_quorum(MEMBER_PENDING, QuorumHealth.UNKNOWN), "drained"),
         "node to be left cordoned needs quorum": (NO_QUORUM.given(hold=Hold(HoldKind.LEAVE)), "drained"),
         "accepted outage needs no quorum": (
             NO_QUORUM.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=True),
+            "hold",
+        ),
+        "outage accepted on an earlier node needs no quorum": (
+            NO_QUORUM.track("zk-2", PodStep.UNSCHEDULABLE, on="node-3", outage_accepted=True).second,
             "hold",
         ),
         "--hold 0 uncordons without quorum": (NO_QUORUM.given(hold=NO_HOLD), GIVEN_BACK),

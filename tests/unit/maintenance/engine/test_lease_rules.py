@@ -16,12 +16,14 @@ from tests.unit.maintenance.cases import (
     THREE,
     UNREAD,
     list_events,
+    make_other_pod,
     seen,
     summarize,
 )
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.maintenance.engine import finish, lease_renewal
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeStep, RunStatus
+from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.effects import AppendEvent, CreateLease, ReadSnapshot, UpdateLease
 from zktui.maintenance.state.lease_record import encode_record
 
@@ -213,14 +215,25 @@ def is_record_journaled(ctx):
     return "state" in event.data
 
 
+DRAINING = renewed(11).own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("web-2")).track("zk-0")
+MIDWAY = DRAINING.track("web-1", PodStep.DELETED, attempts=1).track("web-2").state(intent=("evict", "uid-web-2"))
+
+
 @for_each(
     {
         "renewal with a new record": row(renewed(11), journaled=True),
         "renewal with the same record": row(announced(renewed(11)), journaled=False),
         "renewal of the second Lease, which has no record": row(SECOND_DUE, journaled=False),
+        "before the first eviction of an ordinary pod": row(DRAINING.track("web-1"), journaled=True),
+        "between evictions of ordinary pods": row(MIDWAY, journaled=False),
+        "after the last eviction of an ordinary pod": row(MIDWAY.track("web-2", PodStep.DELETED), journaled=True),
+        "pause between evictions": row(MIDWAY.run(status=RunStatus.PAUSED), journaled=True),
+        "uncordon announced between evictions": row(MIDWAY.state(intent=("uncordon", "node-1")), journaled=True),
+        "half-drained node that is to be cordoned again": row(MIDWAY.at(NodeStep.ACQUIRE), journaled=True),
+        "unknown server is next": row(MIDWAY.track("web-2", unknown_server=ReplacementTracker()), journaled=True),
     }
 )
-def test_journal_gets_each_new_record(case, journaled):
+def test_journal_gets_each_new_record_except_between_ordinary_evictions(case, journaled):
     ctx = case.context
     lease_renewal.ensure_leases(ctx)
     assert is_record_journaled(ctx) is journaled

@@ -28,7 +28,7 @@ from zktui.maintenance.model.run import (
     NodeStep,
     PodStep,
 )
-from zktui.maintenance.state.effects import AnnotateNode, CordonNode, ReadSnapshot, TimerInput
+from zktui.maintenance.state.effects import AnnotateNode, AppendEvent, CordonNode, ReadSnapshot, TimerInput
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.maintenance.state.waits import Awaited
 
@@ -44,6 +44,10 @@ BARE = make_other_pod("bare", owner=None)
 
 def advance(case, has_lease=True):
     return case.apply(node_steps.advance_node, has_leases=has_lease)
+
+
+def get_event(ctx, kind):
+    return next(e.event for e in ctx.effects if isinstance(e, AppendEvent) and e.event.kind == kind)
 
 
 def advance_again(ctx, case):
@@ -252,6 +256,12 @@ UNCONFIRMED = THREE.at(NodeStep.CORDON, cordoned_by_us=True).cordon_state(unconf
             outcome="drain",
             own_cordons=[],
             events=["foreign-cordon-confirmed", "already-cordoned"],
+        ),
+        "cordon whose manager is forgotten is neither claimed nor called foreign": row(
+            UNCONFIRMED.cordoned_by(RUN_ID).node(cordon_managers=("ancient-changes",)),
+            outcome="drain",
+            own_cordons=[],
+            events=["cordon-owner-unknown"],
         ),
         "schedulable node returns to the gates": row(UNCONFIRMED, outcome="claim"),
         "unreadable node stays in doubt": row(UNCONFIRMED.read("target_nodes", FAILED), outcome="cordon"),

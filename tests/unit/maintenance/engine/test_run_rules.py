@@ -65,6 +65,7 @@ AHEAD = NEXT.at(name="node-3").change(cordon_ahead=("node-3",))
         "no early cordon when the option is off": (AHEAD.given(cordon_ahead=False), "cordon node-1"),
         "early cordon is made only once": (AHEAD.cordon_state(ahead_done=frozenset({"node-3"})), "cordon node-1"),
         "node outside the run is passed over": (AHEAD.change(cordon_ahead=("node-2", "node-3")), "cordon node-3"),
+        "skipped node is not cordoned early": (AHEAD.at(NodeStep.SKIPPED, "node-3"), "cordon node-1"),
         "replaced node is not cordoned early": (AHEAD.node("node-3", uid="new"), "cordon node-1"),
         "stale node list delays the early cordon": (AHEAD.pod("zk-0", node="node-4").read("nodes", STALE), "claim"),
         "early cordon waits for the retry delay": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
@@ -109,6 +110,17 @@ def test_nodes_that_still_count_as_cordoned_by_the_run(case, expected):
     ctx = case.apply(cordon_ahead.track_other_cordons)
     cordon_ahead.track_other_cordons(ctx)
     assert (ctx.run.cordoned, len(list_events(ctx))) == (expected, 0 if expected else 1)
+
+
+@for_each(
+    {
+        "node is still cordoned": (NEXT.node(unschedulable=True), True),
+        "node was uncordoned": (NEXT, False),
+        "node was deleted": (NEXT.remove("node-1"), False),
+    }
+)
+def test_cordon_of_unknown_owner_is_reported_while_it_lasts(case, expected):
+    assert case.at(has_unknown_cordon=True).apply(cordon_ahead.track_other_cordons).node.has_unknown_cordon is expected
 
 
 DRAINING = THREE.own_cordon(NodeStep.DRAIN).track("zk-0")
@@ -261,6 +273,7 @@ def list_requests(ctx, kind=ReadSnapshot | Change | ExecEffect):
 
 HELD = MOVED.track("zk-0", PodStep.REJOINED).at(NodeStep.HOLD)
 COMMAND_DUE = HELD.given(exec=ExecCommand("reboot")).at(work=NodeWork())
+AWAITING_QUORUM = HELD.at(NodeStep.DRAINED, note="the quorum of zk is unknown")
 STRANDED = MOVED.track("zk-0", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN)
 
 
@@ -278,6 +291,12 @@ STRANDED = MOVED.track("zk-0", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN)
         "unschedulable member needs the gates": row(STRANDED),
         "one unschedulable member of two needs the gates": row(STRANDED.track("zk-2", PodStep.REJOINED)),
         "unschedulable member needs no gates during the hold": row(STRANDED.at(NodeStep.HOLD), for_gates=False),
+        "wait for quorum reads for the gates to learn the configuration": row(AWAITING_QUORUM),
+        "wait for quorum with a known configuration needs no gates": row(
+            AWAITING_QUORUM.observed_state(configs={THREE.ensemble.key: THREE.config}), for_gates=False
+        ),
+        "drained node that awaits no quorum needs no gates": row(MOVED.at(NodeStep.DRAINED), for_gates=False),
+        "held node with a note needs no gates": row(HELD.at(note="All members serve"), for_gates=False),
         "moving member needs no gates": row(MOVED, for_gates=False),
         "unschedulable pod that is no member needs no gates": row(
             MOVED.add(WEB).track("web-1", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN), for_gates=False

@@ -21,7 +21,7 @@ from tests.unit.maintenance.cases import (
     summarize,
     with_claim,
 )
-from tests.unit.maintenance.engine.test_node_step_rules import BARE, COMMAND, advance
+from tests.unit.maintenance.engine.test_node_step_rules import BARE, COMMAND, advance, get_event
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine import hold, node_heartbeat, node_steps
@@ -111,6 +111,22 @@ SUCCEEDED = NodeWork("a", 1, ExecResult(ExecStatus.SUCCEEDED, 0), outcome=WorkOu
 )
 def test_hold(case, expected):
     assert summarize(advance(case)) == expected
+
+
+@for_each(
+    {
+        "renewal of the Lease": row(THREE, kind="renew", routine=True),
+        "request to cordon": row(THREE, kind="cordon", routine=True),
+        "request to uncordon": row(DRAINED, kind="uncordon", routine=True),
+        "--hold 0 awaits nobody": row(DRAINED, routine=True),
+        "--hold ask awaits a person": row(DRAINED.given(hold=ASK), routine=False),
+        "--until without --exec awaits a person": row(DRAINED.given(until=Until.REBOOTED), routine=False),
+        "--until with --exec awaits nobody": row(DRAINED.given(until=Until.REBOOTED, exec=COMMAND), routine=True),
+    },
+    kind="hold",
+)
+def test_event_is_routine_unless_a_person_has_to_act(case, kind, routine):
+    assert get_event(advance(case), kind).is_routine is routine
 
 
 @for_each(
@@ -395,6 +411,11 @@ def saved(values, current="true"):
 def test_uncordon_restores_only_the_annotations_that_the_run_changed(case, patch):
     removal = {SAVED_AUTOSCALER_ANNOTATION: None} if SAVED_AUTOSCALER_ANNOTATION in case else {}
     assert node_annotations.build_uncordon_annotations(replace(THREE.nodes[0], annotations=case)) == patch | removal
+
+
+def test_schedulable_node_has_no_cordon_even_if_a_forgotten_manager_is_listed():
+    node = HELD.node(unschedulable=False, cordon_managers=("ancient-changes",)).nodes[0]
+    assert not node_annotations.may_have_run_cordon(node, RUN_ID)
 
 
 def test_last_node_that_stays_cordoned_is_not_announced_as_held():

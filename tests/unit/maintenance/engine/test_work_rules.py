@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import FAILED, NOW, THREE, UNREAD, after, list_events, make_other_pod, seen, summarize
+from tests.unit.maintenance.engine.test_node_step_rules import get_event
 from zktui.core.kube.objects import Lease, NodeInfo
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
@@ -162,6 +163,17 @@ def test_command_records_the_boot_id_of_its_start_and_gets_the_whole_hold_timeou
     ctx = advance(DUE.node(info=NEW_BOOT).waited(Awaited.WORK, 1800))
     assert (summarize(ctx), ctx.work.boot_id, ctx.work.attempts) == ("exec node-1", NEW_BOOT.boot_id, 1)
     assert list_events(ctx) == ["check", "exec"]
+
+
+def test_command_waits_under_a_cordon_of_unknown_owner_and_says_so():
+    ctx = advance(DUE.node(cordon_managers=("ancient-changes",)).at(cordoned_by_us=False, has_unknown_cordon=True))
+    assert summarize_work(ctx) == "wait" and "unknown" in ctx.work.waiting_for
+
+
+def test_reboot_is_journaled_with_only_the_versions_that_changed():
+    health = NodeHealth(NodeInfo("a", "6.1", "v1.30"), NodeInfo("b", "6.2", "v1.30"))
+    text = get_event(advance(rebooted(REBOOTING).at(health=health)), "work").text
+    assert "6.2" in text and "v1.30" not in text
 
 
 def test_drains_before_the_command_do_not_count_against_its_retry():
