@@ -145,6 +145,11 @@ def test_deferred_agents_are_awaited_after_the_uncordon():
     assert check_waits.wait_for_deferred_checks(ctx)
 
 
+def test_deferral_names_the_pod_that_needs_the_uncordon():
+    ctx = AGENT_MISSING.add(PENDING_WEB).apply(check_waits.wait_before_uncordon, restores_quorum=False)
+    assert "default/web-9" in ctx.node.get_check(AGENTS).detail
+
+
 COUNTING = DUE.at(NodeStep.DRAIN, baseline=Baseline(workloads=(UNCOUNTED,)))
 
 
@@ -175,7 +180,10 @@ def test_workload_is_counted_only_before_its_first_eviction():
 
 @for_each(
     {
-        "unmounted volumes pass even at the time limit": (DUE.waited(VOLUMES, 120), "go, volumes passed"),
+        "unmounted volumes pass even at the time limit": (
+            waiting_for(DUE, VOLUMES).waited(VOLUMES, 120),
+            "go, volumes passed",
+        ),
         "volume in use is given up after 2 minutes": (VOLUME_IN_USE.waited(VOLUMES, 120), "go, volumes gave-up"),
         "unreadable node starts no wait": (DUE.read("target_nodes", FAILED), "go"),
         "unreadable pods start no wait": (DUE.read("pods_by_node", FAILED), "go"),
@@ -198,6 +206,16 @@ def test_wait_before_the_command(case, expected):
     assert observe_wait(check_waits.wait_before_command, case) == expected
 
 
+@for_each(
+    {
+        "node that never had a volume in use": row(DUE, is_moot=True),
+        "node whose volume was awaited": row(waiting_for(DUE, VOLUMES), is_moot=False),
+    }
+)
+def test_volumes_check_is_moot_unless_a_volume_was_in_use(case, is_moot):
+    assert case.apply(check_waits.wait_before_command).node.get_check(VOLUMES).is_moot is is_moot
+
+
 FINISHED = REPLACING.at(NodeStep.VERIFIED, baseline=Baseline(workloads=(WEB,)), cordoned_by_us=False)
 RECOVERING = FINISHED.at(name="node-2").run(current=1)
 ONE_NODE_DELETED = PoolRecord(Census.take(THREE.nodes), {"": 1})
@@ -214,6 +232,10 @@ LEFT_CORDONED = ready_pods(RECOVERING.at(cordoned_by_us=True).add(PENDING_WEB), 
         "--no-wait-for workloads skips the check": (ready_pods(RECOVERING, 2).given(no_wait_for={WORKLOADS}), "go"),
         "deleted node must be replaced": (NOT_REPLACED, "wait, capacity unmet"),
         "only --until replaced needs a replacement": (NOT_REPLACED.given(until=None), "go, workloads passed"),
+        "unread pods of a replacement are awaited without a result": (
+            REPLACED.read("pods_by_node", UNREAD, "new"),
+            "wait",
+        ),
         "replacement does not excuse a short workload": (
             ready_pods(REPLACED, 2),
             "wait, capacity passed, workloads unmet",
@@ -244,6 +266,26 @@ LEFT_CORDONED = ready_pods(RECOVERING.at(cordoned_by_us=True).add(PENDING_WEB), 
 )
 def test_wait_for_recovery_from_the_previous_node(case, expected):
     assert observe_wait(check_waits.wait_for_recovery, case) == expected
+
+
+NINE_REPLACED = RECOVERING.observed_state(pools=replace(ONE_NODE_DELETED, deleted={"": 9})).change(
+    nodes=(*THREE.nodes, *(make_node(f"new-{number}") for number in range(1, 10)))
+)
+
+
+@for_each(
+    {
+        "read of its pods has failed": (REPLACED.read("pods_by_node", FAILED, "new"), "new: timed out"),
+        "only eight new nodes are read at once": (NINE_REPLACED.read("pods_by_node", UNREAD, "new-9"), "not read"),
+    }
+)
+def test_wait_says_why_the_pods_of_a_replacement_are_unknown(case, expected):
+    assert expected in case.apply(check_waits.wait_for_recovery).run.check_wait.detail
+
+
+def test_wait_for_recovery_names_the_next_node_and_is_overdue_after_15_seconds():
+    wait = NOT_REPLACED.waited(CAPACITY, 15).apply(check_waits.wait_for_recovery).run.check_wait
+    assert (wait.subject, wait.is_overdue) == ("capacity before node-2", True)
 
 
 def test_check_is_journaled_when_its_result_changes_and_overdue_after_25_seconds():
@@ -347,6 +389,20 @@ def scope(*, pods_on=(), workloads=(), daemonsets=(), claims=()):
         ),
         "--no-wait-for agents needs no DaemonSet": (AGENT_MISSING.given(no_wait_for={AGENTS}), scope()),
         "replacement node needs its pods": (REPLACED, scope(pods_on=["new"], workloads=[WEB])),
+        "replacement is read as soon as the current node is gone": (
+            REPLACED.at(NodeStep.HOLD).run(current=0).remove("node-1"),
+            scope(pods_on=["new"]),
+        ),
+        "--no-wait-for agents reads no replacement": (REPLACED.given(no_wait_for={AGENTS}), scope(workloads=[WEB])),
+        "--no-wait-for capacity reads no replacement": (REPLACED.given(no_wait_for={CAPACITY}), scope(workloads=[WEB])),
+        "failed pod on a replacement needs its DaemonSet": (
+            REPLACED.at(baseline=Baseline(broken=())).add(replace(CNI, node="new", phase="Failed")),
+            scope(pods_on=["new"], daemonsets=[("default", "cni")]),
+        ),
+        "missing static pod needs no DaemonSet": (
+            AGENT_MISSING.at(baseline=Baseline((Agent("default", "proxy", is_static=True),))),
+            scope(),
+        ),
         "missing agent needs its DaemonSet and the unscheduled pods": (
             AGENT_AWAITED.add(PENDING_WEB),
             scope(pods_on=[UNSCHEDULED], daemonsets=[("default", "cni")]),

@@ -61,6 +61,12 @@ def test_ready_agent_is_healthy_unless_it_is_between_two_crashes(ran_for, up_for
             REBOOTED.pod("cni-1", created_at=2.0).add(make_other_pod("cni-2", "DaemonSet", created_at=1.0)),
             PASSED,
         ),
+        "an unready pod does not hide an older one that works": (
+            WITH_AGENTS.add(make_other_pod("cni-2", "DaemonSet", ready=False, created_at=2.0)).pod(
+                "cni-1", created_at=1.0
+            ),
+            PASSED,
+        ),
         "without a container ID, Ready is enough": (REBOOTED.pod("cni-1", container_id=""), PASSED),
         "static pod missing": (WITH_AGENTS.remove("proxy-1"), UNMET),
         "pods unreadable": (WITH_AGENTS.read("pods_by_node", FAILED), UNMET),
@@ -87,7 +93,7 @@ def test_agent_must_stay_ready(last_exit, ready_for, expected):
 
 
 def test_exit_from_before_the_drain_does_not_count_without_a_reboot():
-    pod = replace(CNI, exits=(ContainerExit("main", 1, 100.0, 4000.0),))
+    pod = replace(CNI, exits=(ContainerExit("main", 1, 100.0, 4000.0), ContainerExit("sidecar", 1, 200.0, 4000.0)))
     agents = agent_check.list_healthy_agents(THREE.nodes[0], (pod,), STARTED)
     assert agent_check.list_agent_problems(THREE.add(pod).snapshot, THREE.nodes[0], agents, {pod.uid: 10}) == []
 
@@ -166,6 +172,7 @@ SIDECAR_RESTARTED = replace(CNI, start_times=(("main", STARTED), ("sidecar", STA
         "container restarted before the reboot": row(
             pods=[RESTARTED], changes={"container_id": "new", "started_at": STARTED + 50}
         ),
+        "pod is gone before the reboot": row(pods=[], changes={}),
         "sidecar restarted": row(pods=[SIDECAR_RESTARTED], changes={"started_at": STARTED + 50}),
         "container restarted by the reboot": row(
             boot_id="b",
@@ -208,3 +215,7 @@ def test_agent_is_called_unready_only_if_it_is(case, expected):
 def test_latest_crash_is_named():
     exits = (CRASH, ContainerExit("sidecar", 137, STARTED + 105, STARTED + 108))
     assert "sidecar exited with 137" in check(REBOOTED.pod("cni-1", container_id="new", exits=exits), 5).detail
+
+
+def test_crash_of_an_unready_agent_is_named_however_long_it_was_ready():
+    assert "main exited with 1" in check(WITH_AGENTS.pod("cni-1", ready=False, exits=(CRASH,))).detail

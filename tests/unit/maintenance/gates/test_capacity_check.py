@@ -159,3 +159,8 @@ def test_only_the_new_nodes_that_cannot_take_pods_are_named():
         THREE.snapshot, replace(NONE_DELETED, deleted={POOL: 2}), lambda _: ""
     ).detail
     assert "no further node has joined" in detail
+
+
+def test_failed_read_of_the_nodes_is_named_as_the_cause():
+    snapshot, pools = THREE.read("nodes", FAILED).snapshot, NONE_DELETED.add_deleted(POOL, None)
+    assert capacity_check.check_capacity(snapshot, pools, lambda _: "").detail == "timed out"

@@ -69,6 +69,22 @@ def test_other_control_plane_nodes_must_be_healthy(case, expected):
     assert (result and result.status) == expected
 
 
+THREE_VOTERS = CONTROL_PLANE.node("node-3", labels=ROLE)
+
+
+@for_each(
+    {
+        "two Ready peers keep the majority": row(THREE_VOTERS, is_needed=False),
+        "NotReady peer does not count for the majority": row(THREE_VOTERS.node("node-3", ready=False), is_needed=True),
+        "worker is not needed even if the control plane is down": row(
+            THREE.node("node-2", labels=ROLE, ready=False), is_needed=False
+        ),
+    }
+)
+def test_whether_the_api_needs_a_node(case, is_needed):
+    assert node_checks.is_needed_for_api(case.snapshot, "node-1", assume_ready=False) is is_needed
+
+
 def with_volumes(*, in_use, handles=()):
     """Return a case in which the pod that stays on node-1 has a volume for each handle."""
     names = tuple(f"v{number}" for number in range(len(handles)))
@@ -400,6 +416,11 @@ def test_result_names_only_the_first_problems(case, expected):
     assert node_checks.build_result("agents", list(map(WaitReason, case)), "").detail == expected
 
 
+def test_new_problem_after_a_lasting_one_is_no_repeat():
+    old, new = (node_checks.build_result("agents", [WaitReason("a"), WaitReason(last)], "") for last in ("b", "c"))
+    assert not new.repeats(old)
+
+
 def test_member_of_any_ensemble_holds_the_command():
     ensembles = with_second_statefulset(THREE).ensemble.owner_groups
     quorum = QuorumObservation(QuorumHealth.QUORUM, 3, "", (NOW, NOW))
@@ -427,3 +448,14 @@ def test_newest_pod_that_the_cordon_does_not_explain_is_named():
 def test_workload_that_could_not_be_counted_is_named_with_the_cause():
     baseline = Baseline(workloads=(replace(WEB, ready=None, error="forbidden"),))
     assert workload_check.check_workloads(THREE.snapshot, baseline, NO_CORDONS).detail == f"{WEB.label}: forbidden"
+
+
+@for_each(
+    {
+        "two of three pods exist": row(replicas(ready=2, created=2), is_blamed=True),
+        "all pods exist": row(replicas(ready=2), is_blamed=False),
+    }
+)
+def test_controller_is_blamed_only_for_a_pod_that_it_has_not_created(case, is_blamed):
+    result = workload_check.check_workloads(case.snapshot, Baseline(workloads=(WEB,)), NO_CORDONS)
+    assert ("controller" in result.detail) is is_blamed
