@@ -460,6 +460,9 @@ def test_missing_voters_are_counted_by_group_and_weight(groups, weights, up, mar
         "leader alone": row("leader, looking, looking", cause=QuorumCause.TOO_FEW_UP),
         "stale leader": row("leader stale, follower, follower", cause=QuorumCause.NO_RECENT_RESPONSE),
         "hidden leader": row("looking, looking, follower synced", cause=QuorumCause.LEADER_HIDDEN),
+        "leader that replies is not hidden": row(
+            "leader, follower synced, unknown", config=FIVE, cause=QuorumCause.NO_RECENT_RESPONSE
+        ),
         "timeouts": row("leader, timeout, timeout", cause=QuorumCause.TIMED_OUT),
         "two members share an id": row(
             "leader, follower, follower", config=with_ids(THREE, 1, 1, 3), cause=QuorumCause.DUPLICATE_IDS

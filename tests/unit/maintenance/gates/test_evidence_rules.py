@@ -17,13 +17,14 @@ from tests.unit.maintenance.cases import (
     bind_to,
     list_events,
     make_case,
+    seen,
     under_controller,
     with_claim,
     with_data_on,
     with_revision,
     with_second_statefulset,
 )
-from zktui.core.kube.objects import Container, OwnerReference, PodSpec, Taint
+from zktui.core.kube.objects import Container, OwnerReference, PodSpec, Taint, VolumeClaim
 from zktui.core.zookeeper.types import DataDirs, ServerMode, Zxid
 from zktui.maintenance.gates import data_loss, foreign_disruptions, rejoin, restart_checks, rollout_in_progress
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
@@ -70,6 +71,7 @@ def test_stable_period_starts_once_a_member_has_caught_up(case, expected):
         "interim reply bridges a gap": row(with_interim_poll(age=4), last_reply_age=8, expected="continues"),
         "interim reply leaves a gap of 6 s": row(with_interim_poll(age=2), last_reply_age=8, expected="starts now"),
         "interim reply shows an election": (with_interim_poll(age=0.5, mode=ServerMode.LOOKING), "starts now"),
+        "interim poll left the member out": (THREE.also_read(interim_reports=({},)), "continues"),
         "pod is not yet Ready": row(UNREADY, was_ready=False, expected="continues"),
         "pod is no longer Ready": (UNREADY, "starts now"),
         "pod is terminating": (THREE.terminating("zk-0"), "unstable"),
@@ -195,6 +197,8 @@ HOST_PATH = with_data_on(ONE, host_paths=("data",))
 NO_VOLUME = ONE.members(spec=replace(MEMBER_SPEC, durable_volumes=())).also_read(
     data_dirs={"uid-zk-0": DataDirs("/data", "/data")}
 )
+UNUSUAL_MOUNT = ONE.members(spec=replace(with_claim(ONE).pods[0].spec, mounts=(("data", "/unusual"),)))
+UNRELATED_CLAIM = VolumeClaim("default", "other", "claim", "Bound", "pv", is_terminating=True)
 LOSS, UNKNOWN_DIRS = "stop data-loss:default/zk-0", "warn data-dirs-unknown"
 
 
@@ -213,6 +217,10 @@ LOSS, UNKNOWN_DIRS = "stop data-loss:default/zk-0", "warn data-dirs-unknown"
             [],
         ),
         "both directories of the only copy are unknown": (ONE, [UNKNOWN_DIRS]),
+        "unrelated Terminating PVC is no loss": (
+            UNUSUAL_MOUNT.also_read(claims={"default": seen((UNRELATED_CLAIM,))}),
+            [UNKNOWN_DIRS],
+        ),
         "dataLogDir of the only copy is unknown": (
             ONE.also_read(data_dirs={"uid-zk-0": DataDirs("/data")}),
             [UNKNOWN_DIRS],

@@ -21,10 +21,12 @@ from tests.unit.maintenance.cases import (
     with_paths,
     with_weights,
 )
+from tests.unit.maintenance.gates.test_gate_rules import build_request
 from zktui.core.kube.objects import Container, VolumeClaim
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.types import PeerAddress, ServerMode, VoterView
 from zktui.maintenance.gates import data_loss
+from zktui.maintenance.gates.evaluate import evaluate_shared_gates
 from zktui.maintenance.gates.restart_checks import check_restart_facts, find_restart_gate
 from zktui.maintenance.model.plan import GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
@@ -178,6 +180,13 @@ IN_TEMPLATE, IN_PODS = THREE.statefulset(template=NEEDY_SPEC), THREE.members(spe
 )
 def test_objects_that_the_restarted_member_needs_must_exist(case, restart, expected):
     assert summarize(review(case, restart=restart)) == expected
+
+
+@for_each({"drain": row(node="node-1", is_open=False), "rollout": row(node="", is_open=True)})
+def test_only_a_drain_needs_the_old_templates_objects_below_the_partition(node, is_open):
+    case = lacking(IN_PODS).statefulset(partition=1)
+    quorum, *_ = evaluate_shared_gates(case.snapshot, replace(build_request(case), node=node), case.pods[0], NOW)
+    assert quorum.is_open is is_open
 
 
 def test_new_address_does_not_excuse_a_missing_object():

@@ -195,6 +195,13 @@ async def test_ensemble_at_a_resume(tmp_path, groups, found, error):
         assert tuple(part.statefulset for part in state.ensembles[0].parts) == found
 
 
+async def test_single_and_grouped_ensembles_are_resumed_together(tmp_path):
+    single = replace(ZK, name="single", uid="sts-single")
+    run = make_run(ensembles=(EnsembleKey("default", single.name, single.uid), KEY), owner_groups=([], *GROUPS))
+    state = await resume(tmp_path, run=run, list_statefulsets=(single, ZK, ZK_B))
+    assert [[part.statefulset for part in ensemble.parts] for ensemble in state.ensembles] == [[single], [ZK, ZK_B]]
+
+
 async def test_new_plan_ignores_a_deleted_node(tmp_path):
     assert not (await resume(tmp_path, REBOOT.at(name="deleted"))).run.plan.stops
 

@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
+from tests.unit.core.builders import make_storage
 from tests.unit.operations.rollout.simulator import (
     NEW_REVISION,
     OLD_REVISION,
@@ -241,6 +242,33 @@ async def test_stop_ends_the_wait_at_a_closed_gate():
     break_member(sim)
     result, _ = await run_rollout(sim, should_stop=lambda: sim.time >= 1003)
     assert (result.cause, result.seconds) == (AbortCause.REQUESTED, 3)
+
+
+@for_each(
+    {
+        "wait for a member is a detail": (break_member, ProgressKind.DETAIL),
+        "block by a full disk is a step": (
+            lambda sim: sim.storage.update({"zk-0": make_storage(1)}),
+            ProgressKind.STEP,
+        ),
+    }
+)
+async def test_closed_gate_is_reported_once(case, expected):
+    sim = RolloutSimulator()
+    case(sim)
+    _, events = await run_rollout(sim, should_stop=lambda: sim.time >= 1002)
+    assert [event.kind for event in events if event.member == "zk-2" and "waiting" in event.text] == [expected]
+
+
+async def test_unreadable_statefulset_after_a_release_is_no_takeover(monkeypatch):
+    sim, list_statefulsets = RolloutSimulator(), _FakeKubeClient.list_statefulsets
+
+    async def fail_after_release(*args, **kwargs):
+        return NoResponse("timed out", sim.time) if 2 in sim.partitions else await list_statefulsets(*args, **kwargs)
+
+    monkeypatch.setattr(_FakeKubeClient, "list_statefulsets", fail_after_release)
+    result, _ = await run_rollout(sim, should_stop=lambda: sim.time >= 1002)
+    assert (result.cause, sim.partitions) == (AbortCause.REQUESTED, [3, 2, 3])
 
 
 async def test_failed_read_after_a_member_has_rejoined_does_not_end_the_rollout(monkeypatch):
