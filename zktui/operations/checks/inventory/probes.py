@@ -48,6 +48,9 @@ _READING_PROGRAMS = to_word_set(
 _SYSTEM_PROGRAM_PATTERN = re.compile(r"(?:(?:/usr)?/s?bin/)?[^/]+")
 _SYNTAX_PATTERN = re.compile(r"\d?<>?(?:/dev/tcp/\S+)?|[^/]*[*:]|\$")
 """Matches the redirections, the patterns of `case` and the start of `$(` that the parser takes for programs."""
+_FOR_OR_CASE_PATTERN = re.compile(r"\b(?:for|case)\s+[^\s;&|(`]+\s+in\b")
+"""Matches the head of a `for` or a `case`, whose word the parser would take for a program."""
+_HOSTNAME_QUERY_PATTERN = re.compile(r"-[AIdfis]|--(?:domain|fqdn|ip-address|long|short)|\d?>\S*")
 _CHANGE_PATTERN = re.compile(
     r"""\b(?:srst|crst|stmk)\b|\\[x0]|\0  # words that change a server, raw requests, and binaries
     |>(?![>&]|\s*"?/(?:dev/|proc/|tmp/(?!zookeeper/)))|\b(?i:create|g?open|file):  # a write to a file
@@ -136,13 +139,12 @@ def _iter_unknown_programs(command: Sequence[str]) -> Iterator[Program]:
     """Yield the programs that the command starts, unless they are known to only read."""
     # A command substitution runs within double quotes too, where the parser would take it for one word.
     unquoted = [word.replace('"', " ") if re.search(r'"[^"\n]*(\$\(|`)', word) else word for word in command]
-    for program in iter_programs(unquoted):
+    for program in iter_programs([_FOR_OR_CASE_PATTERN.sub(":", word) for word in unquoted]):
         is_status = program.name == "zkServer" and program.arguments[-1:] == ("status",)
-        is_syntax = (
-            program.arguments[:1] == ("in",) or "]]" in program.arguments or _SYNTAX_PATTERN.fullmatch(program.path)
-        )
+        is_syntax = "]]" in program.arguments or _SYNTAX_PATTERN.fullmatch(program.path)
+        renames_host = program.name == "hostname" and not all(map(_HOSTNAME_QUERY_PATTERN.fullmatch, program.arguments))
         is_reading = program.name in _READING_PROGRAMS and _SYSTEM_PROGRAM_PATTERN.fullmatch(program.path)
-        if not (is_reading or is_status or is_syntax):
+        if renames_host or not (is_reading or is_status or is_syntax):
             yield program
 
 

@@ -43,6 +43,8 @@ def test_script_is_found(command, path):
         f'# calls no other.sh\n[[ "$({RUOK})" == imok ]] 2>/dev/null',
         "exec 3<>/dev/tcp/127.0.0.1/2282 && echo srvr >&3 && grep '^Mode: ' <&3",
         "zkServer.sh status",
+        "host=$(hostname -f 2>/dev/null); printf ruok | nc $host 2181",
+        'for port in 2181 2182; do case "${port:-0}" in *) nc -z localhost $port;; esac; done',
         'echo srvr | nc localhost 2181 | grep -E "leader|follower"',
     ],
 )
@@ -77,6 +79,10 @@ def test_probe_that_only_reads_is_run(script):
         "< /dev/null promote",
         "/opt/probes/test",
         "kill 1",
+        "hostname zk-9",
+        "hostname -F /conf/name",
+        "promote in zone-a",
+        "for id in $(promote); do echo $id; done",
         "curl -X POST localhost:8080/commands/restore",
     ],
 )
