@@ -10,13 +10,15 @@ PIP := $(PY) -m pip --quiet --disable-pip-version-check
 PYTEST := $(PY) -m pytest -n auto --dist loadfile
 # Marker expressions; pyproject.toml describes the markers.
 FAST := (not (cluster or slow) or smoke) and not explore
-ALL := not (e2e or tour or bench)
+ALL := not (e2e or tour or bench or packages)
+VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' zktui/__init__.py)
+RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -image.tar.gz)
 
-.PHONY: help demo test-tools test test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist lint format screenshots bench lock clean need-python need-java zookeeper
+.PHONY: help demo test-tools test test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python need-java zookeeper
 .DEFAULT_GOAL := help
 
 help: ## list the targets
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
 
 demo: $(VENV)/.run need-java zookeeper ## start the demo cluster, and open zktui on it
 	@$(PY) -m zktui demo $(ARGS)
@@ -48,7 +50,7 @@ mutants: $(VENV)/.dev ## change the safety code in 300 places, one at a time, an
 quick: $(VENV)/.dev need-java zookeeper ## two minutes of the tests that your change can affect (ARGS=HEAD~3: changes since that commit)
 	@$(PY) -m tests.quick $(ARGS)
 
-chaos: $(VENV)/.dev need-java zookeeper ## test under network faults, and generate docs/verification/faults.md (SOAK=3600: soak the UI for an hour)
+chaos: $(VENV)/.dev need-java zookeeper ## run commands and the UI under network faults, and print each result (SOAK=3600: soak the UI for an hour)
 	@$(PY) -m tests.chaos $(if $(SOAK),--soak $(SOAK)) $(ARGS)
 
 tour: $(VENV)/.dev need-java zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
@@ -79,6 +81,9 @@ lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright --pythonversion 3.13
 
+lint-workflows: ## check .github/workflows with actionlint (needs Go)
+	@go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yaml
+
 format: $(VENV)/.dev ## format the code with ruff
 	@$(VENV)/bin/ruff format zktui tests
 	@$(VENV)/bin/ruff check --fix zktui tests
@@ -91,7 +96,7 @@ ifeq ($(NODES),kwok)
 	@ZKTUI_NODES=kwok ZKTUI_CLUSTER=kwok $(PY) -m pytest -m "e2e or kwok" $(ARGS)
 else
 	@$(PY) -m tests.e2e build --nodes kwok || [ $$? = 75 ]
-	@$(PY) -m tests.e2e build || [ $$? = 75 ]
+	@{ $(PY) -m tests.e2e build && $(PY) -m tests.e2e.zktui_image; } || [ $$? = 75 ]
 	@ZKTUI_CLUSTER=real $(E2E) -m "e2e or (scenario and not no_nodes)" $(ARGS)
 endif
 
@@ -103,21 +108,37 @@ e2e-smoke: $(VENV)/.dev need-java zookeeper ## drain, resume, rollout, port-forw
 vectors: $(VENV)/.dev ## record a real API server's replies (ARGS='leases cordons': only these; ARGS=--check: compare)
 	@$(PY) -m tests.e2e.record $(ARGS)
 
-docs: drain-table ## generate the CLI reference and the tables of rules, drain cases and mutants
+docs: $(VENV)/.dev ## generate the CLI reference
 	@$(PY) -m tests.unit.docs.cli_page >docs/reference/cli.md
-	@$(PY) -m tests.unit.maintenance.rules_page >docs/verification/rules.md
-	@$(PY) -m tests.mutants.page >docs/verification/mutants.md
 
-drain-table: $(VENV)/.dev
-	@$(PY) -m tests.e2e.parity >docs/verification/drain.md
+drain-table: $(VENV)/.dev ## print the cases in which the tests compare zktui with kubectl drain
+	@$(PY) -m tests.e2e.parity
 
-dist: $(VENV)/.run ## build the sdist and the wheel in dist/
+dist: $(VENV)/.run ## build the sdist and the wheel in an empty dist/
+	@rm -rf dist
 	@$(PY) -m hatchling build
+
+image: dist ## also build the container image zktui:VERSION with buildah, and save it in dist/ (BASE=IMAGE: on another base)
+	@buildah build $(if $(BASE),--from $(BASE)) --tag zktui:$(VERSION) $(ARGS) .
+	@buildah push --quiet zktui:$(VERSION) docker-archive:dist/zktui-$(VERSION)-image.tar:zktui:$(VERSION)
+	@gzip dist/zktui-$(VERSION)-image.tar
+
+try-dist: $(VENV)/.dev need-java zookeeper ## install the three files of `make image` outside the checkout, and use each on the demo
+	@$(PY) -m pytest $(ARGS) tests/packages
+
+check-tag: ## fail unless TAG names the version of this checkout
+	@test "$$TAG" = "v$(VERSION)" || { echo "TAG is '$$TAG', but this checkout is v$(VERSION). Nothing was released."; exit 2; }
+
+# A file that the release already has is an error, so that a version never stands for two states.
+release: check-tag ## attach the three files to the GitHub release of TAG, and create that if needed (needs gh)
+	@if gh release view v$(VERSION) >/dev/null 2>&1; then gh release upload v$(VERSION) $(RELEASE_FILES); \
+	else gh release create v$(VERSION) $(RELEASE_FILES) --verify-tag --title "zktui $(VERSION)" \
+		--notes "CHANGELOG.md has the upgrade steps and the changes."; fi
 
 screenshots: $(VENV)/.dev need-java zookeeper ## take the screenshots on the demo cluster
 	@$(PY) -m tests.screenshots $(ARGS)
 
-bench: $(VENV)/.dev need-java zookeeper ## compare with kubectl, k9s and stern, and generate docs/benchmarks.md (ARGS=--quick: one round)
+bench: $(VENV)/.dev need-java zookeeper ## compare with kubectl, k9s and stern, and print every row (ARGS=--update: also refresh docs/benchmarks.md)
 	@$(PY) -m pytest -s $(ARGS) tests/bench
 
 LOCK := $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-header --no-annotate

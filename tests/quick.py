@@ -138,7 +138,7 @@ def list_work_units(distances: Mapping[str, int], measured: durations.Durations)
     units = [
         WorkUnit(file, test, seconds, distance)
         for module, distance in distances.items()
-        if _is_test(module) and not module.startswith(("tests.e2e.", "tests.bench.", "tests.tour."))
+        if _is_test(module) and not module.startswith(("tests.e2e.", "tests.bench.", "tests.tour.", "tests.packages."))
         for file in [to_path(module)]
         for test, seconds in ({SHORT_TESTS_KEY: 0.0} | measured.get(file, {})).items()
     ]

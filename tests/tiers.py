@@ -21,6 +21,7 @@ DIRECTORY_MARKERS = {
     "e2e": ("cluster", "e2e"),
     "tour": ("cluster", "tour"),
     "bench": ("cluster", "bench"),
+    "packages": ("cluster", "packages"),
     **{f"unit/{package}": ("portable",) for package in PORTABLE_PACKAGES},
 }
 

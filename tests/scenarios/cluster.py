@@ -64,12 +64,14 @@ def wait_for(
 class ScenarioCluster:
     """A running demo cluster, with methods that run zktui and kubectl against it. Call `stop` when done."""
 
-    def __init__(self, folder: Path, nodes: int = 4, members: int = 3, *options: str) -> None:
+    def __init__(
+        self, folder: Path, nodes: int = 4, members: int = 3, *options: str, python: str = sys.executable
+    ) -> None:
         self.folder = folder
         self.kubeconfig = folder / "kubeconfig"
         self.log_path = folder / "demo.log"
         self._log = self.log_path.open("wb")
-        command = [sys.executable, "-m", "zktui.demo", "--serve", "--nodes", str(nodes), "--members", str(members)]
+        command = [python, "-m", "zktui.demo", "--serve", "--nodes", str(nodes), "--members", str(members)]
         self.process = subprocess.Popen(
             [*command, "--write-kubeconfig", str(self.kubeconfig), *options],
             stdin=subprocess.DEVNULL,
