@@ -34,7 +34,7 @@ SLOW_GROUPS = (
     *("test_drain", "test_takeover", "test_tutorial_tui", "test_run_records", "test_harness", "test_check"),
     *("test_tutorial_commands", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_degraded"),
     *("test_rollout", "test_vectors", "test_measure", "test_plan", "test_kubectl_drain"),
-    *("test_checks_pane", "test_pdb"),
+    *("test_image", "test_checks_pane", "test_pdb"),
 )
 """The xdist groups that take minutes on the real cluster. They start first, so that no worker is still running one at
 the end while the others are idle.
@@ -47,7 +47,7 @@ _FAILED_KEY = pytest.StashKey[bool]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the benchmark's options. Without a path argument, pytest accepts options only from this file."""
     parser.addoption("--quick", action="store_true", help="run each benchmark once, without writing the page")
-    parser.addoption("--update", action="store_true", help="write the benchmarks selected by -k to the page")
+    parser.addoption("--update", action="store_true", help="refresh the measured sections of docs/benchmarks.md")
 
 
 @pytest.fixture(scope="session")

@@ -16,7 +16,7 @@ import shutil
 import subprocess
 import tarfile
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -67,20 +67,14 @@ def _build_pause(output_dir: Path) -> None:
     root = output_dir / "root"
     root.mkdir()
     gobuild.compile_package("pause", "e2e/pause", root / "pause")
-    _write_archive(root, output_dir / "pause.tar", {PAUSE_IMAGE: {"Entrypoint": ["/pause"], "User": "65535:65535"}})
+    write_archive(root, output_dir / "pause.tar", {PAUSE_IMAGE: {"Entrypoint": ["/pause"], "User": "65535:65535"}})
     shutil.rmtree(root)
 
 
 def _build_zookeeper(output_dir: Path, on_progress: ProgressCallback) -> None:
     root = output_dir / "root"
     on_progress(f"images: Debian {DEBIAN_SUITE} with a JRE, by debootstrap")
-    gobuild.fetch_with_retries(
-        "Debian's packages", lambda: _bootstrap_debian(root, output_dir / "debootstrap.log"), on_progress
-    )
-    for name in UNUSED_DIRS:
-        shutil.rmtree(root / name, ignore_errors=True)
-        (root / name).mkdir(parents=True, exist_ok=True)
-    (root / "var/log/apt").mkdir()
+    install_debian(root, DEBIAN_SUITE, PACKAGES, on_progress)
     _install_zookeeper(root, _fetch_jars(on_progress))
     environment = {
         "PATH": f"{ZOOKEEPER_HOME}/bin:{JAVA_HOME}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -100,17 +94,26 @@ def _build_zookeeper(output_dir: Path, on_progress: ProgressCallback) -> None:
         "WorkingDir": ZOOKEEPER_HOME,
     }
     images = {ZOOKEEPER_IMAGE: configuration, VOLUME_IMAGE: {**configuration, "Volumes": {IMAGE_VOLUME: {}}}}
-    _write_archive(root, output_dir / "zookeeper.tar", images)
+    write_archive(root, output_dir / "zookeeper.tar", images)
     shutil.rmtree(root)
 
 
-def _bootstrap_debian(root: Path, log: Path) -> None:
+def install_debian(root: Path, suite: str, packages: Sequence[str], on_progress: ProgressCallback) -> None:
+    """Install a minimal Debian with these packages into `root`, and write the log beside it."""
+    gobuild.fetch_with_retries("Debian's packages", lambda: _bootstrap_debian(root, suite, packages), on_progress)
+    for name in UNUSED_DIRS:
+        shutil.rmtree(root / name, ignore_errors=True)
+        (root / name).mkdir(parents=True, exist_ok=True)
+    (root / "var/log/apt").mkdir()
+
+
+def _bootstrap_debian(root: Path, suite: str, packages: Sequence[str]) -> None:
     shutil.rmtree(root, ignore_errors=True)  # left by an earlier attempt
     # In a private mount namespace, debootstrap's mounts vanish when it exits, even on SIGKILL. A leftover /proc mount
     # must never be deleted recursively.
     unshare = ("unshare", "--mount", "--fork", "--kill-child")
-    packages = f"--include={','.join(PACKAGES)}"
-    _run(*unshare, "debootstrap", "--variant=minbase", "--merged-usr", packages, DEBIAN_SUITE, str(root), log=log)
+    options = ("--variant=minbase", "--merged-usr", f"--include={','.join(packages)}")
+    run_tool(*unshare, "debootstrap", *options, suite, str(root), log=root.with_name("debootstrap.log"))
 
 
 def _fetch_jars(on_progress: ProgressCallback) -> Path:
@@ -133,18 +136,18 @@ def _install_zookeeper(root: Path, jars: Path) -> None:
     shutil.copy2(HERE / "image" / "logback.xml", home / "conf" / "logback.xml")
     # The home is in the root directory, as in the official image. The tutorial's image had it at /opt/zookeeper.
     (root / "opt" / "zookeeper").mkdir(parents=True)
-    _run("chroot", str(root), "groupadd", "--gid", "1000", "zookeeper")
-    _run("chroot", str(root), "useradd", "--uid", "1000", "--gid", "1000", "--home-dir", "/data", "zookeeper")
+    run_tool("chroot", str(root), "groupadd", "--gid", "1000", "zookeeper")
+    run_tool("chroot", str(root), "useradd", "--uid", "1000", "--gid", "1000", "--home-dir", "/data", "zookeeper")
     for name in ("conf", "data", "datalog", "logs", IMAGE_VOLUME.removeprefix("/")):
         (root / name).mkdir(parents=True)
         shutil.chown(root / name, 1000, 1000)
     shutil.copy2(HERE / "image" / "logback.xml", root / "conf" / "logback.xml")
 
 
-def _write_archive(root: Path, output: Path, configurations: Mapping[str, Mapping[str, Any]]) -> None:
+def write_archive(root: Path, output: Path, configurations: Mapping[str, Mapping[str, Any]]) -> None:
     """Write the directory `root` as the only layer of each image in `configurations`, by name."""
     layer = output.with_suffix(".layer")
-    _run("tar", "--numeric-owner", "--sort=name", "--mtime=@0", "-C", str(root), "-cf", str(layer), ".")
+    run_tool("tar", "--numeric-owner", "--sort=name", "--mtime=@0", "-C", str(root), "-cf", str(layer), ".")
     with layer.open("rb") as content:
         digest = hashlib.file_digest(content, "sha256").hexdigest()
     image = {
@@ -172,7 +175,7 @@ def _add_file(archive: tarfile.TarFile, name: str, data: bytes) -> None:
     archive.addfile(entry, io.BytesIO(data))
 
 
-def _run(*command: str, log: Path | None = None) -> None:
+def run_tool(*command: str, log: Path | None = None) -> None:
     result = subprocess.run(
         ["nice", "-n", "19", *command], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )

@@ -39,13 +39,14 @@ DEBIAN_PACKAGES = {
     "openssl": "openssl",
     "go": "golang",
     "tmux": "tmux",
+    "buildah": "buildah",
 }
 """The Debian package that provides each tool."""
 
-INSTALLABLE_TOOLS = ("debootstrap", "runc", "ip", "nft", "openssl", "tmux")
+INSTALLABLE_TOOLS = ("debootstrap", "runc", "ip", "nft", "openssl", "tmux", "buildah")
 """Small tools that are installed automatically for root on Debian.
 
-Installing a JDK or Go is left to the machine's owner. Without tmux, only the tests that send keys are skipped.
+Installing a JDK or Go is left to the machine's owner. Without tmux or buildah, only the tests that use it are skipped.
 """
 
 _LINUX_REQUIREMENT = f"Linux (this is {sys.platform})"

@@ -14,7 +14,9 @@ ZOOKEEPER_UID = 1000
 """The user ID and group ID (fsGroup) of the ZooKeeper pods."""
 
 
-def make_volume(folder: Path, namespace: str, pvc_name: str, node: str | None = None) -> dict[str, Any]:
+def make_volume(
+    folder: Path, namespace: str, pvc_name: str, node: str | None = None, owner: int = ZOOKEEPER_UID
+) -> dict[str, Any]:
     """Create a volume directory and return a PersistentVolume reserved for the PVC, pinned to `node` if given.
 
     The kubelet does not apply fsGroup to hostPath volumes as it does with a storage driver. The directory is therefore
@@ -23,7 +25,7 @@ def make_volume(folder: Path, namespace: str, pvc_name: str, node: str | None = 
     path = folder / namespace / pvc_name
     path.mkdir(parents=True, exist_ok=True)
     if os.geteuid() == 0:  # kwok's pods write nothing
-        os.chown(path, ZOOKEEPER_UID, ZOOKEEPER_UID)
+        os.chown(path, owner, owner)
         path.chmod(0o2775)
     spec: dict[str, Any] = {
         "capacity": {"storage": "10Gi"},
