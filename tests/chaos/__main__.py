@@ -1,4 +1,4 @@
-"""`make chaos`: run every workload under every fault, or a soak test. The results go to docs/verification/faults.md."""
+"""`make chaos`: run every workload under every fault, or a soak test."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from tests.chaos import table
 from tests.chaos.faults import FAULTS
 from tests.chaos.soak import run_soak
 from tests.chaos.workloads import WORKLOADS, WorkloadResult, run_workload
@@ -32,7 +31,6 @@ def main() -> int:
     folder = Path(tempfile.mkdtemp(prefix="zktui-chaos-"))
     if args.soak:
         soak_result = run_soak(folder, args.soak, args.seed)
-        table.save_soak_result(soak_result)
         sys.stdout.write(str(soak_result))
         return 1 if soak_result.problems else 0
     started_at = time.monotonic()
@@ -44,7 +42,6 @@ def main() -> int:
         ]
         results = [result for future in futures for result in future.result()]
     failures = [result for result in results if result.problems]
-    table.save_results(results)
     sys.stdout.write(f"{len(results)} runs in {time.monotonic() - started_at:.0f} s, {len(failures)} failed\n")
     return 1 if failures else 0
 

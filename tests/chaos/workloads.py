@@ -85,10 +85,9 @@ class WorkloadResult:
     problems: tuple[str, ...]
 
     def __str__(self) -> str:
-        head = (
-            f"{self.workload}, {self.fault}, seed {self.seed}: {self.code} after {self.seconds:.0f} s, {self.hits} hit"
-        )
-        return "\n  ".join((f"{head}: {self.outcome}", *self.problems))
+        case = f"{'FAILED' if self.problems else 'ok':6}  {self.workload:11}  {self.fault:18}  seed {self.seed}"
+        result = f"{self.hits:3} requests hit  exit code {self.code}  {self.seconds:3.0f} s"
+        return "\n  ".join((f"{case}  {result}  {self.outcome}", *self.problems))
 
 
 class TuiResult(NamedTuple):

@@ -1,18 +1,14 @@
-"""Parity cases for `kubectl drain` and `zktui maintain`, and the generator of docs/verification/drain.md.
+"""Parity cases for `kubectl drain` and `zktui maintain`.
 
 Each case runs with both programs on the real cluster, and on the embedded cluster if that supports the case's pods (see
-test_parity.py here and in tests/embedded). Run as a module, it prints the page, for `make docs`.
+test_parity.py here and in tests/embedded). Run as a module, it prints them, for `make drain-table`.
 """
 
 from __future__ import annotations
 
 import enum
 import sys
-import textwrap
 from dataclasses import dataclass
-from pathlib import Path
-
-PAGE_PATH = Path(__file__).parents[2] / "docs" / "verification" / "drain.md"
 
 
 class PodOutcome(enum.StrEnum):
@@ -381,99 +377,9 @@ CASES = (
     ParityCase("a dozen and a member", DOZEN, DOZEN_DRAINED, options=ALL_OPTIONS, with_member=True),
 )
 
-INTENDED_DIFFERENCES = (
-    (
-        "Checks come first",
-        "kubectl cordons the node before it checks the pods, and leaves it cordoned if a pod blocks the drain. zktui "
-        "checks first, so a blocked drain changes nothing.",
-    ),
-    (
-        "All findings",
-        "kubectl reports a pod's last warning and its first error. zktui reports all of them, each with the flag that "
-        "resolves it.",
-    ),
-    (
-        "A failed cordon",
-        "kubectl reports the error, and still evicts from the schedulable node. zktui stops, and detects a missing "
-        "permission in the review (exit code 4).",
-    ),
-    (
-        "Pod identity",
-        "kubectl evicts by name, so a retry can evict a new pod with the same name. zktui sends the UID as a "
-        "precondition.",
-    ),
-    (
-        "A pod that is already terminating",
-        "kubectl evicts it again, which the API server accepts regardless of the PDB. zktui only waits for it.",
-    ),
-    (
-        "ZooKeeper members",
-        "kubectl evicts all pods of a node at once, as far as their PDBs allow. zktui evicts the other pods first, and "
-        "then one member at a time. A member waits until its pre-eviction checks pass, and zktui shows which fail.",
-    ),
-    (
-        "Uncordon",
-        "kubectl leaves the node cordoned. zktui removes its own cordon after the hold. The cordon stays after a "
-        "failed drain, and with `--hold leave`.",
-    ),
-    (
-        "Several nodes",
-        "kubectl cordons all nodes, drains them in turn, and continues after a failure. zktui completes one node and "
-        "verifies its members before it drains the next, and stops at a failure.",
-    ),
-    (
-        "--timeout",
-        "In kubectl, it limits the whole drain of a node. In zktui, it limits each pod's eviction and each check, "
-        "because a member needs time to rejoin.",
-    ),
-    (
-        "A NotReady node",
-        "kubectl evicts the pods and waits forever, because no kubelet stops them. zktui refuses to drain the node.",
-    ),
-    (
-        "Failed reads",
-        "Both refuse a pod if they cannot read whether its DaemonSet exists. zktui also refuses if it cannot read the "
-        "PDBs, pods or members.",
-    ),
-    (
-        "--grace-period=0",
-        "zktui refuses it for a ZooKeeper member, whose old server could still run when the new one starts.",
-    ),
-    (
-        "--dry-run",
-        "`server` and `client` both mean `--plan`, which reads from the API server and changes nothing. It exits with "
-        "3 if the plan is blocked.",
-    ),
-    (
-        "--disable-eviction",
-        "zktui rejects this flag (exit code 2), because it never bypasses a PDB.",
-    ),
-    (
-        "--chunk-size",
-        "zktui accepts this flag, but always lists in chunks of 500.",
-    ),
-)
 
-INTRO = """# Comparison with kubectl drain
-
-This page shows where `zktui maintain` behaves like `kubectl drain` and where it differs; `make docs` generates it from
-the test cases in `tests/e2e/parity.py`.
-
-## Test cases
-
-Each row is a test that runs both programs, on a real Kubernetes (`make e2e`) and on the demo cluster (`make test-all`).
-Unless the row says otherwise, both must evict the same pods, compared by UID, and report the same pods."""
-
-
-def render_page() -> str:
-    """Return the text of docs/verification/drain.md."""
-    lines = [INTRO, "", "| On the node | Options | Drain | Pods |", "| --- | --- | --- | --- |"]
-    lines += [_format_row(case) for case in CASES]
-    lines += ["", "## Intended differences", ""]
-    differing = [case for case in CASES if case.difference_reason]
-    case_differences = [(_capitalize_first(case.pods[0].description), case.difference_reason) for case in differing]
-    for topic, explanation in (*INTENDED_DIFFERENCES, *case_differences):
-        lines += textwrap.wrap(f"- **{topic}.** {explanation}", 120, subsequent_indent="  ", break_on_hyphens=False)
+def render_table() -> str:
+    lines = ["| On the node | Options | Drain | Pods |", "| --- | --- | --- | --- |", *map(_format_row, CASES)]
     return "\n".join(lines) + "\n"
 
 
@@ -514,12 +420,10 @@ def _format_pod_outcomes(case: ParityCase) -> str:
         parts.append("the member: evicted last, rejoins on another node")
     if zktui_outcomes != kubectl_outcomes:
         parts.append(f"zktui: {', '.join(f'`{key}` {value.value}' for key, value in zktui_outcomes.items())}")
+    if case.difference_reason:
+        parts.append(case.difference_reason)
     return "; ".join(parts) or "–"
 
 
-def _capitalize_first(text: str) -> str:
-    return text[0].upper() + text[1:]
-
-
 if __name__ == "__main__":
-    sys.stdout.write(render_page())
+    sys.stdout.write(render_table())

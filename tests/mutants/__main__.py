@@ -63,7 +63,7 @@ def echo(text: str) -> None:
 
 
 def try_mutants(sample: Sequence[Mutant], time_limit: float) -> int:
-    """Print each mutant that is not explained, and the totals. Return 1 if there is such a mutant."""
+    """Print each mutant that no test catches, and the totals. Return 1 unless exactly the equivalent ones survive."""
     equivalents, totals, unexplained = load_equivalents(), Counter[str](), list[Mutant]()
 
     def on_result(result: Result) -> None:
@@ -73,6 +73,8 @@ def try_mutants(sample: Sequence[Mutant], time_limit: float) -> int:
         if is_equivalent == bool(result.test):
             unexplained.append(mutant)
             echo(f"{mutant}  [{'caught but listed as equivalent' if is_equivalent else result.outcome}]")
+        elif is_equivalent:
+            echo(f"  equivalent: {mutant}: {equivalents[mutant.function.file, mutant.name]}")
 
     runner = MutantRunner(ROOT / "zktui", list(SCOPE), sample, Path(os.environ[CACHE_VARIABLE]), time_limit, on_result)
     options = ["-qq", "--capture=sys", "--tb=no", "-p", "no:cacheprovider", "-m", TEST_MARKERS]

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import fields
 
+from tests.e2e import parity
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance.named_cluster import SIZES
 from tests.ui.maintenance.test_wizard import start_wizard
@@ -59,11 +60,10 @@ OPTIONS_WITHOUT_EDITOR = {"selector": "the label selector of the node selection"
 """The options of kubectl drain that have no editor of their own, and where the wizard covers them."""
 
 
-def test_every_documented_kubectl_drain_option_has_editor() -> None:
-    table = (Path(__file__).parents[3] / "docs" / "verification" / "drain.md").read_text().splitlines()
-    documented = {name for line in table if line.startswith("| ") for name in re.findall(r"`--([a-z-]+)", line)}
-    assert {"pod-selector", "grace-period", "force"} <= documented
-    assert documented - {"plan"} <= {editor.name for editor in OPTION_EDITORS} | set(OPTIONS_WITHOUT_EDITOR)
+def test_every_compared_kubectl_drain_option_has_editor() -> None:
+    compared = set(re.findall(r"`--([a-z-]+)", parity.render_table()))
+    assert {"pod-selector", "grace-period", "force"} <= compared
+    assert compared - {"plan"} <= {editor.name for editor in OPTION_EDITORS} | set(OPTIONS_WITHOUT_EDITOR)
 
 
 def test_every_run_option_has_editor() -> None:

@@ -1,4 +1,4 @@
-"""Tests that every safety rule names existing tests, and that docs/verification/rules.md is up to date."""
+"""Tests that every safety rule names existing tests."""
 
 from __future__ import annotations
 
@@ -10,10 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.unit.maintenance.rules import RULES, SafetyRule
-from tests.unit.maintenance.rules_page import render_page
 
 TESTS_DIR = Path(__file__).parents[2]
-PAGE_PATH = TESTS_DIR.parent / "docs" / "verification" / "rules.md"
 
 
 @cache
@@ -36,7 +34,3 @@ def test_each_rule_names_existing_tests(rule: SafetyRule) -> None:
 def test_rules_are_unique() -> None:
     texts = [rule.text for rule in RULES]
     assert len(texts) == len(set(texts))
-
-
-def test_rules_page_is_up_to_date() -> None:
-    assert PAGE_PATH.read_text() == render_page(), "run `make docs`"
