@@ -1,6 +1,6 @@
 """Fixtures for the benchmark: the clusters, the tools that zktui is compared with, and the results page.
 
-A full run writes the page, and a partial run prints its tables.
+A run prints its tables. With --update, it also refreshes the rows that docs/benchmarks.md shows.
 """
 
 from __future__ import annotations
@@ -17,11 +17,12 @@ import pytest
 from _pytest.terminal import TerminalReporter
 
 from tests.bench import tools
-from tests.bench.page import ResultsPage, format_table
+from tests.bench.page import ResultsPage, describe_background_load
 from tests.bench.resource_usage import BackgroundLoadMeter
 from tests.bench.terminal import OPEN_PROGRAMS
 from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
 from tests.scenarios.cluster import ScenarioCluster
+from zktui import __version__
 
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 BENCH_DIR = Path(__file__).parent
@@ -39,16 +40,10 @@ MODULE_ORDER = (
 )
 
 _page_key = pytest.StashKey[ResultsPage]()
-_deselected_key = pytest.StashKey[bool]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[_page_key] = ResultsPage(quick=bool(config.getoption("--quick")))
-
-
-def pytest_deselected(items: list[pytest.Item]) -> None:
-    if items:
-        items[0].config.stash[_deselected_key] = True
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -119,12 +114,8 @@ def large_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[Scenari
 
 
 def describe_machine() -> str:
-    """Describe the date and the machine of the measurement, without the host name."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    return (
-        f"Measured on {datetime.now(UTC):%Y-%m-%d} with {os.cpu_count()} cores, {memory:.0f} GB of memory and Python "
-        f"{platform.python_version()}."
-    )
+    return f"The machine has {os.cpu_count()} cores, {memory:.0f} GB of memory and Python {platform.python_version()}."
 
 
 def pytest_terminal_summary(terminalreporter: TerminalReporter, config: pytest.Config) -> None:
@@ -135,18 +126,8 @@ def pytest_terminal_summary(terminalreporter: TerminalReporter, config: pytest.C
             page.omitted += [f"{report.nodeid.rpartition('::')[2]} {suffix}" for report in reports]
     if not page.rows:
         return
-    if (
-        page.quick
-        or config.stash.get(_deselected_key, False)
-        or [Path(arg).resolve() for arg in config.args] != [BENCH_DIR]
-    ):
-        for section, rows in page.rows.items():
-            terminalreporter.write_line(f"\n{section}\n{format_table(rows)}")
-        terminalreporter.write_line(f"\n{describe_machine()} {page.background_loads}")
-        if config.getoption("--update") and not page.quick:
-            passed = [report.nodeid.rpartition("::")[2] for report in terminalreporter.getreports("passed")]
-            PAGE_PATH.write_text(page.merge_into(PAGE_PATH.read_text(), describe_machine(), passed))
-        return
-    PAGE_PATH.write_text(page.render(describe_machine()))
-    terminalreporter.write_line(f"wrote {PAGE_PATH.relative_to(Path.cwd())}")
-    sys.stdout.flush()
+    terminalreporter.write_line(f"\n{page.render()}")
+    terminalreporter.write_line(f"{describe_machine()} {describe_background_load(page.background_loads)}")
+    if config.getoption("--update") and not page.quick:
+        origin = f"zktui {__version__} on {datetime.now(UTC):%Y-%m-%d}"
+        PAGE_PATH.write_text(page.update(PAGE_PATH.read_text(), origin))

@@ -1,34 +1,13 @@
-"""The results page of the benchmark: medians, their ranges, and ratios to other tools."""
+"""The benchmark's results: medians, their ranges, and ratios to other tools. docs/benchmarks.md has a selection."""
 
 from __future__ import annotations
 
+import re
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 Samples = Sequence[float]
-
-INTRODUCTION = """\
-# Benchmarks
-
-This page compares the time, CPU and memory that zktui needs with those of other tools. For the effect of a maintenance
-on ZooKeeper and its clients, see [Measurements](measurements.md).
-
-```sh
-make bench                              # generates this page
-make bench ARGS="-k test_idle --update" # replaces only the sections that it measures
-```
-
-A cell shows the median of several rounds, with the range in parentheses. Rows without a range were measured once, or
-did not vary. The programs ran in turn on one machine, so the ratio (zktui divided by the other tool) is more
-meaningful than the absolute value. CPU time is that of the program alone, and memory is its peak resident set. zktui
-counts as showing the members when it shows their roles, and k9s when it shows their pods.
-
-Startup is measured on the [real cluster](../tests/e2e/README.md), with a DaemonSet pod on each node. The other sections
-use the [demo cluster](guides/demo.md), on which k9s starts more slowly than on a real one. `tests/e2e/go` pins the
-versions of kubectl, k9s and stern. A commit ID stands for an earlier release. The idle UI shows pods so young that
-their age changes every second.
-"""
 
 
 @dataclass(frozen=True)
@@ -61,44 +40,48 @@ class ResultsPage:
         self.rows.setdefault(section, []).append(row)
         return row
 
-    def render(self, machine: str) -> str:
-        parts = [INTRODUCTION, f"{machine} {describe_background_load(self.background_loads)}\n"]
-        for section, rows in self.rows.items():
-            parts.append(f"## {section}\n\n{format_table(rows)}\n")
+    def render(self) -> str:
+        """Return every row, and what was not measured."""
+        parts = [f"## {section}\n\n{format_table(rows)}\n" for section, rows in self.rows.items()]
         if self.omitted:
             parts.append("## Not measured\n\n" + "\n".join(f"- {reason}" for reason in self.omitted) + "\n")
         return "\n".join(parts)
 
-    def merge_into(self, old: str, machine: str, passed: Sequence[str]) -> str:
-        """Return an earlier page with the sections of this run replaced, each with its own date."""
-        head, *blocks = old.split("\n## ")
-        sections = dict(block.split("\n", 1) for block in blocks)
-        omitted = sections.pop("Not measured", "")
-        for name in passed:
-            omitted = omitted.replace(f"- {name} failed\n", "").replace(f"- {name} was skipped\n", "")
-        sections |= {
-            section: f"\n{format_table(rows)}\n\n{machine} {describe_background_load(self.background_loads)}\n"
-            for section, rows in self.rows.items()
-        }
-        sections |= {"Not measured": omitted} if omitted.strip() else {}
-        return "\n## ".join([head, *(f"{section}\n{text}" for section, text in sections.items())])
+    def update(self, old: str, origin: str) -> str:
+        """Return the page with new figures in the rows that it has. `origin` names the version and the date.
+
+        A section changes only if all its rows were measured, because it has one line of origin.
+        """
+        head, *sections = old.split("\n## ")
+        return "\n## ".join([head, *(self._update_section(section, origin) for section in sections)])
+
+    def _update_section(self, section: str, origin: str) -> str:
+        lines = section.split("\n")
+        measured = {_get_key(line): line for line in format_table(self.rows.get(lines[0], ())).splitlines()}
+        if any(line.startswith("| ") and _get_key(line) not in measured for line in lines):
+            return section
+        lines = [measured[_get_key(line)] if line.startswith("| ") else line for line in lines]
+        return re.sub(r"(?m)^Measured with .*", f"Measured with {origin}.", "\n".join(lines))
+
+
+def _get_key(line: str) -> tuple[str, str]:
+    """Return the metric and the other tool of a table's line."""
+    _, metric, _, theirs, *_ = line.split("|")
+    return metric.strip(), theirs.partition(":")[0].strip()
 
 
 def format_table(rows: Sequence[ResultRow]) -> str:
     """Return a Markdown table with one line for each metric and tool."""
     lines = ["| Metric | zktui | Compared with | Ratio |", "|---|---|---|---|"]
     for row in rows:
-        ours = format_spread(row.ours, row.unit)
+        start = f"| {row.label} | {format_spread(row.ours, row.unit)} |"
         if not row.baselines:
-            lines.append(f"| {row.label} | {ours} | | |")
-        for number, (tool, theirs) in enumerate(row.baselines.items()):
-            label = row.label if number == 0 else ""
-            our_cell = ours if number == 0 else ""
+            lines.append(f"{start} | |")
+        for tool, theirs in row.baselines.items():
             if isinstance(theirs, str):
-                lines.append(f"| {label} | {our_cell} | {tool}: {theirs} | |")
+                lines.append(f"{start} {tool}: {theirs} | |")
             else:
-                their_cell = f"{tool}: {format_spread(theirs, row.unit)}"
-                lines.append(f"| {label} | {our_cell} | {their_cell} | {format_ratio(row.ours, theirs)} |")
+                lines.append(f"{start} {tool}: {format_spread(theirs, row.unit)} | {format_ratio(row.ours, theirs)} |")
     return "\n".join(lines)
 
 

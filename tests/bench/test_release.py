@@ -14,7 +14,6 @@ from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 
 SECTION = "Comparison with an earlier release"
-"""The rows name the commit, so that `--update` replaces this section also after `RELEASE` has changed."""
 ROUNDS, LARGE_ROUNDS = 21, 3
 
 

@@ -16,12 +16,11 @@ import msgspec
 
 from tests.e2e import drain_methods, shapes
 from tests.e2e.clients.stats import ClientStats
+from zktui import __version__
 
 DATA_PATH = Path(__file__).parent / "measured.jsonl"
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "measurements.md"
 ZKTUI_METHODS = ("keys", "headless", "reboot")
-MAX_DISCONNECTED_SECONDS = 3.0
-"""The goal for every client over a whole run, along with no expired session."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +59,7 @@ class MeasuredRun:
     """One entry per kind of client."""
     kubernetes: str = ""
     """The API server's version."""
+    zktui: str = __version__
 
     @property
     def seconds_without_stabilization(self) -> float:
@@ -115,7 +115,7 @@ def render_tables(runs: Sequence[MeasuredRun]) -> str:
         lines += ["", f"## {shapes.SHAPE_TITLES[shape]}", "", shapes.SHAPE_DESCRIPTIONS[shape], ""]
         metric_names = " | ".join(metric.name for metric in METRICS)
         lines += [f"| Method | Runs | {metric_names} |"]
-        lines += ["| --- " * (len(METRICS) + 2) + "|"]
+        lines += ["|---" * (len(METRICS) + 2) + "|"]
         for method in drain_methods.METHODS:
             method_runs = [run for run in shape_runs if run.way == method]
             if method_runs:
@@ -138,33 +138,41 @@ def _format_cell(metric: Metric, runs: Sequence[MeasuredRun]) -> str:
 
 
 def _render_client_table(runs: Sequence[MeasuredRun]) -> list[str]:
-    """Return a row for each method and kind of client, over the clients of all its runs."""
-    rows: list[str] = []
-    for method, label in drain_methods.METHOD_LABELS.items():
-        kinds: dict[str, list[ClientStats]] = {}
-        for stats in (stats for run in runs if run.way == method for stats in run.clients):
-            kinds.setdefault(f"{stats.library}, {stats.settings} | {stats.address}", []).append(stats)
-        for kind, results in kinds.items():
-            seconds = [value for stats in results for value in stats.disconnected]
-            expired = sum(stats.expired for stats in results)
-            goal = "met" if not expired and max(seconds) <= MAX_DISCONNECTED_SECONDS else "missed"
-            disconnected = f"{statistics.median(seconds):.1f} s ({max(seconds):.1f})"
-            rows.append(f"| {kind} | {label} | {len(seconds)} | {expired} | {disconnected} | {goal} |")
-    header = "| Client | Address | Method | Clients | Expired sessions | Longest disconnection | Goal |"
-    return ["", header, "| --- " * 7 + "|", *rows] if rows else []
+    """Return a row for each kind of client and a column for each method, over the clients of all its runs."""
+    kinds: dict[str, dict[str, list[ClientStats]]] = {}
+    for run in runs:
+        for stats in run.clients:
+            by_method = kinds.setdefault(f"{stats.library}, {stats.settings} | {stats.address}", {})
+            by_method.setdefault(run.way, []).append(stats)
+    methods = [method for method in drain_methods.METHODS if any(method in found for found in kinds.values())]
+    header = " | ".join(["Client | Address", *(drain_methods.METHOD_LABELS[method] for method in methods)])
+    rows = [
+        f"| {kind} | {' | '.join(_format_clients(by_method.get(method, [])) for method in methods)} |"
+        for kind, by_method in kinds.items()
+    ]
+    return ["", f"| {header} |", f"{'|---' * (len(methods) + 2)}|", *rows] if rows else []
+
+
+def _format_clients(results: Sequence[ClientStats]) -> str:
+    seconds = [value for stats in results for value in stats.disconnected]
+    if not seconds:
+        return "–"
+    expired = sum(stats.expired for stats in results)
+    return f"{statistics.median(seconds):.1f} s ({max(seconds):.1f})" + (f", **{expired} expired**" if expired else "")
 
 
 def _describe_conditions(runs: Sequence[MeasuredRun]) -> list[str]:
-    """Describe the Kubernetes version, and the machine load and sampling intervals, which limit the accuracy."""
+    """Describe the versions, and the machine load and sampling intervals, which limit the accuracy."""
     if not runs:
         return []
     versions = " and ".join(sorted({run.kubernetes for run in runs}))
+    own_versions = " and ".join(sorted({run.zktui for run in runs}))
     cpu_usages, max_interval = [run.busy for run in runs], max(run.blind for run in runs)
     return [
         "",
-        f"Measured on Kubernetes {versions}. CPU usage before a run was {statistics.median(cpu_usages):.0%} "
-        f"({max(cpu_usages):.0%} at most), including the idle cluster.",
-        f"The monitor's samples were at most {max_interval:.2f} s apart.",
+        f"Measured with zktui {own_versions} on Kubernetes {versions}. CPU usage before a run was "
+        f"{statistics.median(cpu_usages):.0%} ({max(cpu_usages):.0%} at most),",
+        f"including the idle cluster. The monitor's samples were at most {max_interval:.2f} s apart.",
     ]
 
 
@@ -194,7 +202,7 @@ A monitor that is independent of zktui sends `srvr` to every member ten times a 
 settings creates twenty znodes a second.
 
 | Column | Meaning |
-| --- | --- |
+|---|---|
 | Evictions | Pods that came back with a new UID. |
 | Elections | The increase of the epoch. |
 | Without quorum | Total time with fewer than two members up. No member is up during an election. |
@@ -207,14 +215,8 @@ settings creates twenty znodes a second.
 Other kazoo and Java clients hold sessions on one more machine, which has its own kube-proxy in nftables mode and is not
 drained. They connect through the ClusterIP Service `zk-cs` with default settings, and by the pods' DNS names with
 default and with [tuned settings](guides/clients.md#set-a-short-connect-timeout). Each member starts with two clients of
-each kind. They have a session timeout of 10 s, and read ten times a second.
-
-| Column | Meaning |
-| --- | --- |
-| Clients | The number of clients in all runs. |
-| Expired sessions | The number of session expirations in all runs. One client can have several. |
-| Longest disconnection | Each client's longest time between two replies in a run. |
-| Goal | No session expired, and no client was disconnected for more than 3 s. |
+each kind. They have a session timeout of 10 s, and read ten times a second. Their tables show each client's longest
+time between two replies in a run, and the sessions that expired in all runs, if any. One client can lose several.
 """
 
 

@@ -38,18 +38,38 @@ def test_ratio_compares_medians() -> None:
 
 
 def test_page_has_one_row_per_tool() -> None:
-    page = ResultsPage(background_loads=[0.5, 0.1, 0.2], omitted=["stern left out: no Go"])
+    page = ResultsPage(omitted=["stern left out: no Go"])
     page.add("Start", "first byte", "s", [1.0], {"k9s": [2.0], "stern": "left out: no Go"})
     page.add("Start", "alone", "MB", [60.0])
     assert format_table(page.rows["Start"]).splitlines()[2:] == [
         "| first byte | 1.00 s | k9s: 2.00 s | 0.50 |",
-        "|  |  | stern: left out: no Go | |",
+        "| first byte | 1.00 s | stern: left out: no Go | |",
         "| alone | 60.0 MB | | |",
     ]
-    text = page.render("Measured here.")
-    assert "Measured here. Other programs used 20% of the CPU during a test (10% to 50%)." in text
-    assert "- stern left out: no Go" in text
+    assert format_table(page.rows["Start"]) in page.render()
+    assert "- stern left out: no Go" in page.render()
+
+
+def test_background_load_is_described_if_measured() -> None:
+    assert "20% of the CPU during a test (10% to 50%)" in describe_background_load([0.5, 0.1, 0.2])
     assert describe_background_load([]) == ""
+
+
+def make_section(title: str, origin: str, *rows: str) -> str:
+    table = "\n".join(["| Metric | zktui | Compared with | Ratio |", "|---|---|---|---|", *rows])
+    return f"\n## {title}\n\n{table}\n\nMeasured with {origin}.\n"
+
+
+def test_update_replaces_only_the_rows_of_the_page_and_only_whole_sections() -> None:
+    page, old_row = ResultsPage(), "| time | 9.00 s | k9s: 3.00 s | 3.00 |"
+    for section in ("Start", "Partly measured", "Not on the page"):
+        page.add(section, "time", "s", [1.0], {"stern": [4.0], "k9s": [2.0]})
+    kept = make_section("Partly measured", "old", old_row, "| memory | 9 MB | | |") + make_section(
+        "Idle", "old", old_row
+    )
+    assert page.update("# Title\n" + make_section("Start", "old", old_row) + kept, "new") == (
+        "# Title\n" + make_section("Start", "new", "| time | 1.00 s | k9s: 2.00 s | 0.50 |") + kept
+    )
 
 
 def test_simulated_link_serializes_transfers() -> None:

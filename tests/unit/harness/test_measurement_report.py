@@ -11,6 +11,7 @@ from tests.e2e import measurement_report, shapes
 from tests.e2e.clients.stats import ClientStats
 from tests.e2e.measurement_report import MeasuredRun
 
+MAX_DISCONNECTED_SECONDS = 3.0
 RUN = MeasuredRun(
     shape="ours",
     way="headless",
@@ -28,6 +29,7 @@ RUN = MeasuredRun(
     busy=0.2,
     trouble=[[3, 1, 0.7]],
     kubernetes="1.34.3",
+    zktui="0.2.0",
 )
 
 
@@ -63,7 +65,7 @@ def test_failed_run_is_counted_without_measurements() -> None:
     assert find_row(measurement_report.render_tables([failed]), "`zktui maintain`")[1] == "–"
 
 
-def test_each_kind_of_client_is_judged_separately_over_all_runs() -> None:
+def test_each_kind_of_client_is_summarized_separately_over_all_runs() -> None:
     def make_run(expired: int, worst: float) -> MeasuredRun:
         clients = [
             ClientStats("kazoo", "default", "Service", expired, [1.0, 1.0]),
@@ -72,15 +74,17 @@ def test_each_kind_of_client_is_judged_separately_over_all_runs() -> None:
         ]
         return dataclasses.replace(RUN, way="reboot", clients=clients)
 
-    text = measurement_report.render_tables([RUN, make_run(0, 2.0), make_run(1, 3.2)])
-    assert find_row(text, "kazoo, default | Service")[-4:] == ["4", "1", "1.0 s (1.0)", "missed"]
-    assert find_row(text, "kazoo, default | pod names")[-4:] == ["4", "0", "2.0 s (3.0)", "met"]
-    assert find_row(text, "Java, default | Service")[-4:] == ["4", "0", "1.5 s (3.2)", "missed"]
+    loop = dataclasses.replace(RUN, way="kubectl", clients=[ClientStats("Java", "default", "Service", 0, [5.0])])
+    text = measurement_report.render_tables([loop, RUN, make_run(2, 2.0), make_run(1, 3.2)])
+    assert find_row(text, "Client | Address")[1:] == ["`zktui maintain` with reboots", "`kubectl drain` loop"]
+    assert find_row(text, "kazoo, default | Service")[1:] == ["1.0 s (1.0), **3 expired**", "–"]
+    assert find_row(text, "kazoo, default | pod names")[1:] == ["2.0 s (3.0)", "–"]
+    assert find_row(text, "Java, default | Service")[1:] == ["1.5 s (3.2)", "5.0 s (5.0)"]
 
 
 def test_page_reports_version_and_machine_load() -> None:
     text = measurement_report.render_page(make_runs(busy=[0.1, 0.62], blind=[0.11, 0.4]))
-    assert "Kubernetes 1.34.3. CPU usage before a run was 36% (62% at most)" in text
+    assert "zktui 0.2.0 on Kubernetes 1.34.3. CPU usage before a run was 36% (62% at most)" in text
     assert "at most 0.40 s" in text
 
 
@@ -112,4 +116,4 @@ def test_recorded_runs_support_the_claims_of_the_readme() -> None:
     through_service = [stats for run in own_runs for stats in run.clients if stats.address == "Service"]
     assert sum(run.way == "reboot" for run in own_runs) == 3
     assert {stats.expired for stats in through_service} == {0}
-    assert max(max(stats.disconnected) for stats in through_service) <= measurement_report.MAX_DISCONNECTED_SECONDS
+    assert max(max(stats.disconnected) for stats in through_service) <= MAX_DISCONNECTED_SECONDS
