@@ -1,4 +1,4 @@
-"""`make screenshots`: drive the real app by keys on a demo cluster, and write screenshots/*.svg and *.png."""
+"""`make screenshots`: drive the real app by keys on a demo cluster, and write screenshots/*.png and cast.gif."""
 
 from __future__ import annotations
 
@@ -79,14 +79,12 @@ class ScreenshotDriver:
 
     def export_svg(self) -> str:
         svg = self.pilot.app.export_screenshot(title="zktui")
-        # Use the fonts of the viewer's machine, so that the image looks the same without a network.
+        # Use an installed font, because the SVG's own needs the network.
         return re.sub(r"@font-face\s*\{.*?\}", "", svg, flags=re.DOTALL).replace("Fira Code", FONT)
 
     def save_screenshot(self, name: str) -> None:
-        svg = self.export_svg()
         OUTPUT_DIR.mkdir(exist_ok=True)
-        (OUTPUT_DIR / f"{name}.svg").write_text(svg)
-        (OUTPUT_DIR / f"{name}.png").write_bytes(render_png(svg))
+        (OUTPUT_DIR / f"{name}.png").write_bytes(render_png(self.export_svg()))
         print(f"screenshots/{name}.png", flush=True)  # noqa: T201  # progress output for the user
 
 

@@ -12,6 +12,7 @@ from tests.unit.docs.pages import PAGES, ROOT, get_name, list_anchors, list_code
 from zktui import __version__
 
 REPOSITORY_PATH = re.compile(r"(?:docs|manifests|screenshots|tests)/[\w./-]*|zktui/[\w/]+\.py")
+BUILD_FILES = ("Makefile", ".ci/run", "Dockerfile", ".dockerignore")
 PLACEHOLDER = re.compile(r"\b(?!README)[A-Z]{3,}\b")
 
 
@@ -43,6 +44,11 @@ def test_readme_links_to_every_page_of_the_manual() -> None:
     assert not [get_name(page) for page in ROOT.glob("docs/**/*.md") if page not in linked]
 
 
+def test_every_screenshot_is_on_a_page() -> None:
+    linked = {target for page in PAGES for target, _ in list_links(page)}
+    assert not [path.name for path in (ROOT / "screenshots").iterdir() if path not in linked]
+
+
 def test_changelog_has_the_current_version() -> None:
     newest = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)[0]
     assert newest == ("Unreleased" if ".dev" in __version__ else __version__)
@@ -52,7 +58,7 @@ def test_sdist_has_what_the_docs_and_tests_need() -> None:
     included = {Path(file.path) for file in SdistBuilder(str(ROOT)).recurse_included_files()}
     linked = {target for page in PAGES for target, _ in list_links(page) if target.is_file()}
     test_files = {path for path in ROOT.glob("tests/**/*") if path.is_file() and not _is_temporary(path)}
-    needed = {*PAGES, *linked, *test_files, *ROOT.glob("*.lock"), ROOT / "Makefile", ROOT / ".ci" / "run"}
+    needed = {*PAGES, *linked, *test_files, *ROOT.glob("*.lock"), *(ROOT / name for name in BUILD_FILES)}
     assert not sorted(map(get_name, needed - included))
 
 
