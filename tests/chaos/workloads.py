@@ -86,7 +86,7 @@ class WorkloadResult:
 
     def __str__(self) -> str:
         case = f"{'FAILED' if self.problems else 'ok':6}  {self.workload:11}  {self.fault:18}  seed {self.seed}"
-        result = f"{self.hits:3} requests hit  exit code {self.code}  {self.seconds:3.0f} s"
+        result = f"hits {self.hits:3}  exit code {self.code}  {self.seconds:3.0f} s"
         return "\n  ".join((f"{case}  {result}  {self.outcome}", *self.problems))
 
 
