@@ -65,6 +65,7 @@ class ScreenshotDriver:
             async with asyncio.timeout(CLUSTER_DEADLINE):
                 while not all(text in read_screen(self.pilot) for text in texts):
                     await self.pilot.pause(0.1)
+            await self.pilot.pause()  # the text can be ahead of the layout
         except TimeoutError:
             raise AssertionError(f"timed out waiting for {texts}:\n{read_screen(self.pilot)}") from None
 
