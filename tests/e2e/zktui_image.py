@@ -68,5 +68,5 @@ if __name__ == "__main__":
     parser.add_argument("--base", action="store_true", help="build only the base, and print its name")
     if parser.parse_args().base:
         print_stdout(build_base())
-    else:
+    elif shutil.which("buildah"):  # without it, the image's tests say why they are skipped
         build()
