@@ -7,9 +7,11 @@ from textual import events
 from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld
+from tests.ui.helpers import wait_for_paint
 from tests.ui.pane_app import PaneApp, wait_until
 from tests.ui.znodes.driver import open_znode_pane, send_burst, wait_for_toasts
 from zktui.session import Session
+from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.pane import LogPane
 
 KAFKA_PATHS = ("/brokers/ids/0={}", "/brokers/ids/1", "/brokers/topics/a", "/zookeeper")
@@ -25,7 +27,24 @@ async def test_burst_after_slash_fills_filter(world: FakeWorld, session: Session
     async with open_znode_pane(world, session, "/alpha", "/beta", "/gamma") as (driver, pilot):
         send_burst(pilot, "/gam\ng")
         await wait_until(lambda: driver.read_rows()[1:3] == ["    gamma", "  1 of 3 match “gam”"], "the filtered rows")
-        assert "go to" in driver.read_screen()
+        await wait_until(lambda: "go to" in driver.read_screen(), "the next prompt")
+
+
+@pytest.mark.parametrize(("keys", "path"), [("j/gam\ny", "/gamma"), ("g/beta\ny", "/beta"), ("j/gam\x1by", "/alpha")])
+async def test_key_right_after_a_prompt_acts_on_the_znode_that_it_selects(world, session, keys, path):
+    async with open_znode_pane(world, session, "/alpha", "/beta", "/gamma") as (_, pilot):
+        send_burst(pilot, keys)
+        assert await wait_for_toasts(pilot) == [f"Copied '{path}'"]
+
+
+@pytest.mark.parametrize("keys", ["/node-3\ny", "/node-2\x1b/node-3\ny"])
+async def test_key_right_after_a_filter_acts_on_the_matching_row(world, session, keys):
+    async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("n")
+        send_burst(pilot, keys)
+        await pilot.pause()
+        assert pilot.app.clipboard == "node-3"
 
 
 async def test_path_pasted_after_g_replaces_prefilled_path(world: FakeWorld, session: Session) -> None:

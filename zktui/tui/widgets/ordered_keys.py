@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cached_property
 
 from textual import events
@@ -14,6 +16,9 @@ from zktui.tui.support.textual_internals import HookedApp, type_into
 from zktui.tui.widgets.form import OneLineInput
 from zktui.tui.widgets.line_view import LineView
 from zktui.tui.widgets.type_ahead import KeyRepeatTracker, TypeAheadGuardMixin
+
+INPUT_APPLY_TIMEOUT = 1.0
+"""The longest time in seconds that the next key waits until the text of a closed input has been applied."""
 
 
 class OrderedKeysApp(HookedApp):
@@ -72,7 +77,19 @@ class OrderedKeysApp(HookedApp):
             return True
         if not isinstance(focused, Input | LineView) or (key == "escape" and self.screen.selections):
             return False  # let the screen clear its selection
-        return await self.run_binding(key)
+        is_bound = await self.run_binding(key)
+        if isinstance(focused, Input) and self.focused is not focused and self.screen in focused.ancestors:
+            await self._wait_until_applied(focused)
+        return is_bound
+
+    async def _wait_until_applied(self, field: Input) -> None:
+        """Wait until the input's messages have bubbled up, so that the next key acts on the row that it selects."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(INPUT_APPLY_TIMEOUT):
+                for node in field.ancestors_with_self:
+                    handled = asyncio.Event()
+                    if node is not self and node.call_later(handled.set):
+                        await handled.wait()
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copy the text, but leave the clipboard unchanged if the text is empty."""
