@@ -76,6 +76,7 @@ def _with_real_images(workload: KubeObject) -> KubeObject:
     for container in containers:
         common = {key: container[key] for key in ("name", "ports", "volumeMounts")}
         if container["name"] == server_name:
+            common |= {key: container[key] for key in ("envFrom", "startupProbe", "livenessProbe") if key in container}
             variables = [*container.get("env", ()), *env]
             server = {"image": "zookeeper:3.9", "command": ["sh", "-c", START_SCRIPT], "env": variables}
             real_containers.append({**common, **server, "resources": {"requests": {"cpu": "300m"}}})
