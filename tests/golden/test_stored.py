@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.golden.compare import parse_documents
-from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, V0_3, read_object, read_unfinished_drill
+from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, V0_3, V0_4, read_object, read_unfinished_drill
 from tests.ui.fakes import FakeWorld
 from tests.unit.maintenance.resume.test_from_journals import STORED_JOURNALS_DIR as V1_JOURNALS
 from tests.unit.znodes.transfer.test_export_file import RELEASED_DIR
@@ -48,7 +48,7 @@ JOURNALS = [
     for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl"))
     if ".report" not in file.name and file.parent.name not in ("exports", "znodes")
 ]
-for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2, V0_3], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2, V0_3, V0_4], ids=lambda release: release.name)
 
 
 def load(file):
@@ -152,7 +152,7 @@ def assert_record_is_read(stored):
     assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
 
 
-@for_each_file(JOURNALS, 49)
+@for_each_file(JOURNALS, 70)
 def test_journal(file):
     events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
@@ -198,6 +198,16 @@ def locate_printed_report(release, run, name):
         locate_printed_report(V0_3, "20261229-183226-2c21", "exec-failed"),
         locate_printed_report(V0_3, "20261229-183249-3fc6", "exec-stopped"),
         locate_printed_report(V0_3, "20261229-183326-8602", "checks-killed"),
+        locate_saved_report(V0_4, "20261231-164219-c2c2", "finished"),
+        locate_saved_report(V0_4, "20261231-164249-fa0b", "resumed"),
+        locate_saved_report(V0_4, "20261231-164324-ce0d", "exec-resumed"),
+        locate_saved_report(V0_4, "20261231-164354-71a1", "exec-aborted"),
+        locate_saved_report(V0_4, "20261231-164447-b321", "checks-resumed"),
+        locate_printed_report(V0_4, "20261231-164249-fa0b", "unfinished"),
+        locate_printed_report(V0_4, "20261231-164324-ce0d", "exec-killed"),
+        locate_printed_report(V0_4, "20261231-164354-71a1", "exec-failed"),
+        locate_printed_report(V0_4, "20261231-164418-cca4", "exec-stopped"),
+        locate_printed_report(V0_4, "20261231-164447-b321", "checks-killed"),
     ],
 )
 def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
@@ -217,7 +227,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 
-@for_each_file(STORED.rglob("lease-*.json"), 27)
+@for_each_file(STORED.rglob("lease-*.json"), 38)
 def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
@@ -229,8 +239,9 @@ def test_lease(file):
     assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
-def test_lease_history():
-    lease = read_object(LEASES, V0_3 / "cluster/lease-checks-killed.json")
+@pytest.mark.parametrize("release", [V0_3, V0_4], ids=lambda release: release.name)
+def test_lease_history(release):
+    lease = read_object(LEASES, release / "cluster/lease-checks-killed.json")
     stored = json.loads(lease.annotations[HISTORY_ANNOTATION])
     finished = {uid: entry["run"] for entry in stored for uid in entry["nodes"]}
     assert finished and find_finished_since(lease, stored[0]["run"]) == finished
@@ -247,6 +258,10 @@ def test_lease_history():
         ("0.3.0/cluster/node-exec-killed.json", "20261229-183147-4bdf", True),
         ("0.3.0/cluster/node-exec-failed.json", "20261229-183226-2c21", False),
         ("0.3.0/cluster/node-checks-killed.json", "20261229-183326-8602", True),
+        ("0.4.0/cluster/node-cordoned.json", "20261231-164249-fa0b", True),
+        ("0.4.0/cluster/node-exec-killed.json", "20261231-164324-ce0d", True),
+        ("0.4.0/cluster/node-exec-failed.json", "20261231-164354-71a1", False),
+        ("0.4.0/cluster/node-checks-killed.json", "20261231-164447-b321", True),
     ],
 )
 def test_cordoned_node(file, run, keep_node):
@@ -289,20 +304,20 @@ def test_storage_drill(release, tmp_path):
     assert list_unfinished_drills(release / STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 5)
+@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 6)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 28)
+@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 34)
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(file.parents[1]) if backup.file == file)
     assert (backup.ensemble_id, backup.description) == (header["place"], header["what"])
     assert backup.created_at == header["at"]
-    assert backup.undone == (file.stem in ("20261225-224000", "20261227-132650", "20261229-183549"))
+    assert backup.undone == (file.stem in ("20261225-224000", "20261227-132650", "20261229-183549", "20261231-164728"))
     entries = list(read_entries(backup))
     assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]
     assert [[entry.path, entry.revision] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
@@ -334,8 +349,8 @@ def test_configuration(release):
 
 @pytest.mark.parametrize(
     ("release", "bookmark", "lesson"),
-    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1)],
-    ids=[V0_1.name, V0_2.name, V0_3.name],
+    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1), (V0_4, "/app", 1)],
+    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name],
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")

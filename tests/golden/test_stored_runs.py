@@ -6,7 +6,7 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, read_object
+from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, read_object
 from tests.unit.maintenance.engine.helpers import wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     advance_time,
@@ -29,7 +29,7 @@ from zktui.maintenance.state.exec_process import ShellLauncher
 
 HOLDER = "operator@workstation/1"
 WORDING_KEYS = ("message", "next", "byHand")
-for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3, V0_4], ids=lambda release: release.name)
 
 
 def read_stored_run(release, name):
@@ -143,9 +143,10 @@ async def test_failed_run_retries_the_stored_command(release, tmp_path, capsys):
     assert started == {(node, 2): f"./patch-node.sh {node}"}
 
 
-async def test_killed_run_checks_the_workload_that_it_evicted(tmp_path, capsys):
-    harness = restore_cluster(V0_3, "checks-killed", tmp_path)
-    _, node = read_stored_run(V0_3, "checks-killed")
+@pytest.mark.parametrize("release", [V0_3, V0_4], ids=lambda release: release.name)
+async def test_killed_run_checks_the_workload_that_it_evicted(release, tmp_path, capsys):
+    harness = restore_cluster(release, "checks-killed", tmp_path)
+    _, node = read_stored_run(release, "checks-killed")
     add_workload(harness.world, name="web", creates_pods=False).replicas = 1
     reboot(harness, node)
     engine = await resume(harness)
