@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-RELEASE = "97c2fd1a"
-"""The last release, 0.3.0."""
+RELEASE = "a029e5f4"
+"""The last release, 0.4.0."""
+FIRST_RELEASE_WITH_CHECKS = "97c2fd1a"
+"""Release 0.3.0, the first that reads format 3 of the Lease."""
 RELEASE_WITHOUT_CHECKS = "46ae3541"
 """Release 0.2.0, which has no node checks."""
 RELEASE_WITHOUT_EXEC = "4ae89d2"

@@ -10,7 +10,14 @@ from pathlib import Path
 import pytest
 
 from tests.gated_command import GatedCommand
-from tests.release import RELEASE, RELEASE_WITHOUT_CHECKS, RELEASE_WITHOUT_EXEC, build_import_env, extract_release
+from tests.release import (
+    FIRST_RELEASE_WITH_CHECKS,
+    RELEASE,
+    RELEASE_WITHOUT_CHECKS,
+    RELEASE_WITHOUT_EXEC,
+    build_import_env,
+    extract_release,
+)
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command
 from tests.scenarios.node_work import EmptyNode, decode_state, read_state, run_pinned_workload, uncordon
@@ -20,7 +27,12 @@ from tests.scenarios.waits import LEASE_PATH, LEASES_PATH
 pytestmark = pytest.mark.no_nodes
 
 Release = Callable[..., CommandResult]
-VERSIONS = {RELEASE: "0.3.0", RELEASE_WITHOUT_CHECKS: "0.2.0", RELEASE_WITHOUT_EXEC: "0.1.0"}
+VERSIONS = {
+    RELEASE: "0.4.0",
+    FIRST_RELEASE_WITH_CHECKS: "0.3.0",
+    RELEASE_WITHOUT_CHECKS: "0.2.0",
+    RELEASE_WITHOUT_EXEC: "0.1.0",
+}
 
 
 @pytest.fixture(scope="module")
@@ -61,7 +73,7 @@ def assert_reports_done(release: Release, api: RawApiClient, empty_node: EmptyNo
     assert empty_node.name in report.out
 
 
-@pytest.mark.parametrize("commit", [RELEASE, RELEASE_WITHOUT_CHECKS])
+@pytest.mark.parametrize("commit", [RELEASE, FIRST_RELEASE_WITH_CHECKS, RELEASE_WITHOUT_CHECKS])
 def test_release_resumes_killed_run_without_repeating_its_command(
     release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
@@ -75,7 +87,7 @@ def test_release_resumes_killed_run_without_repeating_its_command(
     assert_reports_done(release, api, empty_node)
 
 
-@pytest.mark.parametrize("commit", [RELEASE])
+@pytest.mark.parametrize("commit", [RELEASE, FIRST_RELEASE_WITH_CHECKS])
 def test_release_resumes_killed_run_that_owes_a_node_check(
     release: Release, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
@@ -84,7 +96,7 @@ def test_release_resumes_killed_run_that_owes_a_node_check(
             kill(process)
         assert read_state(api)["v"] == 3
         gated.release()
-        result = release("resume", "--yes")
+        result = release("resume", "--yes", "-o", "jsonl")
     assert (result.code, empty_node.is_cordoned) == (0, False), result
     assert "workloads passed" in result.out and gated.started == [empty_node.name]
     assert_reports_done(release, api, empty_node)
@@ -104,7 +116,7 @@ def test_release_refuses_killed_run_that_owes_a_node_check(
     assert_can_start(release, empty_node)
 
 
-@pytest.mark.parametrize("commit", [RELEASE, RELEASE_WITHOUT_CHECKS])
+@pytest.mark.parametrize("commit", [RELEASE, FIRST_RELEASE_WITH_CHECKS, RELEASE_WITHOUT_CHECKS])
 def test_release_retries_failed_command(
     release: Release, empty_node: EmptyNode, gated: GatedCommand, tmp_path: Path
 ) -> None:
