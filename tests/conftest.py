@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import signal
 import time
 from collections.abc import Generator
 from typing import cast
@@ -21,6 +22,12 @@ __all__ = ["pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdis
 
 os.environ["TZ"] = "UTC"  # screens show local time
 time.tzset()
+
+# Under nohup, or in the background of a script, the programs under test would ignore these signals too. Unlike SIG_IGN,
+# a handler is not inherited.
+for _signal in (signal.SIGINT, signal.SIGHUP):
+    if signal.getsignal(_signal) is signal.SIG_IGN:
+        signal.signal(_signal, lambda _number, _frame: None)
 
 EXPECTED_SKIP_PREFIXES = ("not on the embedded cluster: ", "not on real nodes: ", "NODES=kwok: ")
 """Prefixes of skip reasons that follow from the chosen cluster, not from something that the machine lacks."""
