@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from tests.deadline import DEADLINE
@@ -20,6 +21,7 @@ from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.demo.kubelet import zk_distribution
+from zktui.demo.kubelet.process import _die_with_parent
 
 Address = tuple[str, int]
 REPLIES_DIR = Path(__file__).parent / "replies"
@@ -160,6 +162,7 @@ class LocalEnsemble:
                 [*java, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(server_dir / "zoo.cfg")],
                 stdout=out,
                 stderr=subprocess.STDOUT,
+                preexec_fn=partial(_die_with_parent, os.getpid()),  # noqa: PLW1509  it takes no lock
             )
 
     @property
