@@ -91,12 +91,7 @@ def _find_lasting_reason(ctx: StepContext) -> str:
         Awaited.GIVE_BACK_FOR_POD: _missing_pod_reason(ctx),
     }
     for awaited, reason in reasons.items():
-        key = WaitKey(awaited, ctx.node.name)
-        if reason:
-            ctx.start_wait_once(key)
-        else:
-            ctx.end_wait(key)
-        if ctx.get_wait_time(key) >= GIVE_BACK_AFTER:
+        if ctx.track_duration(WaitKey(awaited, ctx.node.name), holds=bool(reason)) >= GIVE_BACK_AFTER:
             return reason
     return ""
 

@@ -6,7 +6,15 @@ from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, unt
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon
 from zktui.maintenance.model.node_checks import WaitReason
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome, describe_versions
+from zktui.maintenance.model.node_work import (
+    SSH_DISCONNECT_CODE,
+    ExecStatus,
+    NodeWork,
+    WaitKind,
+    WorkChoice,
+    WorkOutcome,
+    describe_versions,
+)
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, is_node_gone
@@ -54,11 +62,39 @@ def _wait_for_condition(ctx: StepContext, work: NodeWork, reason: WaitReason, *,
     key = WaitKey(Awaited.UNTIL, ctx.node.name, work.attempts)
     ctx.start_wait_once(key)
     kind = until.classify_wait(ctx, work, ctx.get_wait_time(key))
+    if work.has_new_command and _has_stayed_up(ctx, kind):
+        ctx.note("new-command", f"{ctx.node.name} did not reboot. Retrying with the new command")
+        _carry_out_choice(ctx, work, WorkChoice.RETRY)
+        return
+
     if kind is WaitKind.NOT_REBOOTING:
         reason = WaitReason(f"{ctx.node.name} is still up, with the same boot ID. Its command may not have reached it")
+    elif _is_new_command_pending(ctx):
+        delay = format_age(until.SHUTDOWN_SECONDS)
+        reason = WaitReason(f"{ctx.node.name} may still be rebooting. The new command runs if it stays up for {delay}")
+
     # The boot ID must be in the Lease before the run announces that it is waiting for a reboot.
     journal = not has_leases or lease_renewal.store_progress(ctx)
     _wait(ctx, reason, _list_choices(ctx, work), journal=journal, kind=kind)
+
+
+def _has_stayed_up(ctx: StepContext, kind: WaitKind) -> bool:
+    """Return whether the node has been up without a break for longer than a shutdown takes.
+
+    A heartbeat after a break proves nothing: a new kubelet can renew its Lease before it reports the new boot ID.
+    """
+    key = WaitKey(Awaited.NO_REBOOT, ctx.node.name)
+    return ctx.track_duration(key, holds=kind.is_still_up) >= until.SHUTDOWN_SECONDS
+
+
+def _is_new_command_pending(ctx: StepContext) -> bool:
+    """Return whether it is too early to tell if the node needs the command that a resume has brought."""
+    work = ctx.work
+    if not work.has_new_command or work.result.exit_code != SSH_DISCONNECT_CODE or work.is_start_due:
+        return False
+    if ctx.run.plan.options.until is not Until.REBOOTED or until.has_taken_effect(ctx, work):
+        return False
+    return ctx.get_wait_time(WaitKey(Awaited.UNTIL, ctx.node.name, work.attempts)) < until.SHUTDOWN_SECONDS
 
 
 def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
@@ -141,11 +177,16 @@ def _wait(
         ctx.record(JournalKind.WORK, text, routine=True)
     ctx.update_work(problem="", waiting_for=text, choices=choices, wait_kind=kind)
     ctx.set_message(text)
+    if _is_new_command_pending(ctx):
+        return  # Otherwise, a short --hold-timeout would end every resume before the new command.
+
     limit = ctx.run.plan.options.hold_timeout
     if 0 < limit <= ctx.get_wait_time(_get_wait_key(ctx)) and ctx.state.pending_effect is None:
         exec_steps.stop_command(ctx)
         ctx.update_run(blocked=True)
         detail = "The command was still running" if ctx.work.is_running else text
+        if kind.is_still_up:
+            detail += ". If the command was wrong, resume with a corrected --exec"
         fail_run(ctx, "hold-timeout", f"--hold-timeout {format_age(limit)} expired on {ctx.node.name}. {detail}")
 
 

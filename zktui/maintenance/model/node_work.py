@@ -68,6 +68,10 @@ class WaitKind(enum.Enum):
     NOT_REBOOTING = enum.auto()
     """The node has been `STILL_UP` for longer than a shutdown usually takes, so ssh may never have reached it."""
 
+    @property
+    def is_still_up(self) -> bool:
+        return self in (WaitKind.STILL_UP, WaitKind.NOT_REBOOTING)
+
 
 class NodeWork(Struct, frozen=True):
     """The progress of --exec and --until on one node. Both are part of the HOLD step, and precede the hold itself."""
@@ -85,6 +89,8 @@ class NodeWork(Struct, frozen=True):
     retry_requested: bool = False
     resumed_after_failure: bool = False
     """Whether the command failed before the run was resumed. A met --until then makes a retry unnecessary."""
+    has_new_command: bool = False
+    """Whether a resume has replaced the command since the latest attempt."""
     waiting_for: str = ""
     """A sentence on what the work is waiting for, or "" if it has a `problem` or has ended."""
     problem: str = ""

@@ -19,7 +19,7 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     RunStillHeldError,
 )
-from zktui.maintenance.model.options import OptionChanges, Options, Until
+from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options, Until
 from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
@@ -32,6 +32,7 @@ from zktui.maintenance.resume.restore_work import is_command_needed
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.exec_process import has_run_other_command
 from zktui.maintenance.state.journal import get_eviction_status, get_journal_path, list_run_journals
 from zktui.maintenance.state.lease import parse_holder, parse_operation_kind, unfinished_run_reason
 from zktui.maintenance.state.lease_record import LeaseRecord
@@ -157,6 +158,7 @@ class RunLoader:
         if record.status is RunStatus.DONE:
             raise RunStartError(f"Run {run.run_id} is already complete.")
         adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
+        stored_command = record.options.exec
         record = replace(record, options=changes.apply(record.options))
         if is_command_needed(record, run.events):
             require_command(run.run_id, record.options)
@@ -183,8 +185,20 @@ class RunLoader:
             raise RunStartError(_describe_blocker(stop), advice)
         leases = {n: r.value for n, r in snapshot.leases.items() if r.value is not None}
         state = self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
+        state = state.with_nodes(tuple(self._mark_new_command(record, n, stored_command) for n in state.run.nodes))
         warnings = tuple(finding for finding in findings if not finding.needs_acknowledgment)
         return replace(state, start=replace(state.start, warnings=warnings))
+
+    def _mark_new_command(self, record: LeaseRecord, node: NodeRun, stored: ExecCommand | None) -> NodeRun:
+        """Mark the node's work if this machine knows that its latest attempt ran another command."""
+        work = node.active_work
+        command = record.options.exec
+        if work is None or command is None or stored is None or not stored.template:
+            return node
+
+        # An earlier resume may have stored the new command, and ended before it could run it.
+        was_replaced = has_run_other_command(self._folder, record.run_id, node.name, work.attempts, command)
+        return replace(node, work=replace(work, has_new_command=command != stored or was_replaced))
 
     async def load_for_abandon(self, run: LeasedRun) -> MachineState:
         """Return the state of a run that only releases its Lease and reports its leftovers.

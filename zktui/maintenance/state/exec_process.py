@@ -95,6 +95,12 @@ def read_attempt_result(state_folder: Path, run_id: str, node: str, attempt: int
     return ExecResult(ExecStatus.RUNNING) if _is_locked(status_path) else _read_result(status_path)
 
 
+def has_run_other_command(state_folder: Path, run_id: str, node: str, attempt: int, command: ExecCommand) -> bool:
+    """Return whether this machine's files show that the attempt ran a command other than this one."""
+    header, _ = _read_status(get_status_path(get_output_path(state_folder, run_id, node, attempt)))
+    return header.endswith(b"\n") and header != format_header(command.render(node))
+
+
 def _is_locked(status_path: Path) -> bool:
     return status_path.is_file() and has_live_writer(status_path)
 

@@ -532,6 +532,14 @@ class StepContext:
     def get_wait_time(self, key: WaitKey) -> float:
         return self.now - self.state.wait_started.get(key, self.now)
 
+    def track_duration(self, key: WaitKey, *, holds: bool) -> float:
+        """Return the seconds for which a condition has held without a break. Call this for every snapshot."""
+        if holds:
+            self.start_wait_once(key)
+        else:
+            self.end_wait(key)
+        return self.get_wait_time(key)
+
     def record(
         self,
         kind: JournalKind,

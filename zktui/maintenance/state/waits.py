@@ -27,6 +27,8 @@ class Awaited(enum.Enum):
     """The end of both --exec and --until."""
     UNTIL = enum.auto()
     """The condition of --until, from the end of one attempt of the command."""
+    NO_REBOOT = enum.auto()
+    """Proof that the node is not rebooting, from the last time that it may have been down."""
     RESUME = enum.auto()
     FINAL_RECOVERY = enum.auto()
 

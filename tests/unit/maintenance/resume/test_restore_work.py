@@ -1,5 +1,7 @@
 """Resuming a run with --exec or --until never repeats a command that may have run."""
 
+import math
+
 import pytest
 from msgspec.structs import replace
 
@@ -24,6 +26,8 @@ from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import ExecCommand, Hold, OptionChanges, Until
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.state.exec_files import get_output_path, get_status_path
+from zktui.maintenance.state.exec_output import format_header
 from zktui.tui.maintenance.panels.node_state import build_node_states
 from zktui.tui.maintenance.panels.summary import build_outcome_rows
 
@@ -208,3 +212,82 @@ async def test_last_screen_of_a_resumed_run_covers_the_whole_run(tmp_path, has_j
     assert [node.health is not None and node.health.has_rebooted for node in run.nodes] == [has_journal, True]
     # The second member was Pending while nobody watched, so its time would be mostly a guess.
     assert [bool(node.pods[-1].describe_downtime()) for node in run.nodes] == [has_journal, False]
+
+
+CORRECTED = ExecCommand("fixed {node}")
+
+
+async def stop_after_failed_ssh(tmp_path):
+    """Return a harness whose run has timed out after exit code 255, and whose next command would reboot the node."""
+    harness = make_work_harness(tmp_path, code=255, reboots=False)
+    await start_run(harness, ("node-4",), replace(REBOOT, hold_timeout=45.0))
+    run = await wait_for_run_end(harness)
+    assert run.reason_code == "hold-timeout" and "--exec" in run.reason
+
+    status_path = get_status_path(get_output_path(tmp_path, run.id, "node-4", 1))
+    status_path.write_bytes(format_header(COMMAND.render("node-4")) + b"exit 255\n")
+    set_script(harness)
+    return harness
+
+
+def list_retries(harness):
+    return [process.line for (_, attempt), process in harness.launcher.processes.items() if attempt > 1]
+
+
+async def test_corrected_command_runs_once_the_node_has_stayed_up_for_a_minute(tmp_path):
+    harness = await stop_after_failed_ssh(tmp_path)
+    await resume(harness, exec=CORRECTED)
+    await advance_time(harness, 59)
+    assert list_retries(harness) == []
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    assert list_retries(harness) == ["fixed node-4"]
+
+
+async def test_corrected_command_that_fails_too_runs_only_once(tmp_path):
+    harness = await stop_after_failed_ssh(tmp_path)
+    set_script(harness, code=255, reboots=False)
+    await resume(harness, exec=CORRECTED, hold_timeout=200.0)
+    assert (await wait_for_run_end(harness)).reason_code == "hold-timeout"
+    assert list_retries(harness) == ["fixed node-4"]
+
+
+@pytest.mark.parametrize("command", [None, CORRECTED], ids=["plain resume", "same correction again"])
+async def test_correction_outlasts_an_interrupted_resume(tmp_path, command):
+    harness = await stop_after_failed_ssh(tmp_path)
+    await resume(harness, exec=CORRECTED)
+    await advance_time(harness, 10)
+    await detach(harness)
+    await resume(harness, exec=command)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    assert list_retries(harness) == ["fixed node-4"]
+
+
+@pytest.mark.parametrize("boots_after", [45, 65, 150])
+async def test_corrected_command_does_not_run_on_a_node_that_is_rebooting(tmp_path, boots_after):
+    harness = await stop_after_failed_ssh(tmp_path)
+    harness.world.nodes["node-4"].powered_off_at = harness.clock.now() + 15
+    # The new kubelet's first heartbeat comes before its boot ID.
+    node = harness.world.nodes["node-4"]
+    harness.clock.call_later(boots_after - 5, lambda: setattr(node, "powered_off_at", math.inf))
+    harness.clock.call_later(boots_after, lambda: harness.world.boot_node("node-4"))
+    await resume(harness, exec=CORRECTED, hold_timeout=200.0)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    assert list_retries(harness) == []
+
+
+async def test_corrected_command_does_not_suspend_the_timeout_for_a_node_that_stays_off(tmp_path):
+    harness = await stop_after_failed_ssh(tmp_path)
+    harness.world.nodes["node-4"].powered_off_at = harness.clock.now()
+    await resume(harness, exec=CORRECTED)
+    assert (await wait_for_run_end(harness, timeout=70)).reason_code == "hold-timeout"
+    assert list_retries(harness) == []
+
+
+@pytest.mark.parametrize("same_machine", [True, False], ids=["same command", "no stored command"])
+async def test_command_that_is_not_known_to_differ_is_not_repeated(tmp_path, same_machine):
+    harness = await stop_after_failed_ssh(tmp_path)
+    if not same_machine:
+        move_to_other_machine(harness, tmp_path)
+    await resume(harness, exec=COMMAND if same_machine else CORRECTED, hold_timeout=200.0)
+    assert (await wait_for_run_end(harness)).reason_code == "hold-timeout"
+    assert list_retries(harness) == []
