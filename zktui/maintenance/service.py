@@ -173,7 +173,7 @@ class MaintenanceService:
             for_gates=True,
             exhaustive=True,
             for_drain_filters=True,
-            permissions=True,
+            permissions_for=options,
             sessions=True,
             leaders=leaders,
             checks=build_review_scope(initial, options),

@@ -63,7 +63,7 @@ def build_plan(
 
     `ensembles` are all known ensembles. The plan covers those with a member on one of the nodes, or all if none has.
     The snapshot must be read with `for_gates` and `for_drain_filters`. Findings about permissions and sessions also
-    need `permissions` and `sessions`.
+    need `permissions_for` and `sessions`.
     """
     requested = list(dict.fromkeys(names))
     try:

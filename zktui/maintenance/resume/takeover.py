@@ -165,7 +165,7 @@ class RunLoader:
         ensembles = await self._read_ensembles(record, allow_missing=False)
         names = list_remaining_nodes(record)
         scope = SnapshotScope(
-            ensembles, names, for_gates=True, exhaustive=True, for_drain_filters=True, permissions=True
+            ensembles, names, for_gates=True, exhaustive=True, for_drain_filters=True, permissions_for=record.options
         )
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
         ensembles = tuple(ensemble.with_timing(snapshot.get_config(ensemble)) for ensemble in ensembles)

@@ -41,6 +41,7 @@ from zktui.maintenance.snapshot.member_queries import (
     sync_members,
 )
 from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
+from zktui.maintenance.snapshot.permissions import read_permissions
 from zktui.maintenance.snapshot.placement import may_preempt
 from zktui.maintenance.snapshot.restart_facts import RestartFacts, refresh_storage
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
@@ -299,7 +300,6 @@ async def _read_objects(
         filter_task = (
             group.create_task(_read_drain_filter_objects(cluster, scope, snapshot)) if scope.for_drain_filters else None
         )
-        permissions_task = group.create_task(_read_permissions(cluster, scope, snapshot)) if scope.permissions else None
     if filter_task is not None:
         filter_objects = filter_task.result()
         snapshot = replace(
@@ -318,8 +318,9 @@ async def _read_objects(
         )
     if scope.exhaustive and scope.for_drain_filters:
         snapshot = await _read_other_capacity(cluster, scope, snapshot)
-    if permissions_task is not None:
-        snapshot = replace(snapshot, permissions=permissions_task.result())
+    if scope.permissions_for is not None:
+        permissions = await read_permissions(cluster, scope, snapshot, scope.permissions_for)
+        snapshot = replace(snapshot, permissions=permissions)
     return snapshot if scope.checks == CheckScope() else await read_check_objects(cluster, scope, snapshot)
 
 
@@ -422,21 +423,3 @@ async def _read_drain_filter_objects(
         budgets={**snapshot.budgets, **budgets.result()},
         owners=owners.result(),
     )
-
-
-async def _read_permissions(
-    cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot
-) -> dict[str, Observation[bool]]:
-    """Check the permissions that a run needs, using SelfSubjectAccessReview."""
-    reviews = {"patch nodes": cluster.check_access("patch", "nodes")}
-    pod_namespaces = {
-        p.namespace for name in scope.nodes for p in snapshot.pods_by_node[name].value or () if p.owner is not None
-    }
-    ensemble_namespaces = {part.namespace for e in scope.ensembles for part in e.parts}
-    for namespace in sorted(pod_namespaces | ensemble_namespaces):
-        reviews[f"create pods/eviction in {namespace}"] = cluster.check_access("create", "pods", namespace, "eviction")
-    for namespace in sorted(ensemble_namespaces):
-        for verb in ("create", "update"):
-            permission = f"{verb} leases.coordination.k8s.io in {namespace}"
-            reviews[permission] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace)
-    return await gather_by_key({permission: observe(reply, permission) for permission, reply in reviews.items()})

@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.node_checks import Workload
+from zktui.maintenance.model.options import Options
 
 UNSCHEDULED = ""
 """The node name under which the pods without a node are read."""
@@ -47,7 +48,8 @@ class SnapshotScope(Struct, frozen=True):
     """The nodes that had capacity for a member when the plan was built. They are read first."""
     for_drain_filters: bool = False
     """Whether to read what the drain filters need: the PDBs of all the pods' namespaces, owners and other ensembles."""
-    permissions: bool = False
+    permissions_for: Options | None = None
+    """With `for_drain_filters`, the options of the run whose permissions are checked."""
     sessions: bool = False
     """Whether to read the members' client sessions."""
     namespaces: frozenset[str] = frozenset()

@@ -1,0 +1,42 @@
+"""Checks the permissions that a run will use, with SelfSubjectAccessReviews."""
+
+from __future__ import annotations
+
+from zktui.core.interfaces import KubeClient
+from zktui.core.kube.labels import parse_selector
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import DrainAction
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, gather_by_key, observe
+from zktui.maintenance.snapshot.drain_filters import evaluate_pod
+from zktui.maintenance.snapshot.scope import SnapshotScope
+
+
+async def read_permissions(
+    cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot, options: Options
+) -> dict[str, Observation[bool]]:
+    """Return whether the user has each permission, by its description."""
+    reviews = {"patch nodes": cluster.check_access("patch", "nodes")}
+    for namespace in sorted(_list_eviction_namespaces(scope, snapshot, options)):
+        reviews[f"create pods/eviction in {namespace}"] = cluster.check_access("create", "pods", namespace, "eviction")
+
+    ensemble_namespaces = {part.namespace for ensemble in scope.ensembles for part in ensemble.parts}
+    for namespace in sorted(ensemble_namespaces):
+        for verb in ("create", "update"):
+            permission = f"{verb} leases.coordination.k8s.io in {namespace}"
+            reviews[permission] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace)
+    return await gather_by_key({permission: observe(reply, permission) for permission, reply in reviews.items()})
+
+
+def _list_eviction_namespaces(scope: SnapshotScope, snapshot: ClusterSnapshot, options: Options) -> set[str]:
+    try:
+        selector = parse_selector(options.pod_selector)
+    except ValueError:
+        return set()  # The plan reports the invalid selector.
+
+    namespaces: set[str] = set()
+    for node in scope.nodes:
+        for pod in snapshot.pods_by_node[node].value or ():
+            verdict = evaluate_pod(pod, snapshot, selector, options)
+            if verdict.action is DrainAction.EVICT and not pod.is_terminating:
+                namespaces.add(pod.namespace)
+    return namespaces
