@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from zktui.core.kube.objects import Node
+from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.gates import agent_check
 from zktui.maintenance.gates.capacity_check import find_pool
 from zktui.maintenance.gates.foreign_disruptions import AUTOSCALER_TAINTS
@@ -30,12 +30,27 @@ def record_baseline(ctx: StepContext) -> None:
     is_intact = node.step.is_untouched and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods)
     if baseline is None or (is_intact and node.health is None):
         baseline = _record_node(ctx, observed, pods)
-    leaving = {pod.pod.uid for pod in node.pods if not pod.member and pod.step.awaits_eviction}
-    known = {workload.key for workload in baseline.workloads}
-    needs_owners = NodeCheck.AGENTS in checks or NodeCheck.WORKLOADS in checks
-    added = (w for w in list_workloads(p for p in pods if needs_owners and p.uid in leaving) if w.key not in known)
-    workloads = sorted((*baseline.workloads, *added), key=lambda workload: workload.key)
-    ctx.update_node(baseline=replace(baseline, workloads=tuple(workloads)))
+
+    workloads = {workload.key: workload for workload in baseline.workloads}
+    if NodeCheck.AGENTS in checks or NodeCheck.WORKLOADS in checks:
+        leaving = {pod.pod.uid for pod in node.pods if not pod.member and pod.step.awaits_eviction}
+        stable = _drop_crashing_pods(ctx, [pod for pod in pods if pod.uid in leaving])
+        for workload in list_workloads(stable):
+            workloads.setdefault(workload.key, workload)
+    ctx.update_node(baseline=replace(baseline, workloads=tuple(workloads[key] for key in sorted(workloads))))
+
+
+def _drop_crashing_pods(ctx: StepContext, pods: list[Pod]) -> list[Pod]:
+    """Leave out the pods that are crash-looping, and their replacements that are too young to have crashed."""
+    timestamp = ctx.snapshot.timestamp
+    crashing = [pod for pod in pods if agent_check.is_crash_looping(pod, timestamp) and not pod.is_finished]
+    owners = ctx.state.observed.crashing_owners.union(pod.owner.uid for pod in crashing if pod.owner is not None)
+    ctx.update_observed(crashing_owners=owners)
+
+    def may_crash(pod: Pod) -> bool:
+        return pod.owner is not None and pod.owner.uid in owners and agent_check.has_just_started(pod, timestamp)
+
+    return [pod for pod in pods if pod not in crashing and not may_crash(pod)]
 
 
 def _record_node(ctx: StepContext, node: Node, pods: Pods) -> Baseline:

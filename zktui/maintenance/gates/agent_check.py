@@ -37,11 +37,21 @@ def _get_latest_start(pod: Pod) -> float:
     return max((at for _, at in pod.start_times), default=0.0)
 
 
-def is_healthy(pod: Pod, timestamp: float) -> bool:
-    """Return whether the pod is Ready, and not merely between two crashes."""
+def is_crash_looping(pod: Pod, timestamp: float) -> bool:
+    """Return whether a container has exited soon after its start, and has not run for long since."""
     crashed = (last.container for last in pod.exits if last.finished_at - last.started_at < BACKOFF_RESET)
     ages = (timestamp - (pod.get_start_time(container) or timestamp) for container in crashed)
-    return is_up(pod) and all(age >= STABLE_SECONDS_AFTER_EXIT for age in ages)
+    return any(age < STABLE_SECONDS_AFTER_EXIT for age in ages)
+
+
+def has_just_started(pod: Pod, timestamp: float) -> bool:
+    """Return whether the pod has not run for long enough to show that a crash loop is over."""
+    return timestamp - _get_latest_start(pod) < STABLE_SECONDS_AFTER_EXIT
+
+
+def is_healthy(pod: Pod, timestamp: float) -> bool:
+    """Return whether the pod is Ready, and not merely between two crashes."""
+    return is_up(pod) and not is_crash_looping(pod, timestamp)
 
 
 def list_healthy_agents(node: Node, pods: Pods, timestamp: float) -> tuple[Agent, ...]:

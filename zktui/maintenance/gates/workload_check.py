@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from zktui.core.kube.objects import Pod
+from zktui.maintenance.gates.agent_check import is_crash_looping
 from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
 from zktui.maintenance.model.node_checks import (
     REPLICATED_KINDS,
@@ -56,11 +57,15 @@ def count_ready(snapshot: ClusterSnapshot, workload: Workload) -> Workload:
     read = get_observation(snapshot, workload)
     if read is None or read.has_failed:
         return replace(workload, error=read.reason) if read is not None and read.denied else workload
-    if workload.is_replicated:
-        counts = snapshot.replica_counts[workload.key].value
-        return replace(workload, ready=counts.ready if counts is not None else 0)
-    pods = snapshot.workload_pods[workload.key].value or ()
-    return replace(workload, ready=sum(map(is_up, pods)), pods=Census.take(pods))
+
+    pods = snapshot.workload_pods.get(workload.key, Observation[Pods]()).value or ()
+    between_crashes = sum(is_up(pod) and is_crash_looping(pod, snapshot.timestamp) for pod in pods)
+    if not workload.is_replicated:
+        return replace(workload, ready=sum(map(is_up, pods)) - between_crashes, pods=Census.take(pods))
+
+    counts = snapshot.replica_counts[workload.key].value
+    ready = counts.ready if counts is not None else 0
+    return replace(workload, ready=max(0, ready - between_crashes))
 
 
 def list_short(

@@ -46,9 +46,11 @@ def build_review_scope(snapshot: ClusterSnapshot, options: Options) -> CheckScop
     needs_control_plane = NodeCheck.CONTROL_PLANE in options.node_checks and _list_targeted_control_plane(snapshot)
     pods = (pod for name in snapshot.target_nodes for pod in snapshot.pods_by_node[name].value or ())
     workloads = list_workloads(pods) if NodeCheck.WORKLOADS in options.node_checks else ()
+    # A workload without a count would also have its pods listed.
+    samples = {(w.namespace, w.kind): replace(w, ready=0) for w in workloads if w.is_replicated}
     return CheckScope(
         frozenset(node.name for node in list_control_plane(snapshot) if needs_control_plane),
-        frozenset({(w.namespace, w.kind): w for w in workloads if w.is_replicated}.values()),
+        frozenset(samples.values()),
     )
 
 

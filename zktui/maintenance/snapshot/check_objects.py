@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+
+from msgspec import Struct
 
 from zktui.core.interfaces import KubeClient
+from zktui.core.kube.objects import ReplicaCounts
 from zktui.maintenance.model.node_checks import Workload
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods, gather_by_key, observe
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
 
 MAX_LISTED_REPLICAS = 500
-"""The pods of a larger workload are not listed only to say why one of them is not Ready."""
+"""The pods of a larger workload are not listed, so only its status counts."""
+
+
+class _PodQuery(Struct, frozen=True):
+    namespace: str
+    selector: str
+    is_repeated: bool
+    """Whether the list is needed often enough to be worth a watch."""
 
 
 async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> ClusterSnapshot:
@@ -51,23 +61,40 @@ async def _read_workloads(
 ) -> ClusterSnapshot:
     replicated = sorted((workload for workload in workloads if workload.is_replicated), key=lambda w: w.key)
     counts = await gather_by_key({w.key: observe(cluster.get_replica_counts(*w.key), w.label) for w in replicated})
-    # Other kinds have no selector that the released roles can read, so their namespace's pods are watched.
-    queries = {workload: "" for workload in workloads if not workload.is_replicated}
-    for workload in replicated:
-        found = counts[workload.key].value
-        if found and found.ready < min(workload.ready or 0, found.desired) and found.desired <= MAX_LISTED_REPLICAS:
-            queries[workload] = str(found.selector or "")
-            break
-    lists = await gather_by_key(
-        {
-            (namespace, selector): observe(
-                cluster.list_pods(namespace, selector, allow_cached=True), f"pods in {namespace}"
-            )
-            for namespace, selector in {(workload.namespace, selector) for workload, selector in queries.items()}
-        }
-    )
-    pods = {w.key: _select_pods(w, lists[w.namespace, selector]) for w, selector in queries.items()}
+    queries = _choose_queries(workloads, counts)
+    lists = await gather_by_key({query: _list_pods(cluster, query) for query in set(queries.values())})
+    pods = {workload.key: _select_pods(workload, lists[query]) for workload, query in queries.items()}
     return replace(snapshot, replica_counts=counts, workload_pods=pods)
+
+
+def _choose_queries(
+    workloads: Collection[Workload], counts: Mapping[tuple[str, str, str], Observation[ReplicaCounts]]
+) -> dict[Workload, _PodQuery]:
+    """Return how to list the pods of each workload whose status does not tell enough."""
+    queries: dict[Workload, _PodQuery] = {}
+    has_short_workload = False
+    for workload in sorted(workloads, key=lambda workload: workload.key):
+        if not workload.is_replicated:
+            # Other kinds have no selector that the released roles can read, so their namespace's pods are watched.
+            queries[workload] = _PodQuery(workload.namespace, "", is_repeated=True)
+            continue
+
+        status = counts[workload.key].value
+        if status is None or status.desired > MAX_LISTED_REPLICAS:
+            continue
+        selector = str(status.selector or "")
+        if workload.ready is None:
+            if status.ready > 1:  # Its pods on other nodes may be Ready only between two crashes.
+                queries[workload] = _PodQuery(workload.namespace, selector, is_repeated=False)
+        elif status.ready < min(workload.ready, status.desired) and not has_short_workload:
+            has_short_workload = True  # One is enough to say what the run waits for.
+            queries[workload] = _PodQuery(workload.namespace, selector, is_repeated=True)
+    return queries
+
+
+async def _list_pods(cluster: KubeClient, query: _PodQuery) -> Observation[Pods]:
+    reply = cluster.list_pods(query.namespace, query.selector, allow_cached=query.is_repeated)
+    return await observe(reply, f"pods in {query.namespace}")
 
 
 def _select_pods(workload: Workload, pods: Observation[Pods]) -> Observation[Pods]:

@@ -305,6 +305,8 @@ class ObservedState(Struct, frozen=True):
     """Set from the first list of nodes, if the `capacity` check applies."""
     ready_periods: Mapping[str, ReadyPeriod] = {}
     """Those of the agents on the nodes that were read since the last baseline, by pod UID."""
+    crashing_owners: frozenset[str] = frozenset()
+    """The UIDs of the controllers that had a crash-looping pod on a node before its drain."""
 
 
 class MachineState(Struct, frozen=True):
