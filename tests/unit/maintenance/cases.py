@@ -377,6 +377,17 @@ def list_announcements(ctx):
     return [" ".join(record.intent) for record in records if record.intent and not record.status.has_ended]
 
 
+def unpack_evictions(effect):
+    """Return the evictions that an effect sends, alone or together."""
+    if isinstance(effect, effects.EvictPods):
+        return effect.evictions
+    return (effect,) if isinstance(effect, effects.EvictPod) else ()
+
+
+def list_evictions(ctx):
+    return [eviction for effect in ctx.effects for eviction in unpack_evictions(effect)]
+
+
 def list_events(ctx):
     """Return the code of each journal event, or its kind if it has none."""
     events = (effect.event for effect in ctx.effects if isinstance(effect, effects.AppendEvent))
@@ -394,6 +405,8 @@ def summarize(ctx):
         match effect:
             case effects.EvictPod(pod):
                 return f"evict {pod.name}"
+            case effects.EvictPods(evictions):
+                return f"evict {' '.join(eviction.pod.name for eviction in evictions)}"
             case effects.CordonNode(node, unschedulable):
                 return f"{'cordon' if unschedulable else 'uncordon'} {node.name}"
             case effects.AnnotateNode(node) | effects.StartExec(node=node):

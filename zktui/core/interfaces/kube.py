@@ -24,6 +24,8 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 
+MAX_CONCURRENT_WRITES = 16
+"""The number of writes that a `KubeClient` sends at the same time, without queueing any."""
 DEMO_CONTEXTS = frozenset(
     {"zktui-demo", "arn:aws:eks:eu-west-1:000000000000:cluster/zktui-demo", "gke_example_europe-west1_zktui-demo"}
 )

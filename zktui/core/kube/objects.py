@@ -35,6 +35,10 @@ class PodKey(NamedTuple):
     name: str
     uid: str
 
+    @property
+    def qualified_name(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
 
 class OwnerReference(Struct, frozen=True):
     """The controlling owner reference (`controller: true`)."""

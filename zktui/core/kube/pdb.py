@@ -38,6 +38,18 @@ def find_pod_budgets(pod: Pod, budgets: Iterable[DisruptionBudget]) -> tuple[Dis
     return tuple(budget for budget in budgets if budget.covers(pod))
 
 
+def find_single_pod_budget(pod: Pod, budgets: Iterable[DisruptionBudget]) -> DisruptionBudget | None:
+    """Return the pod's only PDB if it has `minAvailable`, covers no other pod, and allows no disruption.
+
+    Storage systems such as Longhorn keep such a PDB until no pod on the node uses a volume any more.
+    """
+    verdict = predict_eviction(pod, budgets)
+    budget = verdict.budget
+    if budget is None or verdict.allowance is not EvictionAllowance.NO:
+        return None
+    return budget if budget.min_available and budget.expected_pods == 1 else None
+
+
 def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVerdict:
     """Return how the API server would decide the eviction of this pod.
 

@@ -5,8 +5,9 @@ Each is acknowledged immediately.
 
 from __future__ import annotations
 
-from zktui.maintenance.engine import check_waits, evict, exec_steps, hold, node_heartbeat, node_work, remediate
+from zktui.maintenance.engine import check_waits, exec_steps, hold, node_heartbeat, node_work, remediate
 from zktui.maintenance.engine.pause import resume_run
+from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import CommandKind, JournalKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
@@ -141,7 +142,7 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
     """Override one gate for one pod's current step, and journal that. The pod's name is the confirmation."""
     node = ctx.run.node
     pods = node.pods if node is not None else ()
-    gated = [p for p in pods if p.step is PodStep.GATE and (p.member or p.unknown_server is not None)]
+    gated = [p for p in pods if p.step is PodStep.GATE and p.is_server]
     pod = next((p for p in gated if p.pod.name == command.confirmation), gated[0] if gated else None)
     gate = next((g for g in pod.gates if g.name is command.gate), None) if pod is not None else None
     if pod is None or gate is None or gate.is_open:
@@ -210,7 +211,7 @@ def advance_skip(ctx: StepContext) -> bool:
 
 def _skip_remaining_pods(ctx: StepContext) -> bool:
     """Skip the pods not yet evicted. Return True if an eviction's outcome is still unknown or the run is closing."""
-    evict.track_sent_evictions(ctx)
+    track_sent_evictions(ctx)
     for pod in ctx.node.pods:
         if pod.step.awaits_eviction:
             ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note="node skipped")

@@ -1,60 +1,61 @@
-"""The drain of the current node, members last. Each eviction is sent once, and its outcome is then determined."""
+"""The order of the current node's drain, and the eviction of its ZooKeeper servers, each through its gates."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zktui.core import command_hints
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
+from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.core.zookeeper.types import Ensemble, ServerMode, ServerRole
-from zktui.maintenance.engine import lease_renewal, unknown_servers
-from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
+from zktui.maintenance.engine import lease_renewal, members_first, ordinary_pods, sent_evictions, unknown_servers
+from zktui.maintenance.engine.sent_evictions import can_retry, fail_on_pod_timeout
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
 from zktui.maintenance.gates.no_rollout import check_node_ready
 from zktui.maintenance.gates.phrases import describe_budget
 from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
-from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
-from zktui.maintenance.model.grace_period import resolve_grace_period
+from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import JournalKind, NodeStep, PodRun, PodStep
-from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
-from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
-from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.maintenance.state.run_state import StepContext, find_pod
 from zktui.util.structs import replace
-from zktui.util.text import format_duration
-
-GRACE_MARGIN = 30.0
-"""Seconds beyond its grace period after which a terminating pod is overdue."""
 
 
 def advance_drain(ctx: StepContext) -> bool:
     """Take the next step for the current node's pods. Return True once every pod to be evicted is deleted."""
-    if not track_sent_evictions(ctx):
+    if not sent_evictions.track_sent_evictions(ctx):
         return False
-    others = [p for p in ctx.node.pods if not p.member and not p.step.is_finished]
-    if others:
-        _evict_next_other(ctx, others)
-        return False
-    members = [p for p in ctx.node.pods if p.member and not p.step.is_finished]
-    if any(p.step in (PodStep.EVICT, PodStep.TERMINATING) for p in members):
-        return False
-    if members:
-        if ctx.state.scope is not None and ctx.state.scope.for_gates:
-            _evict_next_member(ctx, members)
-        return False
-    return True
+    if all(pod.step.is_finished for pod in ctx.node.pods):
+        return True
+
+    ordinary_pods.track_wait(ctx)
+    members_first.track_refusals(ctx)
+    # A member goes before any retry, because on a slow link a retry is always due.
+    for send_next in (_advance_members, ordinary_pods.evict_due_pods, _evict_next_unknown_server):
+        if ctx.state.pending_effect is None and ctx.state.closing is None:
+            send_next(ctx)
+    return False
 
 
-def find_next_pod(ctx: StepContext) -> PodRun | None:
-    """Return the pod that `advance_drain` would evict first if all gates were open."""
-    others = [p for p in ctx.node.pods if not p.member and p.step.awaits_eviction]
-    return next(iter(others or order_members(ctx, [p for p in ctx.node.pods if p.member])), None)
+def is_member_next(ctx: StepContext) -> bool:
+    """Return whether a member has yet to be evicted, and no other pod has to leave before it."""
+    pods = ctx.node.pods
+    if not any(pod.member and pod.step.may_need_eviction for pod in pods):
+        return False
+    return all(pod.member or pod.step.is_finished for pod in pods) or members_first.is_due(ctx)
+
+
+def announce_first_eviction(ctx: StepContext) -> None:
+    """Announce in the Lease what `advance_drain` would evict first if all gates were open."""
+    waiting = [pod for pod in ctx.node.pods if pod.step.awaits_eviction]
+    if not all(pod.is_server for pod in waiting):
+        ordinary_pods.announce_evictions(ctx)
+    elif waiting:
+        servers = [pod for pod in waiting if not pod.member] or order_members(ctx, waiting)
+        lease_renewal.announce_intent(ctx, "evict", servers[0].pod.uid)
 
 
 def is_eviction_imminent(ctx: StepContext) -> bool:
@@ -78,20 +79,11 @@ def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
         return STORAGE_MAX_AGE if any(pod.node == node.name for pod in pods) else None
     if not any(pod.member and pod.step.awaits_eviction for pod in node.pods):
         return None
-    others_come_first = any(not pod.member and pod.step.awaits_eviction for pod in node.pods)
-    return 0.0 if uncached and not others_come_first else STORAGE_MAX_AGE
-
-
-def track_sent_evictions(ctx: StepContext) -> bool:
-    """Determine the outcome of the evictions already sent, without sending any. Return False if that ends the run."""
-    for pod in ctx.node.pods:
-        if pod.step is PodStep.EVICT:
-            _resolve_unknown_eviction(ctx, pod)
-        elif pod.step is PodStep.TERMINATING:
-            _track_termination(ctx, pod)
-        if ctx.state.closing is not None:
-            return False
-    return True
+    is_member_announced = any(pod.member and ctx.state.intent == ("evict", pod.pod.uid) for pod in node.pods)
+    if is_member_announced or is_member_next(ctx):
+        return 0.0 if uncached else STORAGE_MAX_AGE
+    # Nothing is repeated while other pods leave. A resumed run has yet to learn which names to look up meanwhile.
+    return STORAGE_MAX_AGE if snapshot is None else None
 
 
 def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
@@ -172,7 +164,7 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     )
     if closed:
         ctx.set_message(f"Waiting to evict {ctx.name_pod(pod.pod)}. {closed[0].evidence}")
-        _fail_on_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}", closed[0].evidence)
+        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}", closed[0].evidence)
     return not closed
 
 
@@ -199,7 +191,7 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
     If there is none, show the gates of the first member, which is the one to wait for.
     """
     evictable = [
-        pod for pod in ordered if all(gate.is_open for gate in evaluate_member_gates(ctx, pod)) and _can_retry(ctx, pod)
+        pod for pod in ordered if all(gate.is_open for gate in evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)
     ]
     shown = (evictable or ordered)[0]
     for other in ordered:
@@ -208,60 +200,76 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
     return shown if update_gates(ctx, shown) and evictable else None
 
 
+def _advance_members(ctx: StepContext) -> None:
+    members = [pod for pod in ctx.node.pods if pod.member]
+    if not is_member_next(ctx):
+        _put_back_members(ctx, members)
+        return
+
+    is_one_leaving = any(pod.step in (PodStep.EVICT, PodStep.TERMINATING) for pod in members)
+    scope = ctx.state.scope
+    if not is_one_leaving and scope is not None and scope.for_gates and scope.configs:
+        _evict_next_member(ctx, members)
+
+
+def _put_back_members(ctx: StepContext, members: list[PodRun]) -> None:
+    """Withdraw the gates and the announcement of a member that has to wait for other pods after all."""
+    for pod in members:
+        if pod.step is PodStep.GATE:
+            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
+        if ctx.state.intent == ("evict", pod.pod.uid):
+            ctx.update(intent=None)
+
+
 def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
     ordered = order_members(ctx, members)
     chosen = _choose_member(ctx, ordered)
     if chosen is not None:
-        if lease_renewal.announce_intent(ctx, "evict", chosen.pod.uid) and _is_snapshot_uncached(ctx):
-            _evict(ctx, chosen)
+        if members_first.admit_member(ctx, chosen):
+            _evict_once_announced(ctx, chosen)
     elif all(gate.is_open for pod in ctx.node.pods if pod.pod == ordered[0].pod for gate in pod.gates):
         ctx.set_message(
             f"Retrying the eviction of {ctx.name_pod(ordered[0].pod)} shortly. Last reply: {ordered[0].last_reply}"
         )
-        _fail_on_timeout(ctx, ordered[0], f"to evict {ctx.name_pod(ordered[0].pod)}")
+        fail_on_pod_timeout(ctx, ordered[0], f"to evict {ctx.name_pod(ordered[0].pod)}")
 
 
-def _get_budget_version(ctx: StepContext, pod: Pod) -> str:
-    budgets = find_pod_budgets(pod, ctx.snapshot.get_budgets(pod.namespace).value or ())
-    return budgets[0].resource_version if budgets else ""
+def _evict_next_unknown_server(ctx: StepContext) -> None:
+    """Evict at most one server of an unknown ensemble. One that is blocked does not hold up the next."""
+    servers = _list_waiting_unknown_servers(ctx)
+    for pod in servers:
+        if can_retry(ctx, pod) and _update_unknown_server_gate(ctx, pod):
+            _evict_once_announced(ctx, pod)
+            return
+
+    if servers:
+        first = _list_waiting_unknown_servers(ctx)[0]
+        reason = first.note or first.last_reply or "not read yet"
+        ctx.set_message(f"Waiting for {ctx.name_pod(first.pod)} to be evicted: {reason}")
+    for pod in servers:
+        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}")
 
 
-def _can_retry(ctx: StepContext, pod: PodRun) -> bool:
-    """Return whether an eviction can be sent. After a rejection, the delay must have passed or the PDB have changed."""
-    if pod.retry_at is None or ctx.now >= pod.retry_at:
-        return True
+def _list_waiting_unknown_servers(ctx: StepContext) -> list[PodRun]:
+    return [pod for pod in ctx.node.pods if pod.unknown_server is not None and pod.step.awaits_eviction]
+
+
+def _update_unknown_server_gate(ctx: StepContext, pod: PodRun) -> bool:
+    """Store the gate that holds the server back, if any. Return whether it can be evicted."""
     observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    message, version = ctx.state.drain.rejections.get(pod.pod.uid, ("", ""))
-    return observed is not None and bool(message and version) and _get_budget_version(ctx, observed) != version
+    if observed is None:
+        return False
 
+    gate = _check_node_and_budget(ctx, observed)
+    # An override applies only to the server's own gate.
+    gate = replace(gate, final=True) if gate is not None else unknown_servers.check_gate(ctx, pod)
+    if gate is not None and not gate.is_open:
+        ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
+        return False
 
-def _evict_next_other(ctx: StepContext, others: list[PodRun]) -> None:
-    """Evict at most one pod that is not a member. A pod blocked by its PDB does not hold up the next one."""
-    for pod in others:
-        if not pod.step.awaits_eviction or not _can_retry(ctx, pod):
-            continue
-        observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-        if observed is None:
-            continue
-        if (gate := _check_other_pod(ctx, observed)) is None:
-            gate = unknown_servers.check_gate(ctx, pod)
-        elif pod.unknown_server is not None:
-            gate = replace(gate, final=True)  # an override applies only to the server's own gate
-        if gate is not None and not gate.is_open:
-            ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
-            continue
-        if pod.gates:
-            ctx.update_pod(pod.pod.uid, gates=(), note="")
-        if lease_renewal.announce_intent(ctx, "evict", pod.pod.uid) and _is_snapshot_uncached(ctx):
-            _evict(ctx, pod)
-        return
-    waiting = next((p for p in ctx.node.pods if not p.member and not p.step.is_finished), others[0])
-    ctx.set_message(
-        f"Waiting for {ctx.name_pod(waiting.pod)} to be evicted: {waiting.note or waiting.last_reply or 'terminating'}"
-    )
-    for pod in others:
-        if pod.step.awaits_eviction:
-            _fail_on_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}")
+    if pod.gates:
+        ctx.update_pod(pod.pod.uid, gates=(), note="")
+    return True
 
 
 def _is_snapshot_uncached(ctx: StepContext) -> bool:
@@ -273,7 +281,7 @@ def _is_snapshot_uncached(ctx: StepContext) -> bool:
     return scope is None or not scope.for_gates or scope.uncached
 
 
-def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
+def _check_node_and_budget(ctx: StepContext, pod: Pod) -> Gate | None:
     """Return a closed gate if the pod's node is not Ready or its PDB forbids the eviction.
 
     If the PDBs could not be read, the decision is left to the API server.
@@ -290,132 +298,24 @@ def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
     return Gate(GateName.BUDGET, status, verdict.reason, budgets.at, closed_since=ctx.now)
 
 
-def _evict(ctx: StepContext, pod: PodRun) -> None:
-    grace = _get_grace_period(ctx, pod)
-    ctx.update_drain(evicted=ctx.state.drain.evicted | {pod.pod.uid})
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    if not pod.member and observed is not None and observed.owner is not None:
-        ctx.update_drain(evicted_owners=ctx.state.drain.evicted_owners | {observed.owner.uid})
-    ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
+def _evict_once_announced(ctx: StepContext, pod: PodRun) -> None:
+    """Announce the server's eviction in the Lease, or send it if the snapshot was read after that."""
+    if not lease_renewal.announce_intent(ctx, "evict", pod.pod.uid) or not _is_snapshot_uncached(ctx):
+        return
+    if pod.member:
+        members_first.record_reason(ctx, pod)
+
+    eviction = sent_evictions.begin_eviction(ctx, pod)
     ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
-    text = ctx.run.message + describe_budget(ctx.snapshot, observed)
-    ctx.send(EvictPod(pod.pod, grace), JournalKind.EVICT, text, pod.pod)
-
-
-def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
-    return resolve_grace_period(ctx.run.plan.options, is_server=pod.member or pod.unknown_server is not None)
+    text = ctx.run.message + describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name))
+    ctx.send(eviction, JournalKind.EVICT, text, pod.pod)
 
 
 def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) -> None:
-    """Apply the reply to an eviction. Nothing is sent until the next snapshot has been read."""
+    """Apply the reply to a server's eviction. Nothing is sent until the next snapshot has been read."""
     pod = next((p for p in ctx.node.pods if p.pod == change.pod), None)
     if pod is None:
         return
     result = classify_reply(reply, pod.attempts)
-    text, is_granted = result.describe(ctx.name_pod(pod.pod)), result.outcome is EvictionOutcome.GRANTED
-    ctx.record(JournalKind.REPLY, text, pod.pod, {"outcome": result.outcome.value}, routine=is_granted)
-    match result.outcome:
-        case EvictionOutcome.GRANTED:
-            ctx.update_pod(
-                pod.pod.uid,
-                step=PodStep.TERMINATING,
-                gates=(),
-                evicted_at=ctx.now,
-                last_reply=result.message,
-                note="terminating",
-            )
-        case EvictionOutcome.UNKNOWN | EvictionOutcome.GONE:
-            note = "eviction outcome unknown; checking the pod"
-            ctx.update_pod(pod.pod.uid, last_reply=result.message, retry_at=ctx.now + result.retry_delay, note=note)
-        case EvictionOutcome.FORBIDDEN:
-            ctx.update_pod(pod.pod.uid, step=PodStep.GATE, last_reply=result.message)
-            ctx.update_drain(evicted=ctx.state.drain.evicted - {pod.pod.uid})
-            fail_run(ctx, "forbidden", text)
-        case _:
-            _on_rejected(ctx, pod, result)
-
-
-def _on_rejected(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
-    """Return the pod to its gates, with the server's message, until the delay has passed or the PDB has changed."""
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    version = _get_budget_version(ctx, observed) if observed is not None else ""
-    if result.outcome in (EvictionOutcome.THROTTLED, EvictionOutcome.NOT_SENT, EvictionOutcome.REJECTED):
-        version = ""  # the PDB did not cause this, so a change in it does not end the delay
-    ctx.update_drain(
-        evicted=ctx.state.drain.evicted - {pod.pod.uid},
-        rejections={**ctx.state.drain.rejections, pod.pod.uid: (result.message, version)},
-    )
-    ctx.update_pod(
-        pod.pod.uid,
-        step=PodStep.GATE,
-        gates=(),
-        last_reply=result.message,
-        retry_at=ctx.now + result.retry_delay,
-        note=result.message,
-    )
-
-
-def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
-    """Determine whether an eviction with an unknown outcome took effect, while the pod is not terminating.
-
-    The request may still arrive, or may be granted with the deletion still to come. The server adds the pod's name to
-    the PDB's disruptedPods before it deletes the pod, and the entry expires after two minutes.
-    """
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    if observed is None or (pod.retry_at is not None and ctx.now < pod.retry_at):
-        return
-    budgets = ctx.snapshot.get_budgets(pod.pod.namespace)
-    if not budgets.is_fresh(ctx.now):
-        _fail_on_timeout(ctx, pod, f"for the outcome of the eviction of {ctx.name_pod(pod.pod)}", budgets.reason)
-        return
-    granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
-    if granting:
-        note = f"listed as disrupted in PDB {granting[0].name}; the deletion may still follow"
-        ctx.update_pod(pod.pod.uid, note=note)
-        return
-    # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
-    ctx.note("not-evicted", f"{ctx.name_pod(pod.pod)} was not evicted. Repeating the pre-eviction checks", pod.pod)
-    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), note="")
-
-
-def _track_termination(ctx: StepContext, pod: PodRun) -> None:
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    grace = _get_grace_period(ctx, pod)
-    if grace is None:
-        grace = observed.spec.grace_period if observed is not None else 30
-    time_limit = grace + GRACE_MARGIN
-    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
-    node = find_node(ctx.snapshot, ctx.node.name)
-    not_ready = node is not None and node.ready is not True
-    node_hint = f": {ctx.node.name} is NotReady" if not_ready else ""
-    ctx.update_pod(pod.pod.uid, note=f"terminating{node_hint}")
-    ctx.set_message(f"{ctx.name_pod(pod.pod)} is terminating{node_hint}")
-    overdue_finding = (
-        check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
-        if observed is not None and not pod.member
-        else None
-    )
-    if overdue_finding is not None:
-        ctx.note("delete-timeout", f"{ctx.name_pod(pod.pod)}: {overdue_finding.text}", pod.pod)
-        ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=overdue_finding.text)
-        return
-    if waited > time_limit:
-        reason = (
-            f"{ctx.name_pod(pod.pod)} is still terminating after {format_duration(waited)} (grace period "
-            f"{format_duration(grace)}){node_hint}"
-        )
-        since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
-        action = build_out_of_service_action(ctx.node.name) if not_ready else None
-        command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
-        remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
-        gate = Gate(
-            GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, ctx.snapshot.at, remedy, action, closed_since=since
-        )
-        ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
-        ctx.set_message(reason)
-    _fail_on_timeout(ctx, pod, f"for {ctx.name_pod(pod.pod)} to terminate")
-
-
-def _fail_on_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:
-    key = WaitKey(Awaited.POD_STEP, pod.pod.uid)
-    fail_on_timeout(ctx, key, f" waiting {awaited}. {detail}" if detail else f" waiting {awaited}")
+    sent_evictions.record_result(ctx, pod, result, routine=result.outcome is EvictionOutcome.GRANTED)
+    sent_evictions.apply_result(ctx, pod, result)

@@ -46,7 +46,7 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
     ctx.update_drain(repeats=0)
     for pod in verdict.tolerated:
         text = f"{pod.namespace}/{pod.name} stays on {node.name}: it tolerates the cordon and replaces an evicted pod"
-        ctx.note("pod-tolerates-cordon", text, pod.key)
+        ctx.note("pod-tolerates-cordon", text, pod.key, routine=True)
     ctx.update_node(work=NodeWork(node.info.boot_id, attempt, ExecResult(ExecStatus.RUNNING)))
     suffix = f" (attempt {attempt})" if attempt > 1 else ""
     ctx.record(JournalKind.EXEC, f"Running the command for {node.name}{suffix}", data={"attempt": attempt})

@@ -76,10 +76,15 @@ def fail_run(ctx: StepContext, code: str, reason: str) -> None:
     close_run(ctx, RunStatus.FAILED, reason, code)
 
 
+def has_timed_out(ctx: StepContext, key: WaitKey) -> bool:
+    return 0 < ctx.run.plan.options.timeout < ctx.get_wait_time(key)
+
+
 def fail_on_timeout(ctx: StepContext, key: WaitKey, suffix: str) -> None:
     """Fail the run if the wait with this key has lasted longer than --timeout. `suffix` ends the message."""
-    if 0 < (limit := ctx.run.plan.options.timeout) < ctx.get_wait_time(key):
-        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout){suffix}")
+    if has_timed_out(ctx, key):
+        limit = format_duration(ctx.run.plan.options.timeout)
+        fail_run(ctx, "timeout", f"Timed out after {limit} (--timeout){suffix}")
 
 
 def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") -> None:

@@ -9,10 +9,12 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import list_failures
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.finish import fail_run, has_timed_out
 from zktui.maintenance.engine.pause import resume_run
+from zktui.maintenance.gates.refused_pods import describe_next_action, describe_refusal, find_refusing_budget
 from zktui.maintenance.gates.workload_check import Cordons, list_held_pods
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.single_pod_budgets import STRANDED_TIMEOUT
 from zktui.maintenance.snapshot.cluster_snapshot import Observation, Pods
 from zktui.maintenance.snapshot.paths import list_known_names
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, SnapshotScope
@@ -33,9 +35,25 @@ def is_allowed(ctx: StepContext) -> bool:
     node = ctx.run.node
     if node is None or node.step not in (NodeStep.DRAIN, NodeStep.DRAINED) or not node.cordoned_by_us:
         return False
-    was_ready = node.work is not None or any(step is NodeStep.HOLD for step, _ in node.durations)
     has_outage = any(pod.outage_accepted and not pod.step.awaits_eviction for pod in node.pods)
-    return not (was_ready or has_outage or node.name == ctx.state.start.continued_node)
+    return not (_was_ready(node) or has_outage or node.name == ctx.state.start.continued_node)
+
+
+def _was_ready(node: NodeRun) -> bool:
+    return node.work is not None or any(step is NodeStep.HOLD for step, _ in node.durations)
+
+
+def refusal_obstacle_reason(ctx: StepContext) -> str:
+    """Return why the node could not be given back if its remaining pods stay refused, or "" if it could.
+
+    A pod of the first drain proves that the node has never been ready for maintenance, whatever a resume has missed.
+    """
+    node = ctx.node
+    if not node.cordoned_by_us:
+        return "its cordon is not this run's"
+    was_drained = node.health is not None or _was_ready(node)
+    has_first_pod = not was_drained and any(not pod.is_late for pod in node.remaining_ordinary_pods)
+    return "" if is_allowed(ctx) or has_first_pod else "someone may be working on it"
 
 
 def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
@@ -45,7 +63,11 @@ def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
     deleted = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
     if not deleted or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
         return scope
-    scope = replace(scope, names_since=max(*deleted, ctx.now - NAMES_INTERVAL))
+
+    names_since = ctx.now - NAMES_INTERVAL
+    if not any(pod.step in (PodStep.PENDING, PodStep.TERMINATING) for pod in ctx.node.remaining_ordinary_pods):
+        names_since = max(names_since, *deleted)  # A member may be next, so the lookups must follow the last deletion.
+    scope = replace(scope, names_since=names_since)
     if not is_allowed(ctx) or not _describe_symptom(ctx):
         return scope
     claims = scope.checks.claims.union(pod.namespace for pod in _list_replacements(ctx) if pod.spec.claims)
@@ -85,7 +107,50 @@ def _lost_quorum_reason(ctx: StepContext) -> str:
     return ""
 
 
+def _lasting_refusal_reason(ctx: StepContext) -> str:
+    """Return a reason if a member that went before refused pods has waited for this node as long as it may."""
+    node = ctx.run.node
+    if node is None:
+        return ""
+    refused = [pod for pod in node.remaining_ordinary_pods if pod.step.may_need_eviction]
+    members = _list_members_ahead(ctx, refused) if node.step is NodeStep.DRAIN and refused else []
+
+    is_member_gone = any(member.step.is_deleted for member in members)
+    downtime = ctx.track_duration(WaitKey(Awaited.GIVE_BACK_FOR_REFUSAL, node.name), holds=is_member_gone)
+    stranded = next((member for member in members if _needs_this_node(ctx, member)), None)
+    if stranded is None or refusal_obstacle_reason(ctx):
+        return ""
+
+    # The timeout of any of these would end the run with the node cordoned.
+    leaving = (pod for pod in node.pods if not pod.step.is_finished and pod.step is not PodStep.PENDING)
+    is_timeout = any(has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid)) for pod in leaving)
+    if downtime < STRANDED_TIMEOUT and not is_timeout:
+        return ""
+    name = ctx.name_pod(stranded.pod)
+    return f"{describe_refusal(refused)}, and {name} fits on no other node. {describe_next_action(ctx, refused)}"
+
+
+def _list_members_ahead(ctx: StepContext, refused: list[PodRun]) -> list[PodRun]:
+    """Return the members that have gone before the refused pods and have no new node yet."""
+    would_go_first = all(find_refusing_budget(ctx, pod) is not None for pod in refused)
+    members = (pod for pod in ctx.node.pods if pod.member and pod.step.is_possibly_down and not pod.successor_node)
+    return [member for member in members if would_go_first or member.pod.uid in ctx.state.drain.evicted]
+
+
+def _needs_this_node(ctx: StepContext, member: PodRun) -> bool:
+    """Return whether no other node can take the member. Until it has a replacement pod, that is a prediction."""
+    if member.step is PodStep.UNSCHEDULABLE or member.pod.uid in ctx.state.drain.stranded:
+        return True
+    planned = ctx.state.find_planned_member(member, ctx.node.name)
+    return planned is not None and planned.placement.needs_uncordon
+
+
 def _find_lasting_reason(ctx: StepContext) -> str:
+    if reason := _lasting_refusal_reason(ctx):
+        return reason
+    if not is_allowed(ctx):
+        return ""
+
     reasons = {
         Awaited.GIVE_BACK_FOR_QUORUM: _lost_quorum_reason(ctx),
         Awaited.GIVE_BACK_FOR_POD: _missing_pod_reason(ctx),
@@ -101,7 +166,7 @@ def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
     if ctx.run.status is RunStatus.PAUSED and ctx.state.pause.cause is None:
         return False
     if not ctx.state.drain.give_back_reason:
-        if not is_allowed(ctx) or not (reason := _find_lasting_reason(ctx)):
+        if not (reason := _find_lasting_reason(ctx)):
             return False
         ctx.update_drain(give_back_reason=reason)
         if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again

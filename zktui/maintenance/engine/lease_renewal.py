@@ -1,7 +1,8 @@
 """A run's Leases, one in each namespace whose members it moves, held by the rules of `state.lease`.
 
 Each Lease is renewed, conditional on its resourceVersion, before every change, so that a run that has lost it cannot
-continue. The same request writes the run's state, so that the Lease announces each change before it is made.
+continue. The same request writes the run's state, so that the Lease announces each change before it is made. The
+evictions of a node's ordinary pods count as one change.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION, JournalKind, NodeStep, RunStatus
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION, JournalKind
 from zktui.maintenance.state.effects import CreateLease, UpdateLease
 from zktui.maintenance.state.lease import (
     LEASE_SECONDS,
@@ -92,6 +93,23 @@ def announce_intent(ctx: StepContext, verb: str, target: str) -> bool:
     return _renew_if_due(ctx, MAX_RENEWAL_AGE, 0.0)
 
 
+def announce_batch(ctx: StepContext, uids: frozenset[str]) -> bool:
+    """Return whether the Lease is held and announces the eviction of these ordinary pods. If not, start that write.
+
+    A fresh read that shows this run as the holder stands in for a recent renewal, so that a retry writes nothing.
+    """
+    ctx.update_drain(batch=ctx.state.drain.batch | uids)
+    is_confirmed = all(_was_read_as_held(ctx, namespace) for namespace in ctx.state.namespaces)
+    return _renew_if_due(ctx, RENEW_INTERVAL if is_confirmed else MAX_RENEWAL_AGE, 0.0)
+
+
+def _was_read_as_held(ctx: StepContext, namespace: str) -> bool:
+    read = ctx.snapshot.leases.get(namespace)
+    if read is None or read.value is None:
+        return False
+    return read.is_fresh(ctx.now) and read.value.holder == ctx.state.holder
+
+
 def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = float("inf")) -> bool:
     """Renew the first Lease that is due, and return True if none is.
 
@@ -125,23 +143,9 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -
     if payload:
         ctx.update_leases(pending_record=comparable)
     # The journal gets the state too, because a Lease can be deleted.
-    is_news = payload and comparable != ctx.state.leases.stored_record and not _is_amid_other_evictions(ctx)
+    is_news = payload and comparable != ctx.state.leases.stored_record
     data = {"state": json.loads(payload)} if is_news else None
     ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data, routine=True)
-
-
-def _is_amid_other_evictions(ctx: StepContext) -> bool:
-    """Return whether the run is between the first and the last eviction of a node's pods that are not ZooKeeper.
-
-    A resume can read that progress from the cluster. A copy of the state for each pod would make the journal of a run
-    over hundreds of nodes take gigabytes.
-    """
-    node, intent = ctx.run.node, ctx.state.intent
-    if node is None or ctx.run.status is not RunStatus.RUNNING or (intent is not None and intent[0] != "evict"):
-        return False
-    others = [pod for pod in node.pods if not pod.member]
-    is_amid = any(pod.attempts for pod in others) and not all(pod.step.is_finished for pod in others)
-    return is_amid and node.step is NodeStep.DRAIN and all(pod.unknown_server is None for pod in others)
 
 
 def resolve_unconfirmed_leases(ctx: StepContext) -> None:

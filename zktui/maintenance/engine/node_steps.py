@@ -16,8 +16,10 @@ from zktui.maintenance.engine import (
     give_back,
     hold,
     lease_renewal,
+    members_first,
     node_health,
     node_heartbeat,
+    ordinary_pods,
     unknown_servers,
 )
 from zktui.maintenance.engine.baseline import record_baseline
@@ -187,9 +189,7 @@ def announce_first_eviction(ctx: StepContext) -> None:
     """Announce the first eviction in the Lease right after the cordon, so that a single snapshot can decide it."""
     node = ctx.run.node
     if node is not None and node.step is NodeStep.DRAIN and ctx.state.pending_effect is None:
-        first = evict.find_next_pod(ctx)
-        if first is not None:
-            lease_renewal.announce_intent(ctx, "evict", first.pod.uid)
+        evict.announce_first_eviction(ctx)
 
 
 def _refresh_pods(ctx: StepContext) -> bool:
@@ -213,8 +213,8 @@ def _refresh_pods(ctx: StepContext) -> bool:
 
 def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
     for pod in listing.new_pods:
-        text = f"{ctx.name_pod(pod)} is new on {ctx.node.name} since the review, and will also be evicted"
-        ctx.note("new-pod", text, pod)
+        text = f"{ctx.name_pod(pod.pod)} is new on {ctx.node.name} since the review, and will also be evicted"
+        ctx.note("new-pod", text, pod.pod, routine=not pod.is_server)
 
 
 def _reorder_nodes(ctx: StepContext) -> bool:
@@ -340,7 +340,7 @@ def _enter_drain(ctx: StepContext) -> None:
     """Enter DRAIN and reset the gates that allowed the cordon. They are evaluated again for the first member."""
     for pod in ctx.node.pods:
         if pod.step is PodStep.GATE:
-            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
+            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="", last_outcome=None)
     ctx.enter_node_step(NodeStep.DRAIN)
     ctx.update_drain(pods_listed=False)
 
@@ -361,12 +361,19 @@ def _step_drain(ctx: StepContext) -> None:
         if ctx.state.scope is None or not ctx.state.scope.for_drain_filters or not _refresh_pods(ctx):
             return
         ctx.update_drain(pods_listed=True)
+        ordinary_pods.begin_drain(ctx)
+        members_first.begin_drain(ctx)
+
+    # This comes first, because counting many workloads can take longer than the node's data stays fresh.
+    if check_waits.wait_for_ready_counts(ctx):
+        return
     if not observation.is_fresh(ctx.now) and any(pod.step.awaits_eviction for pod in ctx.node.pods):
         # The cordon may have been removed, so an evicted pod could be scheduled here again.
         _wait_for_snapshot(ctx, "node data is stale; refreshing")
         return
     ctx.end_wait(WaitKey(Awaited.NODE_READ, ctx.node.name))
-    if not check_waits.wait_for_ready_counts(ctx) and evict.advance_drain(ctx):
+
+    if evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
         ctx.record(JournalKind.DRAINED, f"{node.name} drained", routine=_is_awaited(ctx))
         node_health.start_tracking(ctx)
@@ -385,7 +392,8 @@ def _skip_remaining_pods(ctx: StepContext) -> None:
     """Skip the pods not yet evicted, because the planned node no longer exists."""
     for pod in ctx.node.pods:
         if pod.step.awaits_eviction:
-            ctx.note("node-gone", f"{ctx.name_pod(pod.pod)} not evicted: {describe_gone_node(ctx)}", pod.pod)
+            text = f"{ctx.name_pod(pod.pod)} not evicted: {describe_gone_node(ctx)}"
+            ctx.note("node-gone", text, pod.pod, routine=not pod.is_server)
             ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
 
 

@@ -165,12 +165,11 @@ def _track_pod(ctx: StepContext, pod: PodRun) -> None:
         if observed is None and lists_known:
             by_us = pod.pod.uid in ctx.state.drain.evicted
             text = f"Pod {ctx.name_pod(pod.pod)} deleted{'' if by_us else ', not by this run'}"
-            ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us}, routine=by_us)
+            ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us}, routine=by_us or not pod.is_server)
             pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
-            ctx.note(
-                "already-terminating", f"{ctx.name_pod(pod.pod)} is already terminating; no eviction needed", pod.pod
-            )
+            text = f"{ctx.name_pod(pod.pod)} is already terminating; no eviction needed"
+            ctx.note("already-terminating", text, pod.pod, routine=not pod.is_server)
             ctx.update_pod(pod.pod.uid, step=PodStep.TERMINATING, gates=(), note="terminating")
     if pod.member and pod.step.is_deleted and pod.step is not PodStep.REJOINED:
         _track_successor(ctx, pod)

@@ -10,7 +10,7 @@ import enum
 
 from msgspec import Struct
 
-from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.grace_period import without_zero_grace
 from zktui.maintenance.model.options import Options
@@ -42,7 +42,7 @@ class ListingError(Struct, frozen=True):
 class PodListing(Struct, frozen=True):
     pods: tuple[PodRun, ...]
     """The pods in eviction order, with members last."""
-    new_pods: tuple[PodKey, ...]
+    new_pods: tuple[PodRun, ...]
 
 
 def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> PodListing | ListingError:
@@ -56,8 +56,9 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     if error := error or _find_refused_pod(snapshot, node.name, selected):
         return error
     previous = {pod.pod.uid: pod for pod in node.pods}
+    is_continued = node.name == state.start.continued_node
     others = [
-        _build_other_run(previous, pod, verdict)
+        _build_other_run(previous, pod, verdict, is_continued=is_continued)
         for pod, verdict in sorted(selected.others, key=lambda item: item[0].key)
     ]
     # Unknown servers can wait for each other's successors, so they follow the other pods. Bare ones go last.
@@ -122,8 +123,8 @@ def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:
     return replace(options, acknowledged=options.acknowledged | successor_codes)
 
 
-def _build_other_run(previous: dict[str, PodRun], pod: Pod, verdict: PodDrainVerdict) -> PodRun:
-    run = previous.get(pod.uid) or _apply_verdict(PodRun(verdict.pod, member=False), verdict)
+def _build_other_run(previous: dict[str, PodRun], pod: Pod, verdict: PodDrainVerdict, *, is_continued: bool) -> PodRun:
+    run = previous.get(pod.uid) or _apply_verdict(PodRun(verdict.pod, member=False, is_late=is_continued), verdict)
     if verdict.action is DrainAction.EVICT and pod.spec.tolerates_cordon:
         run = replace(run, tracker=create_tracker(pod))  # its replacement may land on the same node
     is_server = verdict.action is DrainAction.EVICT and any(
@@ -146,11 +147,11 @@ def _apply_verdict(pod: PodRun, verdict: PodDrainVerdict) -> PodRun:
 
 def _find_new_pods(
     state: MachineState, node: NodeRun, pods: tuple[PodRun, ...], previous: dict[str, PodRun]
-) -> tuple[PodKey, ...]:
+) -> tuple[PodRun, ...]:
     """Return the pods that the review did not list and that have not been reported yet."""
     plan = next((p for p in state.run.plan.nodes if p.name == node.name), None)
     planned_uids = (
         {m.pod.uid for m in plan.members} | {o.pod.uid for o in plan.others} if plan is not None else set[str]()
     )
     known_uids = planned_uids | previous.keys()
-    return tuple(p.pod for p in pods if p.pod.uid not in known_uids and p.step is not PodStep.IGNORED)
+    return tuple(p for p in pods if p.pod.uid not in known_uids and p.step is not PodStep.IGNORED)

@@ -11,6 +11,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Collection, Hashable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from itertools import zip_longest
+from typing import cast
 
 from msgspec import Struct
 
@@ -51,7 +53,9 @@ from zktui.maintenance.state.effects import (
     CordonNode,
     CreateLease,
     Effect,
+    EvictionRepliesInput,
     EvictPod,
+    EvictPods,
     ExecEndedInput,
     Input,
     JournalFailureInput,
@@ -321,10 +325,11 @@ class Engine:
 
     def _execute(self, effects: tuple[Effect, ...]) -> str:
         """Execute the effects in order. If a journal write fails, skip the rest and return the error, else ""."""
-        for effect in effects:
+        for effect, following in zip_longest(effects, effects[1:]):
             match effect:
                 case AppendEvent(event):
-                    if journal_error := self._append(event):
+                    # A sync for each of a hundred pods would block the event loop.
+                    if journal_error := self._append(event, sync=not isinstance(following, AppendEvent)):
                         return journal_error
                 case SetTimer(at):
                     self._stop_timer()
@@ -333,15 +338,17 @@ class Engine:
                     self._timer = asyncio.get_running_loop().create_task(self._run_timer(at))
                 case ReadSnapshot():
                     self._task = asyncio.get_running_loop().create_task(self._read_snapshot(effect))
+                case EvictPods(evictions):
+                    self._task = asyncio.get_running_loop().create_task(self._evict_together(evictions))
                 case StartExec() | AttachExec() | StopExec():
                     self._exec.execute(effect)
                 case _:
                     self._task = asyncio.get_running_loop().create_task(self._apply_change(effect))
         return ""
 
-    def _append(self, event: JournalEvent) -> str:
+    def _append(self, event: JournalEvent, *, sync: bool = True) -> str:
         try:
-            self._journal.append(replace(event, timestamp=self._clock.timestamp()))
+            self._journal.append(replace(event, timestamp=self._clock.timestamp()), sync=sync)
         except JournalError as error:
             return str(error)
         return ""
@@ -396,17 +403,23 @@ class Engine:
         )
 
     async def _apply_change(self, change: Change) -> None:
-        sent_at = self._clock.now()
-        reply: Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]
         if isinstance(change, EvictPod) and self._is_member_announced():
             self._sessions.start_reads()
-        try:
-            reply = await self._send(change)
-        except Exception as error:  # noqa: BLE001 - the change may have taken effect, so its outcome is unknown
-            reply = NoResponse(f"{type(error).__name__}: {error}", sent_at)
+        reply = await self._try_send(change)
         if isinstance(change, CordonNode) and not change.unschedulable and self.run.is_on_last_node:
             await self._sessions.read_now()  # The run can end with this reply.
         self._feed(ReplyInput(change, reply))
+
+    async def _evict_together(self, evictions: tuple[EvictPod, ...]) -> None:
+        replies = cast("list[Reply[EvictionReceipt]]", await asyncio.gather(*map(self._try_send, evictions)))
+        self._feed(EvictionRepliesInput(dict(zip(evictions, replies, strict=True))))
+
+    async def _try_send(self, change: Change) -> Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]:
+        sent_at = self._clock.now()
+        try:
+            return await self._send(change)
+        except Exception as error:  # noqa: BLE001 - the change may have taken effect, so its outcome is unknown
+            return NoResponse(f"{type(error).__name__}: {error}", sent_at)
 
     async def _send(self, change: Change) -> Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]:
         match change:

@@ -2,7 +2,8 @@
 
 At most one read or change is in flight. Every change is decided on the snapshot read right before it, and is followed
 by another snapshot. An unknown outcome is therefore resolved by reading, never by sending the change again blindly. An
-uncordon that the user requests may use the last snapshot while that is still valid evidence.
+uncordon that the user requests may use the last snapshot while that is still valid evidence. A group of evictions of
+ordinary pods counts as one change.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from zktui.maintenance.engine import (
     hold,
     lease_renewal,
     node_steps,
+    ordinary_pods,
     protection,
     remediate,
     unknown_servers,
@@ -47,6 +49,7 @@ from zktui.maintenance.model.run import (
     JournalKind,
     NodeRun,
     NodeStep,
+    PodRun,
     PodStep,
     Run,
     RunStatus,
@@ -59,6 +62,7 @@ from zktui.maintenance.state.effects import (
     CordonNode,
     CreateLease,
     Effect,
+    EvictionRepliesInput,
     EvictPod,
     ExecEndedInput,
     Input,
@@ -120,6 +124,10 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
         case ReplyInput():
             _on_reply(ctx, event)
             _continue_after_reply(ctx, event)
+        case EvictionRepliesInput(replies):
+            _end_change(ctx)
+            ordinary_pods.on_replies(ctx, replies)
+            _complete_pause(ctx)
         case CommandInput(command):
             apply_command(ctx, command)
             if command.kind is CommandKind.UNCORDON:
@@ -143,7 +151,8 @@ def _start(ctx: StepContext) -> None:
     if start.resume_message:
         ctx.record(JournalKind.NOTE, start.resume_message, data={"resumes": run.id, "part": start.part})
         for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
-            ctx.record(JournalKind.NOTE, f"{ctx.name_pod(pod.pod)}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
+            text = f"{ctx.name_pod(pod.pod)}: {pod.note}"
+            ctx.record(JournalKind.NOTE, text, pod.pod, {"outcome": IN_DOUBT_OUTCOME}, routine=not pod.is_server)
     names = summarize_names(node.name for node in run.nodes)
     ctx.record(JournalKind.PLAN, f"Maintenance of {names}", data=plan_to_json(ctx.state))
     for node in (node for node in run.nodes if node.finished_by):
@@ -216,13 +225,14 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
     in_outage = starting and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles)
     decides_change = lacks_lease or remediating or starting
     uncached = decides_change or evict.is_eviction_imminent(ctx)
+    skips_configs = in_outage or (not uncached and _is_draining_ordinary_pods(ctx))
     names = (node.name if node is not None else "", state.requests.extra_uncordon, *until.list_successor_nodes(state))
     scope = SnapshotScope(
         state.ensembles,
         tuple(dict.fromkeys(filter(None, names))),
         for_gates=decides_change or state.pause.cause is not None,
         uncached=uncached,
-        configs=remediate.needs_quorum(action) if remediating else not in_outage,
+        configs=remediate.needs_quorum(action) if remediating else not skips_configs,
         for_drain_filters=starting,
         leaders=frozenset(leader.uid for leader in state.observed.leaders.values()),
         caught_up=frozenset(state.observed.stable_periods),
@@ -237,6 +247,14 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
     if node is not None:
         scope = give_back.widen_scope(ctx, _build_scope_for_node(state, node, scope))
     return unknown_servers.widen_scope(state, scope)
+
+
+def _is_draining_ordinary_pods(ctx: StepContext) -> bool:
+    """Return whether the next snapshot decides only on ordinary pods, which must not wait for the servers."""
+    node = ctx.run.node
+    if node is None or node.step is not NodeStep.DRAIN or ctx.state.pause.cause is not None:
+        return False
+    return bool(node.remaining_ordinary_pods) and not evict.is_member_next(ctx)
 
 
 def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotScope) -> SnapshotScope:
@@ -254,11 +272,18 @@ def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotSco
         for_gates=scope.for_gates or is_stuck or lacks_config or _has_gate_ahead(state, node),
         preferred_nodes=tuple(dict.fromkeys(n for member in filter(None, planned) for n in member.placement.nodes)),
         for_drain_filters=scope.for_drain_filters or needs_pod_list or node.step.is_untouched,
-        namespaces=frozenset(pod.pod.namespace for pod in node.pods if is_draining and not pod.member),
+        namespaces=frozenset(pod.pod.namespace for pod in node.pods if is_draining and _needs_budgets(pod)),
         count_znodes=any(pod.watermark is not None for pod in node.pods),
         uncached_node_pods=scope.uncached_node_pods or needs_pod_list,
         all_nodes=is_held or node.step is NodeStep.REJOIN,
     )
+
+
+def _needs_budgets(pod: PodRun) -> bool:
+    """Return whether the PDBs of another pod's namespace matter. An ordinary pod's first eviction ignores them."""
+    if pod.unknown_server is not None:
+        return pod.step.may_need_eviction
+    return not pod.member and pod.step in (PodStep.GATE, PodStep.EVICT)
 
 
 def _has_gate_ahead(state: MachineState, node: NodeRun) -> bool:
@@ -267,7 +292,7 @@ def _has_gate_ahead(state: MachineState, node: NodeRun) -> bool:
     None is due while an evicted pod terminates, so a dying leader is not queried for its configuration.
     """
     if node.step is NodeStep.DRAIN:
-        has_pending = any(pod.step.awaits_eviction or pod.step is PodStep.EVICT for pod in node.pods)
+        has_pending = any(pod.step.may_need_eviction for pod in node.pods)
         return not state.drain.pods_listed or (has_pending and not unknown_servers.has_pending_servers(state))
     return node.step in (NodeStep.PENDING, NodeStep.ACQUIRE, NodeStep.CORDON)
 
@@ -399,8 +424,7 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
 
 def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
     """Apply the reply to a change, including a missing response. The next change waits for a snapshot."""
-    ctx.update(pending_effect=None)
-    ctx.update_run(in_flight="")
+    _end_change(ctx)
     change = event.change
     if ctx.state.closing is not None and isinstance(change, UpdateLease):
         on_released(ctx, change, cast(Reply[Lease], event.reply))
@@ -424,6 +448,16 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
         is_active = ctx.run.status is RunStatus.RUNNING and not ctx.run.pausing and not ctx.run.aborting
         if isinstance(change, CordonNode) and is_active and ctx.state.closing is None:
             node_steps.announce_first_eviction(ctx)
+    _complete_pause(ctx)
+
+
+def _end_change(ctx: StepContext) -> None:
+    ctx.update(pending_effect=None)
+    ctx.update_run(in_flight="")
+
+
+def _complete_pause(ctx: StepContext) -> None:
+    """Begin the pause that the user requested while a change was in flight."""
     if ctx.run.pausing:
         ctx.update_run(pausing=False, status=RunStatus.PAUSED, message="Paused", reason="", reason_code="")
 

@@ -57,9 +57,7 @@ def _iter_relevant_servers(state: MachineState) -> Iterator[UnknownServer]:
 def has_pending_servers(state: MachineState) -> bool:
     """Return whether the current node has unknown servers to evict. No member's gates are due until they are gone."""
     node = state.run.node
-    return node is not None and any(
-        pod.unknown_server is not None and (pod.step.awaits_eviction or pod.step is PodStep.EVICT) for pod in node.pods
-    )
+    return node is not None and any(pod.unknown_server is not None and pod.step.may_need_eviction for pod in node.pods)
 
 
 # --- reading ----------------------------------------------------------------------------------------------------------

@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import Struct
 
 from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, Success
+from zktui.util.structs import replace
 
 _ADMISSION_DENIAL_PATTERN = re.compile(
     r"""admission webhook "([^"]+)" denied|ValidatingAdmissionPolicy '([^']+)' .*denied request"""
@@ -16,6 +17,8 @@ _ADMISSION_DENIAL_PATTERN = re.compile(
 """Applies to any status code: a webhook chooses its own (400 to 599), and a policy uses 422, 403, 413 or 401."""
 SERVER_RETRY_DELAY = 10.0
 """The server's Retry-After in seconds when a PDB rejects an eviction. It sends 0 if the PDB's status is stale."""
+KUBECTL_RETRY_DELAY = 5.0
+"""The seconds after which `kubectl drain` repeats an eviction that got a 429."""
 
 
 def is_outcome_unknown(reply: Reply[Any]) -> bool:
@@ -88,6 +91,14 @@ def classify_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResu
         case _:
             outcome = EvictionOutcome.UNKNOWN if reply.sent else EvictionOutcome.NOT_SENT
             return EvictionResult(outcome, f"no response ({reply.error})", 2.0 if reply.sent else backoff)
+
+
+def classify_ordinary_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResult:
+    """Classify the reply for a pod that does not run ZooKeeper. Any 429 is retried as `kubectl drain` does it."""
+    result = classify_reply(reply, attempts)
+    if isinstance(reply, Rejection) and reply.code == 429:
+        return replace(result, retry_delay=reply.retry_after or KUBECTL_RETRY_DELAY)
+    return result
 
 
 def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:

@@ -15,6 +15,7 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.client_sessions import SessionCount
+from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckWait
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import NodeCheck, Options
@@ -109,6 +110,11 @@ class PodStep(enum.StrEnum):
         return self in (PodStep.PENDING, PodStep.GATE)
 
     @property
+    def may_need_eviction(self) -> bool:
+        """Whether the pod is to be evicted, and no eviction is known to have been granted."""
+        return self.awaits_eviction or self is PodStep.EVICT
+
+    @property
     def is_deleted(self) -> bool:
         """Whether the original pod has been deleted from its node."""
         return self in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.REJOINED, PodStep.UNSCHEDULABLE)
@@ -145,6 +151,7 @@ class PodRun(Struct, frozen=True):
     attempts: int = 0
     last_reply: str = ""
     """The server's latest reply to this pod's eviction."""
+    last_outcome: EvictionOutcome | None = None
     retry_at: float | None = None
     note: str = ""
     """What the pod is waiting for. Once it is deleted, this is the replacement's state, and can follow "NAME is"."""
@@ -160,6 +167,13 @@ class PodRun(Struct, frozen=True):
     """Whether the user accepted that the ensemble may have no quorum while this member is down."""
     was_unwatched: bool = False
     """Whether the run was stopped at some time between this pod's eviction and its rejoin."""
+    is_late: bool = False
+    """Whether a resume was the first to list the pod, so that it may have arrived after the node was drained."""
+
+    @property
+    def is_server(self) -> bool:
+        """Whether the pod runs ZooKeeper, as a member or in an unknown ensemble. Any other pod is ordinary."""
+        return self.member or self.unknown_server is not None
 
     def describe_downtime(self) -> str:
         """Return the time from the deletion to the rejoin as a parenthesis, or "" unless all of it was observed."""
@@ -199,6 +213,11 @@ class NodeRun(Struct, frozen=True):
 
     def get_check(self, check: NodeCheck) -> CheckResult | None:
         return next((result for result in self.checks if result.check is check), None)
+
+    @property
+    def remaining_ordinary_pods(self) -> list[PodRun]:
+        """The pods that do not run ZooKeeper and have yet to leave the node."""
+        return [pod for pod in self.pods if not pod.is_server and not pod.step.is_finished]
 
     @property
     def active_work(self) -> NodeWork | None:

@@ -33,6 +33,7 @@ from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
 from zktui.maintenance.planner.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
 from zktui.maintenance.planner.failure_domains import check_crowding, check_zones
 from zktui.maintenance.planner.gate_forecast import find_closed_gate
+from zktui.maintenance.planner.members_first import explain_members_first
 from zktui.maintenance.planner.node_order import NodeOrder, count_elections, describe_order_reason, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks, find_preemptions
 from zktui.maintenance.planner.preflight import (
@@ -235,7 +236,7 @@ class _NodePlanBuilder:
             *find_deadlocks(self.snapshot, drained, selection, self.options),
             *find_preemptions(drained, selection, member_pods),
         )
-        return NodePlan(
+        plan = NodePlan(
             name=name,
             uid=node.uid if node is not None else "",
             was_cordoned=node is not None and node.unschedulable,
@@ -244,6 +245,7 @@ class _NodePlanBuilder:
             findings=findings,
             cordon_ahead=visit.cordoned_ahead,
         )
+        return replace(plan, findings=(*findings, *explain_members_first(self.snapshot, plan, self.options)))
 
     def _check_node(self, name: str, node: Node | None, others: tuple[PodDrainVerdict, ...]) -> Iterable[Finding]:
         observation = self.snapshot.target_nodes.get(name)

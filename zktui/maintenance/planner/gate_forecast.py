@@ -27,6 +27,8 @@ from zktui.maintenance.model.plan import (
     PlannedMember,
 )
 from zktui.maintenance.model.run import LEASE_NAME
+from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
+from zktui.maintenance.planner.members_first import list_pods_after_members
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
 from zktui.util.structs import replace
@@ -52,7 +54,7 @@ def find_closed_gate(
         node_snapshot = replace(snapshot, target_nodes={node.name: snapshot.target_nodes[node.name]})
         wait = (
             _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles)
-            or _find_blocked_pod(snapshot, node, recovering)
+            or _find_blocked_pod(snapshot, node, options, recovering)
             or _evict_members(node_snapshot, node, ensembles, options, moved)
         )
         if wait is None:
@@ -72,8 +74,10 @@ def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Seque
     return Finding(FindingLevel.WARN, text, "wait for the other disruption to end", GATE_CLOSED_CODE)
 
 
-def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set[str]) -> Finding | None:
-    """Find a non-member pod whose PDB allows no disruption.
+def _find_blocked_pod(
+    snapshot: ClusterSnapshot, node: NodePlan, options: Options, recovering: set[str]
+) -> Finding | None:
+    """Find a non-member pod whose PDB allows no disruption, and which the members would wait for.
 
     `recovering` collects the PDBs whose unready pods get replaced.
     """
@@ -86,8 +90,11 @@ def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set
             blocked.append((pod, finding, budgets))
         elif not pod.ready:
             recovering.update(budgets)
+
+    must_stay = any(finding.code == MEMBER_NEEDS_NODE_CODE for finding in node.findings)
+    after_members = [] if must_stay else list_pods_after_members(snapshot, node, options)
     for pod, finding, budgets in blocked:
-        if not budgets & recovering:
+        if not budgets & recovering and pod not in after_members:
             text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows 0 disruptions"
             return Finding(FindingLevel.WARN, text, finding.remedy, GATE_CLOSED_CODE)
     return None

@@ -1,7 +1,7 @@
 """Pure reconstruction of a run's state from its record and a fresh snapshot.
 
 The snapshot takes precedence over the record. It cannot show whether an announced change was sent and may still arrive.
-Such an eviction is in doubt, and no other eviction is sent until it is resolved.
+Such an eviction is in doubt, and no member is evicted until it is resolved.
 """
 
 from __future__ import annotations
@@ -12,10 +12,12 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.model.eviction_result import KUBECTL_RETRY_DELAY
 from zktui.maintenance.model.node_work import ExecResult
 from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import NodePlan, Plan
 from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
 from zktui.maintenance.resume.restore_work import describe_next_work, restore_finished_work, restore_work
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.journal import EvictionStatus
@@ -31,6 +33,7 @@ from zktui.maintenance.state.run_state import (
     StartState,
     UserRequests,
 )
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, join_names
 
@@ -39,6 +42,7 @@ IN_DOUBT_TIMEOUT = 60.0
 
 The API server abandons a request after this time (kube-apiserver --request-timeout, one minute by default).
 """
+_IN_DOUBT_NOTE = "eviction may have been sent; checking the pod first"
 
 
 class ResumeInput(Struct, frozen=True):
@@ -97,6 +101,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         run,
         inputs.ensembles,
         inputs.holder,
+        wait_started=_start_pod_waits(current, inputs.now),
         start=StartState(record.started, record.part + 1, message, inputs.abandoning, continued),
         leases=LeaseState(
             takeover_versions=inputs.takeover_versions,
@@ -115,6 +120,12 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         requests=UserRequests(skipping=record.skipping),
         observed=ObservedState(up_at_start=record.up_at_start, pools=record.pools),
     )
+
+
+def _start_pod_waits(node: NodeRun | None, now: float) -> dict[WaitKey, float]:
+    """Start the time limit of each pod that is under way. The wait for an eviction in doubt does not count."""
+    pods = (pod for pod in node.pods if pod.step.is_possibly_down) if node is not None else ()
+    return {WaitKey(Awaited.POD_STEP, pod.pod.uid): pod.retry_at or now for pod in pods}
 
 
 def _get_intended_eviction(record: LeaseRecord, inputs: ResumeInput) -> set[str]:
@@ -174,13 +185,15 @@ def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRu
     if pod.step is not PodStep.EVICT and not (intended and pod.step is PodStep.PENDING):
         return pod
     match inputs.eviction_status(pod.pod.uid):
+        case EvictionStatus.REFUSED if not pod.is_server:
+            # Its retries are not journaled, so one may have been on its way.
+            return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + KUBECTL_RETRY_DELAY, note=_IN_DOUBT_NOTE)
         case EvictionStatus.NOT_SENT | EvictionStatus.REFUSED:
             return replace(pod, step=PodStep.PENDING)
         case EvictionStatus.GRANTED:
             return replace(pod, step=PodStep.TERMINATING, note="terminating")
         case EvictionStatus.UNKNOWN:
-            note = "eviction may have been sent; checking the pod first"
-            return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + IN_DOUBT_TIMEOUT, note=note)
+            return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + IN_DOUBT_TIMEOUT, note=_IN_DOUBT_NOTE)
 
 
 def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInput) -> tuple[PodRun, ...]:
@@ -231,7 +244,7 @@ def merge_plan(record: LeaseRecord, new_plan: Plan, nodes: Sequence[NodeRun]) ->
         if plan is None:
             plan = NodePlan(node.name, node.uid, False, (), ())
         elif node.cordoned_by_us:
-            findings = tuple(f for f in plan.findings if f.code != "was-cordoned")
+            findings = tuple(f for f in plan.findings if f.code not in ("was-cordoned", MEMBER_NEEDS_NODE_CODE))
             plan = replace(plan, was_cordoned=False, findings=findings)
         # Keep the originally planned UID, so that another node of the same name is never touched.
         node_plans.append(replace(plan, uid=node.uid))
@@ -289,6 +302,8 @@ _NEXT_STEP_TEMPLATES = {
 def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
     if record.get_step(node) is not NodeStep.DRAIN:
         return join_names(_list_members_down_on(record, (node,)), "")
+    if node.remaining_ordinary_pods:
+        return "evict the pods that are still on it"
     for pod in node.pods:
         if pod.step is PodStep.EVICT or record.intent == ("evict", pod.pod.uid):
             return f"check whether {pod.pod.name} was evicted"

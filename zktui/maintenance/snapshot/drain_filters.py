@@ -13,15 +13,16 @@ from zktui.core.discovery.detect import KEEPER_REASON, runs_keeper
 from zktui.core.kube.labels import Selector, parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.overrides import NO_OVERRIDE
-from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
+from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, find_single_pod_budget, predict_eviction
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.grace_period import refuse_zero_grace
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
+from zktui.maintenance.model.single_pod_budgets import describe_remedy
 from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, OwnerKey
 from zktui.util.structs import replace
-from zktui.util.text import format_duration
+from zktui.util.text import format_count, format_duration
 
 _DAEMONSET_API_VERSION = "apps/v1"
 _FINISHED_PHASES = ("Succeeded", "Failed")
@@ -234,17 +235,28 @@ def _add_budget_finding(
     The drain waits for such a pod, as kubectl's does. A PDB that can never allow the eviction must be acknowledged
     first, unless a timeout ends the run.
     """
-    budget_verdict = predict_eviction(pod, snapshot.get_budgets(pod.namespace).value or ())
-    is_blocked = budget_verdict.allowance in (EvictionAllowance.NO, EvictionAllowance.STALE)
-    if verdict.action is not DrainAction.EVICT or not is_blocked:
+    budgets = snapshot.get_budgets(pod.namespace).value or ()
+    prediction = predict_eviction(pod, budgets)
+    budget = prediction.budget
+    is_blocked = prediction.allowance in (EvictionAllowance.NO, EvictionAllowance.STALE)
+    if verdict.action is not DrainAction.EVICT or budget is None or not is_blocked:
         return verdict
-    text = f"{_format_pod(pod)} cannot be evicted now: {budget_verdict.reason}. The run waits for it"
-    finding = Finding(FindingLevel.WARN, text, "wait until its PDB allows a disruption", BUDGET_WAITS_CODE)
-    budget = budget_verdict.budget
-    never_allows = budget is not None and budget.is_current and 0 < budget.expected_pods <= budget.desired_healthy
-    if budget is not None and never_allows and options.timeout <= 0:
-        requirement = f"{budget.expected_pods} pods, minimum {budget.desired_healthy}"
-        text = f"{_format_pod(pod)} would block the run: PDB {budget.name} never allows a disruption ({requirement})"
-        remedy = f"relax PDB {budget.name}, or set --timeout; or --acknowledge {BUDGET_NEVER_CODE}"
+
+    is_single = find_single_pod_budget(pod, budgets) is not None
+    never_allows = budget.is_current and 0 < budget.expected_pods <= budget.desired_healthy
+    if never_allows and options.timeout <= 0:
+        requirement = f"{format_count(budget.expected_pods, 'pod')}, minimum {budget.desired_healthy}"
+        text = (
+            f"{_format_pod(pod)} blocks the run unless an operator releases it: "
+            f"PDB {budget.name} never allows a disruption ({requirement})"
+        )
+        remedy = f"relax PDB {budget.name}, or set --timeout"
+        if is_single:
+            remedy = f"set --timeout to limit the wait. {describe_remedy(budget.name)}"
+        remedy += f"; or --acknowledge {BUDGET_NEVER_CODE}"
         finding = Finding.to_acknowledge(FindingLevel.WARN, text, remedy, BUDGET_NEVER_CODE)
+    else:
+        text = f"{_format_pod(pod)} cannot be evicted now: {prediction.reason}. The run keeps trying"
+        remedy = describe_remedy(budget.name) if is_single else "wait until its PDB allows a disruption"
+        finding = Finding(FindingLevel.WARN, text, remedy, BUDGET_WAITS_CODE)
     return replace(verdict, findings=(*verdict.findings, finding))

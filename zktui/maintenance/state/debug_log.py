@@ -18,7 +18,9 @@ from zktui.maintenance.state.effects import (
     CordonNode,
     DeletePod,
     Effect,
+    EvictionRepliesInput,
     EvictPod,
+    EvictPods,
     ExecEndedInput,
     Input,
     ReadSnapshot,
@@ -85,6 +87,8 @@ def _describe_input(event: Input) -> str:
         case ReplyInput(change, reply):
             outcome = f"rejected with {reply.code}" if isinstance(reply, Rejection) else "ok"
             return f"reply to {_describe_effect(change)}: {'unknown' if isinstance(reply, NoResponse) else outcome}"
+        case EvictionRepliesInput(replies):
+            return "; ".join(_describe_input(ReplyInput(eviction, reply)) for eviction, reply in replies.items())
         case CommandInput(command):
             return " ".join(filter(None, ("command", command.kind, command.gate, command.node, command.choice)))
         case ExecEndedInput(result):
@@ -102,6 +106,8 @@ def _describe_effect(effect: Effect) -> str:
             return f"{name} {effect.node.name} unschedulable={effect.unschedulable}"
         case AnnotateNode() | TaintNode() | StartExec():
             return f"{name} {effect.node.name}"
+        case EvictPods(evictions):
+            return " ".join((name, *(eviction.pod.name for eviction in evictions)))
         case EvictPod() | DeletePod():
             return f"{name} {effect.pod.name}"
         case _:

@@ -35,6 +35,12 @@ class EvictPod(Struct, frozen=True):
     grace: int | None = None
 
 
+class EvictPods(Struct, frozen=True):
+    """Send these evictions of ordinary pods at the same time. The results arrive as one `EvictionRepliesInput`."""
+
+    evictions: tuple[EvictPod, ...]
+
+
 class CreateLease(Struct, frozen=True):
     lease: Lease
 
@@ -117,7 +123,7 @@ class StopExec(Struct, frozen=True):
 ExecEffect = StartExec | AttachExec | StopExec
 """The command runs alongside reads and changes, because the Lease must be renewed meanwhile."""
 
-Effect = ReadSnapshot | Change | AppendEvent | SetTimer | ExecEffect
+Effect = ReadSnapshot | Change | EvictPods | AppendEvent | SetTimer | ExecEffect
 
 
 class StartInput(Struct, frozen=True):
@@ -135,6 +141,12 @@ class ReplyInput(Struct, frozen=True):
 
     change: Change
     reply: Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]
+
+
+class EvictionRepliesInput(Struct, frozen=True):
+    """The outcome of each eviction of an `EvictPods`."""
+
+    replies: Mapping[EvictPod, Reply[EvictionReceipt]]
 
 
 class CommandInput(Struct, frozen=True):
@@ -157,4 +169,13 @@ class JournalFailureInput(Struct, frozen=True):
     reason: str
 
 
-Input = StartInput | SnapshotInput | ReplyInput | CommandInput | ExecEndedInput | TimerInput | JournalFailureInput
+Input = (
+    StartInput
+    | SnapshotInput
+    | ReplyInput
+    | EvictionRepliesInput
+    | CommandInput
+    | ExecEndedInput
+    | TimerInput
+    | JournalFailureInput
+)

@@ -1,6 +1,6 @@
 """The write-ahead journal of a run, which records each change on disk before it is made.
 
-Each line is one JSON object, written and fsynced before `append` returns. A run that cannot write its journal makes no
+Each line is one JSON object, written and fsynced before the next change. A run that cannot write its journal makes no
 changes, because it could not be resumed.
 """
 
@@ -42,8 +42,11 @@ class Journal:
     def events(self) -> tuple[JournalEvent, ...]:
         return tuple(self._events)
 
-    def append(self, event: JournalEvent) -> JournalEvent:
-        """Number the event and store it. After a `JournalError`, the caller must make no more changes."""
+    def append(self, event: JournalEvent, *, sync: bool = True) -> JournalEvent:  # noqa: ARG002 - for FileJournal
+        """Number the event and store it. After a `JournalError`, the caller must make no more changes.
+
+        Without `sync`, the event is durable only after the next append that syncs.
+        """
         self._events.append(replace(event, seq=len(self._events) + 1))
         return self._events[-1]
 
@@ -78,7 +81,7 @@ class FileJournal(Journal):
             os.close(self._fd)
             raise JournalError(f"The journal {path} already belongs to another run. Nothing was changed.")
 
-    def append(self, event: JournalEvent) -> JournalEvent:
+    def append(self, event: JournalEvent, *, sync: bool = True) -> JournalEvent:
         if self._error:
             raise JournalError(self._error)
         if self._context is not None and not self._events:
@@ -87,7 +90,8 @@ class FileJournal(Journal):
         line = dump_json(to_json(numbered)).encode() + b"\n"
         try:
             _write_all(self._fd, line)
-            os.fsync(self._fd)
+            if sync:
+                os.fsync(self._fd)
         except OSError as error:
             self._error = f"Cannot write the journal {self.path}: {error.strerror}. No further changes are made."
             raise JournalError(self._error) from error
@@ -264,10 +268,9 @@ def get_eviction_status(events: Sequence[JournalEvent], uid: str) -> EvictionSta
             continue
         if event.kind == JournalKind.EVICT or event.data.get("outcome") == IN_DOUBT_OUTCOME:
             status = EvictionStatus.UNKNOWN
-        elif event.kind == JournalKind.REPLY and status is EvictionStatus.UNKNOWN:
-            outcome = event.data.get("outcome")
-            if outcome in _STATUS_BY_OUTCOME:
-                status = _STATUS_BY_OUTCOME[outcome]
+        elif event.kind == JournalKind.REPLY and status in (EvictionStatus.UNKNOWN, EvictionStatus.REFUSED):
+            # The retry for an ordinary pod has no `evict` event of its own.
+            status = _STATUS_BY_OUTCOME.get(event.data.get("outcome"), EvictionStatus.UNKNOWN)
         elif event.kind == JournalKind.DELETED:
             status = EvictionStatus.GRANTED
     return status

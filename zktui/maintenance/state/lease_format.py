@@ -76,6 +76,7 @@ class StoredPod(_Stored, rename={"successor_node": "on", "successor_name": "call
     server: StoredTracker | UnsetType = UNSET
     tracker: StoredTracker | UnsetType = UNSET
     outage: bool = False
+    late: bool = False
     zxid: int | UnsetType = UNSET
     znodes: int | UnsetType | None = UNSET
     """Written together with `zxid`, even if it is null."""

@@ -108,7 +108,6 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
 def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     """Encode the state as one line of JSON. `comparable` omits messages and times, so that records can be compared."""
     run, options, status = state.run, state.run.plan.options, state.closing or state.run.status
-    recorded_uids = {pod.pod.uid for node in run.nodes for pod in _select_recorded_pods(node)}
     owner_groups = tuple(map(owner_groups_to_json, state.ensembles))
     up = state.observed.up_at_start
     stored = StoredRun(
@@ -122,7 +121,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         nodes=tuple(_encode_node(state, node, comparable=comparable) for node in run.nodes),
         options=_encode_options(options),
         owner_groups=owner_groups if any(owner_groups) else (),
-        evicted=tuple(sorted(state.drain.evicted & recorded_uids)),
+        evicted=_list_sent_uids(state, comparable=comparable),
         overrides=tuple(sorted(state.drain.overrides)),
         intent=state.intent or UNSET,
         skipping=state.requests.skipping,
@@ -181,8 +180,28 @@ def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
 
     Ignored pods are classified again on resume, and a finished node keeps only its ZooKeeper servers.
     """
-    pods = (p for p in node.pods if p.member or p.unknown_server is not None or not node.step.is_finished)
+    pods = (p for p in node.pods if p.is_server or not node.step.is_finished)
     return tuple(p for p in pods if p.step is not PodStep.IGNORED)
+
+
+def _list_sent_uids(state: MachineState, *, comparable: bool) -> tuple[str, ...]:
+    """Return the UIDs of the recorded pods whose eviction may have been sent."""
+    uids: set[str] = set()
+    for node in state.run.nodes:
+        for pod in _select_recorded_pods(node):
+            if pod.pod.uid in state.drain.evicted or _is_announced(state, pod, comparable=comparable):
+                uids.add(pod.pod.uid)
+    return tuple(sorted(uids))
+
+
+def _is_announced(state: MachineState, pod: PodRun, *, comparable: bool) -> bool:
+    """Return whether the pod is recorded as being evicted, because that can happen without another Lease write.
+
+    A resume reads the batch's progress from the cluster, so that progress makes no difference between two records.
+    """
+    if pod.pod.uid not in state.drain.batch:
+        return False
+    return comparable or (pod.step.awaits_eviction and state.closing is None)
 
 
 def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> StoredNode:
@@ -213,7 +232,9 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Sto
 
 def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> StoredPod:
     step = PodStep.PENDING if pod.step is PodStep.GATE else pod.step  # gates are always evaluated again
-    stored = StoredPod(*pod.pod, step, outage=pod.outage_accepted)
+    if _is_announced(state, pod, comparable=comparable):
+        step = PodStep.EVICT
+    stored = StoredPod(*pod.pod, step, outage=pod.outage_accepted, late=pod.is_late)
     stored.server, stored.tracker = (_encode_tracker(t) if t else UNSET for t in (pod.unknown_server, pod.tracker))
     if pod.member:
         stored.ensemble = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
@@ -394,6 +415,7 @@ def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
         tracker=_decode_tracker(stored.tracker) if stored.tracker is not UNSET else None,
         watermark=Watermark(stored.zxid, znodes) if stored.zxid is not UNSET else None,
         outage_accepted=stored.outage,
+        is_late=stored.late,
     )
 
 

@@ -35,6 +35,7 @@ from zktui.maintenance.state.effects import (
     CreateLease,
     Effect,
     EvictPod,
+    EvictPods,
     ReadSnapshot,
     Remediation,
     SetTimer,
@@ -231,6 +232,10 @@ class DrainState(Struct, frozen=True):
     """How often the current node was drained again without its command starting."""
     evicted: frozenset[str] = frozenset()
     """The UIDs of the pods whose eviction has been sent."""
+    batch: frozenset[str] = frozenset()
+    """The UIDs of the ordinary pods whose eviction the Lease announces, for the first attempt and for every retry."""
+    stranded: frozenset[str] = frozenset()
+    """The UIDs of the members that go before a refused pod, although they fit on no other node."""
     evicted_owners: frozenset[str] = frozenset()
     """The UIDs of the controllers of the pods that this process has evicted, other than members."""
     give_back_reason: str = ""
@@ -484,7 +489,7 @@ class StepContext:
 
     def move_to_next_node(self) -> None:
         self.update_run(current=self.run.current + 1)
-        self.update_drain(pods_listed=False, repeats=0)
+        self.update_drain(pods_listed=False, repeats=0, batch=frozenset())
 
     @takes_key_and_fields_of(NodeRun)
     def update_named_node(self, name: str, **fields: Any) -> None:
@@ -577,11 +582,18 @@ class StepContext:
     ) -> None:
         """Announce a change in the journal, then send it. No other effect may be in flight."""
         assert self.state.pending_effect is None, "another read or change is in flight"
-        self.record(kind, text, pod, {**_change_to_json(change), **(data or {})}, routine=routine)
+        self.record(kind, text, pod, {**change_to_json(change), **(data or {})}, routine=routine)
         self.update(pending_effect=change)
         if not isinstance(change, CreateLease | UpdateLease):
             self.update_run(in_flight=text)
         self.effects.append(change)
+
+    def send_evictions(self, effect: EvictPods, text: str) -> None:
+        """Send evictions that the journal has announced. No other effect may be in flight."""
+        assert self.state.pending_effect is None, "another read or change is in flight"
+        self.update(pending_effect=effect)
+        self.update_run(in_flight=text)
+        self.effects.append(effect)
 
     def request_snapshot(self, scope: SnapshotScope) -> None:
         assert self.state.pending_effect is None, "another read or change is in flight"
@@ -604,7 +616,7 @@ class StepContext:
             self.update_run(message=message)
 
 
-def _change_to_json(change: Change) -> dict[str, JsonValue]:
+def change_to_json(change: Change) -> dict[str, JsonValue]:
     if isinstance(change, EvictPod):
         return {"namespace": change.pod.namespace, "uid": change.pod.uid, "grace": change.grace}
     if isinstance(change, CreateLease | UpdateLease):

@@ -17,12 +17,17 @@ class Awaited(enum.Enum):
     NODE_READY = enum.auto()
     NODE_READ = enum.auto()
     """A read of the node and its pods that is good enough to decide on."""
+    ORDINARY_PODS = enum.auto()
+    """The node's ordinary pods, from the start of their drain or from the last time that one was named."""
+    SINGLE_POD_BUDGETS = enum.auto()
+    """The last pods before the members, while each is refused by a PDB that covers it alone."""
     FOREIGN_UNCORDON = enum.auto()
     """The end of someone else's cordon."""
     QUORUM = enum.auto()
     """Quorum after the drain."""
     GIVE_BACK_FOR_QUORUM = enum.auto()
     GIVE_BACK_FOR_POD = enum.auto()
+    GIVE_BACK_FOR_REFUSAL = enum.auto()
     WORK = enum.auto()
     """The end of both --exec and --until."""
     UNTIL = enum.auto()

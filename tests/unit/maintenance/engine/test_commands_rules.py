@@ -315,5 +315,5 @@ def test_pdb_of_an_unknown_server_cannot_be_overridden():
     assert list_events(ctx) == [] and "cannot be overridden" in ctx.run.message
 
 
-def test_pdb_of_an_ordinary_pod_is_shown_without_a_word_on_overrides():
-    assert [gate.final for gate in WEB_BLOCKED.apply(evict.advance_drain).run.gates] == [False]
+def test_gate_of_an_ordinary_pod_is_shown_without_a_word_on_overrides():
+    assert [gate.final for gate in WEB_BLOCKED.node(ready=False).apply(evict.advance_drain).run.gates] == [False]

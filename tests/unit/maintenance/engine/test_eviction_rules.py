@@ -13,7 +13,9 @@ from tests.unit.maintenance.cases import (
     THREE,
     TIMESTAMP,
     TWO,
+    list_announcements,
     list_events,
+    list_evictions,
     make_case,
     make_other_pod,
     summarize,
@@ -24,6 +26,7 @@ from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import evict
+from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import NodeStep, PodStep
@@ -32,6 +35,7 @@ from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.lease_record import decode_record, encode_record
+from zktui.maintenance.state.waits import Awaited
 
 EMPTY = THREE.own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("job-1"))
 MEMBER, WEB = EMPTY.track("zk-0"), EMPTY.track("web-1")
@@ -74,8 +78,12 @@ SPARE_CORDONED = MEMBER.cordoned_by("", "node-4").at(NodeStep.LEFT_CORDONED, "no
 SPARE_LEFT_EARLIER = SPARE_CORDONED.second
 LEAVE = Hold(HoldKind.LEAVE)
 # An unknown server on node-1, and a bare one that the run has evicted from another node.
-SERVER = WEB.track("web-1", unknown_server=ReplacementTracker("uid-web", siblings=frozenset({"uid-web-1"})))
+TRACKER = ReplacementTracker("uid-web", siblings=frozenset({"uid-web-1"}))
+SERVER = WEB.track("web-1", unknown_server=TRACKER)
 AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_server=ReplacementTracker())
+FREE_SERVER = overridden(AFTER_BARE_SERVER, GateName.SETTLED, "web-1")
+SERVER_BLOCKED = FREE_SERVER.change(budgets=WEB_BLOCKED.budgets)
+API = make_other_pod("api-1")
 
 
 @for_each(
@@ -83,8 +91,9 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
         "member with open gates": (MEMBER, "evict zk-0"),
         "ordinary pod": (WEB, "evict web-1"),
         "member on cached data": (MEMBER.scoped(uncached=False), "drain"),
-        "ordinary pod on cached data": (WEB.scoped(uncached=False), "drain"),
+        "ordinary pod on cached data": (WEB.scoped(uncached=False), "evict web-1"),
         "member without the gates' reads": (MEMBER.scoped(for_gates=False), "drain"),
+        "member without the configuration": (MEMBER.scoped(configs=False), "drain"),
         "member on a snapshot of unknown scope": (MEMBER.change(scope=None), "drain"),
         "member not yet announced in the Lease": (MEMBER.unannounced, "drain"),
         "ordinary pod not yet announced in the Lease": (WEB.unannounced, "drain"),
@@ -129,9 +138,25 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
             "evict job-1",
         ),
         "vanished pod does not hold up the next": (WEB.track("job-1").remove("web-1"), "evict job-1"),
-        "ordinary pod waits for its PDB": (WEB_BLOCKED, "drain"),
-        "pod that waits for its PDB does not hold up the next": (WEB_BLOCKED.track("job-1"), "evict job-1"),
-        "ordinary pod's stale PDB is left to the API server": (WEB_BLOCKED.read("budgets", STALE), "evict web-1"),
+        "ordinary pod's closed PDB is left to the API server": (WEB_BLOCKED, "evict web-1"),
+        "ordinary pods go together": (WEB_BLOCKED.track("job-1"), "evict web-1 job-1"),
+        "ordinary pod goes before an unknown server": (FREE_SERVER.add(API).track("api-1"), "evict api-1"),
+        "unknown server on cached data": (FREE_SERVER.scoped(uncached=False), "drain"),
+        "unknown server without the gates' reads": (FREE_SERVER.scoped(for_gates=False, uncached=False), "evict web-1"),
+        "unknown server waits for its PDB": (SERVER_BLOCKED, "drain"),
+        "unknown server's stale PDB is left to the API server": (SERVER_BLOCKED.read("budgets", STALE), "evict web-1"),
+        "unknown server on a NotReady node": (FREE_SERVER.node(ready=False), "drain"),
+        "unknown server has vanished": (FREE_SERVER.remove("web-1"), "drain"),
+        "unknown server's retry not due": (
+            FREE_SERVER.track("web-1", unknown_server=TRACKER, retry_at=NOW + 1),
+            "drain",
+        ),
+        "unknown server waits past --timeout": (
+            SERVER_BLOCKED.track("web-1", PodStep.GATE, unknown_server=TRACKER)
+            .given(timeout=9)
+            .pod_waited("web-1", 10),
+            "fail timeout",
+        ),
         "ordinary pod on a NotReady node": (WEB.node(ready=False), "drain"),
         "gate closed for exactly --timeout": (
             PEER_DOWN.track("zk-0", PodStep.GATE).given(timeout=9).pod_waited("zk-0", 9),
@@ -145,7 +170,7 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
         "retries past --timeout": (rejected(MEMBER, "zk-0").given(timeout=9).pod_waited("zk-0", 10), "fail timeout"),
         "ordinary pod waits for its PDB past --timeout": (
             WEB_BLOCKED.track("web-1", PodStep.GATE).given(timeout=9).pod_waited("web-1", 10),
-            "fail timeout",
+            "block timeout",
         ),
         "pod terminating past --timeout": (
             WEB.track("job-1", PodStep.TERMINATING).given(timeout=9).pod_waited("job-1", 10),
@@ -184,8 +209,10 @@ AFTER_BARE_SERVER = SERVER.track("job-1", PodStep.DELETED, on="node-4", unknown_
 def test_next_eviction(case, expected):
     ctx = case.apply(evict.advance_drain)
     assert summarize(ctx) == expected
-    evictions = [effect.pod.uid for effect in ctx.effects if isinstance(effect, EvictPod)]
-    assert evictions == list_recorded_evictions(ctx) and len(evictions) == expected.startswith("evict")
+    evictions = {effect.pod.uid for effect in list_evictions(ctx)}
+    queued = {pod.pod.uid for pod in ctx.node.pods if pod.step.awaits_eviction} & ctx.state.drain.batch
+    assert evictions | queued == set(list_recorded_evictions(ctx))
+    assert len(evictions) == (expected.count(" ") if expected.startswith("evict") else 0)
 
 
 @pytest.mark.parametrize("step", PodStep)
@@ -222,14 +249,16 @@ def test_order_of_members(case, expected):
 @for_each(
     {
         "ordinary pod before a member": (MEMBER.track("web-1"), "web-1"),
+        "unknown server before a member": (MEMBER.track("web-1", unknown_server=TRACKER), "web-1"),
         "ignored pod is passed over": (MEMBER.track("web-1", PodStep.IGNORED), "zk-0"),
         "follower before the leader": (sharing_a_node(FIVE, "zk-1", "zk-2"), "zk-2"),
         "node without pods": (EMPTY, None),
     }
 )
 def test_first_pod_to_announce(case, expected):
-    pod = evict.find_next_pod(case.context)
-    assert (pod and pod.pod.name) == expected
+    ctx = case.apply(evict.announce_first_eviction)
+    announced = [*list_announcements(ctx), *(f"evict {uid}" for uid in list_recorded_evictions(ctx))]
+    assert announced == ([f"evict uid-{expected}"] if expected else [])
 
 
 @for_each(
@@ -259,7 +288,13 @@ NOT_READ = None
     {
         "member is next": row(MEMBER.track("web-1", PodStep.DELETED), max_age=0.0),
         "cached snapshot decides no eviction": row(MEMBER, uncached=False, max_age=STORAGE_MAX_AGE),
-        "ordinary pod is next": row(MEMBER.track("web-1"), max_age=STORAGE_MAX_AGE),
+        "ordinary pod is next": row(MEMBER.track("web-1"), max_age=NOT_READ),
+        "ordinary pod is terminating": row(MEMBER.track("web-1", PodStep.TERMINATING), max_age=NOT_READ),
+        "announced member goes as soon as the last pod is gone": row(
+            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=("evict", "uid-zk-0")), max_age=0.0
+        ),
+        "unknown server is announced": row(SERVER.track("zk-0").state(intent=("evict", "uid-web-1")), max_age=NOT_READ),
+        "resume among ordinary pods": row(MEMBER.track("web-1").state(snapshot=None), max_age=STORAGE_MAX_AGE),
         "drain without a member": row(WEB, max_age=NOT_READ),
         "member is already evicted": row(MEMBER.track("zk-0", PodStep.DELETED), max_age=NOT_READ),
         "before the cordon of a member's node": row(THREE, max_age=STORAGE_MAX_AGE),
@@ -304,12 +339,17 @@ def test_only_the_member_that_is_next_shows_its_gates():
 
 @for_each(
     {
-        "PDB allows no disruption": (WEB_BLOCKED, [GateStatus.WAITING]),
-        "two PDBs cover the pod": (WEB.change(budgets=(WEB_BUDGET, WEB_BUDGET)), [GateStatus.BLOCKED]),
+        "PDB allows no disruption": (SERVER_BLOCKED, [GateStatus.WAITING]),
+        "two PDBs cover the pod": (SERVER.change(budgets=(WEB_BUDGET, WEB_BUDGET)), [GateStatus.BLOCKED]),
+        "server's gate that has opened is no longer shown": (
+            FREE_SERVER.track("web-1", PodStep.GATE, unknown_server=TRACKER, gates=(CLOSED,)).unannounced,
+            [],
+        ),
+        "ordinary pod's node is NotReady": (WEB.node(ready=False), [GateStatus.BLOCKED]),
         "gate that has opened is no longer shown": (WEB.track("web-1", PodStep.GATE, gates=(CLOSED,)).unannounced, []),
     }
 )
-def test_gate_of_an_ordinary_pod(case, expected):
+def test_gate_of_a_pod_that_is_no_member(case, expected):
     assert [gate.status for gate in case.apply(evict.advance_drain).node.pods[0].gates] == expected
 
 
@@ -325,7 +365,7 @@ def test_gate_of_an_ordinary_pod(case, expected):
 )
 def test_server_never_gets_a_grace_period_of_zero(case, expected):
     ctx = case.given(grace_period=0).apply(evict.advance_drain)
-    assert [effect.grace for effect in ctx.effects if isinstance(effect, EvictPod)] == [expected]
+    assert [effect.grace for effect in list_evictions(ctx)] == [expected]
 
 
 SENT = MEMBER.track("web-1", PodStep.DELETED).track("zk-0", PodStep.EVICT, attempts=1).drain_state(evicted={"uid-zk-0"})
@@ -384,13 +424,17 @@ def test_forbidden_eviction_fails_the_run():
         "request has had time to arrive": (SENT.track("zk-0", PodStep.EVICT, retry_at=NOW), PodStep.GATE),
         "pod is not listed": (SENT.remove("zk-0"), PodStep.EVICT),
         "stale PDB": (SENT.read("budgets", STALE), PodStep.EVICT),
+        "ordinary pod does not wait for an unreadable PDB": (
+            WEB.track("web-1", PodStep.EVICT).read("budgets", FAILED),
+            PodStep.GATE,
+        ),
         "unreadable PDB": (SENT.read("budgets", FAILED), PodStep.EVICT),
         "PDB lists the pod as disrupted": (SENT.budget(disrupted_pods={"zk-0": TIMESTAMP}), PodStep.EVICT),
         "PDB lists only another pod as disrupted": (SENT.budget(disrupted_pods={"zk-1": TIMESTAMP}), PodStep.GATE),
     }
 )
 def test_eviction_in_doubt_is_repeated_only_if_it_took_no_effect(case, expected):
-    assert case.apply(evict.track_sent_evictions).node.pods[0].step is expected
+    assert case.apply(track_sent_evictions).node.pods[0].step is expected
 
 
 def terminating(name, seconds):
@@ -420,7 +464,7 @@ OVERDUE = terminating("zk-0", 41)
     actions=[],
 )
 def test_slow_termination(case, step, gates, actions):
-    pod = case.apply(evict.track_sent_evictions).node.pods[0]
+    pod = case.apply(track_sent_evictions).node.pods[0]
     assert (pod.step, [gate.status for gate in pod.gates]) == (step, gates)
     assert [gate.action.kind for gate in pod.gates if gate.action] == actions
 
@@ -428,7 +472,7 @@ def test_slow_termination(case, step, gates, actions):
 def test_overdue_termination_keeps_the_time_at_which_it_became_overdue():
     ctx = OVERDUE.context
     for ctx.now in (NOW, NOW + 1):
-        evict.track_sent_evictions(ctx)
+        track_sent_evictions(ctx)
     assert ctx.run.gates[0].closed_since == NOW
 
 
@@ -465,10 +509,10 @@ def test_evidence_of_the_first_closed_gate_is_shown_and_not_the_last_reply():
 
 def test_first_pod_that_is_not_yet_evicted_is_shown():
     case = MEMBER.track("job-1", PodStep.DELETED).track("web-1", PodStep.TERMINATING).node(ready=False)
-    ctx = case.apply(evict.advance_drain)
+    ctx = case.waited(Awaited.ORDINARY_PODS, 30).apply(evict.advance_drain)
     assert "web-1" in ctx.run.message and ctx.node.pods[-1].note in ctx.run.message and "NotReady" in ctx.run.message
 
 
-def test_pdb_that_holds_an_ordinary_pod_is_shown_at_once():
-    ctx = WEB_BLOCKED.apply(evict.advance_drain)
+def test_pdb_that_holds_an_unknown_server_is_shown_at_once():
+    ctx = SERVER_BLOCKED.apply(evict.advance_drain)
     assert ctx.run.gates[0].evidence in ctx.run.message

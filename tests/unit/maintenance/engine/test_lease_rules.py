@@ -216,7 +216,8 @@ def is_record_journaled(ctx):
 
 
 DRAINING = renewed(11).own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("web-2")).track("zk-0")
-MIDWAY = DRAINING.track("web-1", PodStep.DELETED, attempts=1).track("web-2").state(intent=("evict", "uid-web-2"))
+BATCH = announced(DRAINING.track("web-1").track("web-2").drain_state(batch=frozenset({"uid-web-1", "uid-web-2"})))
+MIDWAY = BATCH.track("web-1", PodStep.DELETED).drain_state(evicted=frozenset({"uid-web-1"}))
 
 
 @for_each(
@@ -226,7 +227,7 @@ MIDWAY = DRAINING.track("web-1", PodStep.DELETED, attempts=1).track("web-2").sta
         "renewal of the second Lease, which has no record": row(SECOND_DUE, journaled=False),
         "before the first eviction of an ordinary pod": row(DRAINING.track("web-1"), journaled=True),
         "between evictions of ordinary pods": row(MIDWAY, journaled=False),
-        "after the last eviction of an ordinary pod": row(MIDWAY.track("web-2", PodStep.DELETED), journaled=True),
+        "after the drain": row(MIDWAY.track("web-2", PodStep.DELETED).at(NodeStep.DRAINED), journaled=True),
         "pause between evictions": row(MIDWAY.run(status=RunStatus.PAUSED), journaled=True),
         "uncordon announced between evictions": row(MIDWAY.state(intent=("uncordon", "node-1")), journaled=True),
         "half-drained node that is to be cordoned again": row(MIDWAY.at(NodeStep.ACQUIRE), journaled=True),

@@ -133,4 +133,4 @@ def test_pod_is_new_unless_it_was_planned_or_listed_or_stays():
     ctx = case.at(name="node-4").second.context
     other, own = ctx.run.plan.nodes
     ctx.update_run(plan=replace(ctx.run.plan, nodes=(replace(other, members=()), own)))
-    assert [pod.name for pod in list_pods(ctx.state, ctx.snapshot, ctx.node).new_pods] == ["web-1"]
+    assert [pod.pod.name for pod in list_pods(ctx.state, ctx.snapshot, ctx.node).new_pods] == ["web-1"]

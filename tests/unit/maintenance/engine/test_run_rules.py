@@ -324,7 +324,14 @@ IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=Tru
 @for_each(
     {
         "drain reads only its own node": (DRAINING, {"nodes": ("node-1",), "namespaces": set(), "count_znodes": False}),
-        "drain reads the PDBs of other pods": (DRAINING.add(WEB).track("web-1"), {"namespaces": {"web"}}),
+        "drain reads the PDBs of refused pods": (
+            DRAINING.add(WEB).track("web-1", PodStep.GATE),
+            {"namespaces": {"web"}},
+        ),
+        "first evictions of ordinary pods need neither PDBs nor the configuration": (
+            DRAINING.add(WEB).track("web-1").track("zk-0"),
+            {"namespaces": set(), "configs": False},
+        ),
         "hold reads neither other pods' PDBs nor the drain filters": (
             HELD.add(WEB).track("web-1").drain_state(pods_listed=False),
             {"namespaces": set(), "for_drain_filters": False},

@@ -7,11 +7,12 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from tests.unit.maintenance.cases import unpack_evictions
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.journals import find_events
 from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, run_schedule
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
-from zktui.maintenance.state.effects import CordonNode, EvictPod, Input
+from zktui.maintenance.state.effects import CordonNode, Input
 
 
 @dataclass
@@ -55,7 +56,7 @@ def at_step(step: NodeStep, node: str = "node-1") -> Callable[[SkipSchedule], bo
 
 
 def while_evicting(name: str) -> Callable[[SkipSchedule], bool]:
-    return lambda s: isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name == name
+    return lambda s: any(eviction.pod.name == name for eviction in unpack_evictions(s.state.pending_effect))
 
 
 def assert_first_node_skipped(schedule: SkipSchedule) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.cases import unpack_evictions
 from tests.unit.maintenance.engine.helpers import delete_first_member, list_advice, uncordon_externally
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule, read_snapshot
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
@@ -127,7 +128,7 @@ def is_creating_lease(s: Scenario) -> bool:
 
 
 def is_evicting(s: Scenario, prefix: str = "zk-") -> bool:
-    return isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name.startswith(prefix)
+    return any(eviction.pod.name.startswith(prefix) for eviction in unpack_evictions(s.state.pending_effect))
 
 
 def test_other_pods_are_evicted_before_members() -> None:
@@ -229,6 +230,7 @@ def test_wait_for_member_names_its_dead_node_at_once(step: PodStep) -> None:
 
     failed_at = [0.0]
     scenario = make_scenario(("node-1",), hook, scenario_class=partial(Scenario, spare_nodes=0))
+    scenario.world.startup_factor = 10  # The simulated pod would start even on a dead node.
     scenario.run()
     ((message, note),) = waits
     assert message == f"zk-0 is {note}" and "node-1" in note and "NotReady" in note

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -10,11 +9,10 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness, make_harness
+from tests.unit.maintenance.sim.fakes import FakeQuorumBoundMemberClient, Harness, make_harness
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import NoResponse, Reply
-from zktui.core.kube.objects import Lease, Pod
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
+from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.options import Hold, HoldKind, Options
@@ -26,17 +24,6 @@ HOLD_SECONDS = 14.0
 UNCORDON_TIMEOUT = 5.7
 """The seconds for two rounds of polls of unresponsive members, one more for the node's heartbeat, and the Lease."""
 OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, HOLD_SECONDS))
-
-
-class FakeQuorumBoundMemberClient(FakeMemberClient):
-    """A client whose configuration read times out without a quorum, because no real session can be opened then."""
-
-    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        if self.world.has_quorum():
-            return await super().read_config(ensemble, pods)
-        at = self.clock.now()
-        await self.clock.sleep(5.0)
-        return NoResponse("no configuration in 5 s", at)
 
 
 async def start_held_run(

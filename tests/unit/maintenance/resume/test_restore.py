@@ -241,6 +241,10 @@ def test_every_change_is_recorded_in_lease_before_it_is_sent() -> None:
         original_hook(engine, change)  # pyright: ignore[reportArgumentType]  # typed as object
         if isinstance(change, EvictPod | CordonNode):
             record = decode_record(sim.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
+            if isinstance(change, EvictPod) and change.pod.name.startswith("web-"):
+                assert record.intent is None and change.pod.uid in record.evicted
+                intents.append(("batch", change.pod.uid))
+                return
             assert record.intent is not None
             intents.append(record.intent)
             target = change.pod.uid if isinstance(change, EvictPod) else change.node.name
@@ -248,4 +252,4 @@ def test_every_change_is_recorded_in_lease_before_it_is_sent() -> None:
 
     sim.on_sent = check_intent
     run_schedule(sim).assert_completed()
-    assert [action for action, _ in intents] == ["cordon", "evict", "evict", "uncordon"] * 2
+    assert [action for action, _ in intents] == ["cordon", "batch", "evict", "uncordon"] * 2

@@ -19,6 +19,7 @@ from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.effects import (
     CommandInput,
     CordonNode,
+    EvictionRepliesInput,
     EvictPod,
     Input,
     JournalFailureInput,
@@ -55,6 +56,9 @@ class Coverage:
         self.hits["input", step_name, _label_input(event)] += 1
         if isinstance(event, ReplyInput):
             self._record_reply(event)
+        elif isinstance(event, EvictionRepliesInput):
+            for reply in event.replies.values():
+                self.hits["evicted together", classify_reply(reply, 1).outcome.value] += 1
         run = engine.state.run
         if run is not before.run:
             self._record_transitions(before, engine.state)
@@ -120,6 +124,7 @@ def iter_required_points() -> Iterable[CoveragePoint]:
         )
     for outcome in EvictionOutcome:
         yield "evicted", outcome.value
+        yield "evicted together", outcome.value
     for reply_label in ("succeeded", "no response", "403", "404", "409", "429", "500"):
         yield "cordoned", reply_label
         yield "uncordoned", reply_label

@@ -27,6 +27,7 @@ from zktui.maintenance.state.effects import (
     CordonNode,
     CreateLease,
     EvictPod,
+    EvictPods,
     Input,
     JournalFailureInput,
     ReadSnapshot,
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
 EVIDENCE_WINDOW = EVIDENCE_MAX_AGE + 2 * TICK
 """The seconds before a decision in which a state may have been observed, with a margin for the world's ticks."""
 LEASE_CHANGES = (CreateLease, UpdateLease)
+MAX_EVICTIONS_IN_FLIGHT = 16
 NOT_REJOINED_MARKER = "Not rejoined"
 
 
@@ -69,6 +71,8 @@ class InvariantChecker:
     """The user's commands, by run ID."""
     granted: set[str] = field(default_factory=set[str])
     """The UIDs of the pods whose eviction was answered with 201."""
+    first_requested_at: dict[str, float] = field(default_factory=dict[str, float])
+    """When each pod's eviction was first sent, by UID."""
     unresolved_evictions: dict[tuple[str, str], float] = field(default_factory=dict[tuple[str, str], float])
     """When an eviction ended with an unknown outcome, by run ID and pod UID. A later snapshot removes the entry."""
     evicted_members: dict[tuple[str, str], dict[str, str]] = field(
@@ -238,7 +242,24 @@ class InvariantChecker:
         elif isinstance(change, CordonNode):
             self._check_uncordon(engine, change)
 
-    def _check_preconditions(self, engine: SimEngine, change: Change) -> None:
+    def check_batch(self, engine: SimEngine, batch: EvictPods) -> None:
+        """Assert that the evictions are few, are on record in the journal and in the Lease, and spare all servers."""
+        assert engine.pending_change is None, f"{batch} was sent while {engine.pending_change} is in flight"
+        assert 0 < len(batch.evictions) <= MAX_EVICTIONS_IN_FLIGHT
+        self._check_preconditions(engine, batch)
+
+        uids = {eviction.pod.uid for eviction in batch.evictions}
+        assert uids <= {event.uid for event in engine.journal if event.kind == "evict"}, f"{batch} is not journaled"
+        lease = self.world.leases.get(engine.state.primary_namespace)
+        if lease is not None and lease.holder == engine.holder:
+            assert uids <= decode_record(lease.annotations[STATE_ANNOTATION]).evicted, f"the Lease lacks {batch}"
+
+        for eviction in batch.evictions:
+            pod = self.world.pods.get(eviction.pod.uid)
+            assert pod is None or not (pod.is_member or pod.unknown_group), f"server {pod.name} is in a batch"
+            self._check_eviction(engine, eviction)
+
+    def _check_preconditions(self, engine: SimEngine, change: Change | EvictPods) -> None:
         commands = self.get_commands(engine)
         assert not commands.paused, f"{change} was sent while paused"
         assert not commands.aborted, f"{change} was sent after an abort"
@@ -272,6 +293,7 @@ class InvariantChecker:
 
     def _check_eviction(self, engine: SimEngine, change: EvictPod) -> None:
         uid, name = change.pod.uid, change.pod.name
+        self.first_requested_at.setdefault(uid, self.now)
         assert (engine.run_id, uid) not in self.unresolved_evictions, f"{name} is evicted again without a fresh read"
         assert uid not in self.granted, f"{name} is evicted again after a 201"
         may_still_arrive = any(
@@ -302,10 +324,20 @@ class InvariantChecker:
                 engine.run_id, pod.unknown_group, pod, engine.plan.options.acknowledged, overridden=overridden
             )
         if pod.is_member:
+            self._assert_goes_last(engine, pod)
             self._assert_quorum_remains(engine, pod)
             self._assert_links_remain(engine, pod)
             self._assert_others_rejoined(engine, pod)
             self._assert_same_revision(engine, pod)
+
+    def _assert_goes_last(self, engine: SimEngine, member: SimPod) -> None:
+        """Of the pods that the run evicts, only one that its single-pod PDB has refused for 15 s may remain."""
+        listed = {pod.pod.uid for pod in engine.state.run.node.pods if not pod.member and pod.step != "stays"}
+        for pod in self.world.pods.values():
+            if pod.uid in listed and pod.deletion_timestamp is None:
+                guard = self.world.guards.get(pod.uid)
+                assert guard is not None and guard.has_single_pod_budget, f"{member.name} goes before {pod.name}"
+                assert self.now - self.first_requested_at[pod.uid] >= 15, f"{member.name} goes first too soon"
 
     def _is_overridden(self, engine: SimEngine, pod: SimPod, gate: GateName) -> bool:
         return (pod.name, gate) in self.get_commands(engine).overrides

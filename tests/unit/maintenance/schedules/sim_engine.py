@@ -25,7 +25,9 @@ from zktui.maintenance.state.effects import (
     CordonNode,
     CreateLease,
     Effect,
+    EvictionRepliesInput,
     EvictPod,
+    EvictPods,
     Input,
     JournalFailureInput,
     ReadSnapshot,
@@ -92,8 +94,9 @@ class SimEngine:
         self.release_failed = False
         """Whether the release of a Lease may have failed."""
         self.timer_token: object = None
-        self.pending_change: Change | None = None
+        self.pending_change: Change | EvictPods | None = None
         """The change whose reply has not been received yet."""
+        self._eviction_replies: dict[EvictPod, Reply[Any]] = {}
 
     @property
     def run_id(self) -> str:
@@ -171,8 +174,15 @@ class SimEngine:
                 self._read_snapshot(
                     SnapshotReader(self.schedule.world, effect.scope, self.clock_offset, self.timestamp)
                 )
+            case EvictPods(evictions):
+                self.schedule.checker.check_batch(self, effect)
+                self.pending_change = effect
+                self._eviction_replies = {}
+                for eviction in evictions:
+                    self.send(eviction)
             case _:
                 self.schedule.checker.check_change(self, effect, record)
+                self.pending_change = effect
                 self.send(effect)
 
     def _fire_timer(self, token: object) -> None:
@@ -233,7 +243,6 @@ class SimEngine:
     def send(self, change: Change) -> None:
         """Send the change to the API server and deliver the reply, subject to the schedule's faults."""
         rng, faults, now = self.schedule.rng, self.schedule.faults, self.schedule.world.now
-        self.pending_change = change
         if isinstance(change, EvictPod):
             self.evictions_in_flight.add(change.pod.uid)
         request_delay = rng.uniform(0.3, 2) if rng.random() < faults.slow_rate else rng.uniform(0.005, 0.1)
@@ -300,6 +309,9 @@ class SimEngine:
         self.call_in_process(when, lambda: self._deliver_reply(change, dated_reply))
 
     def _deliver_reply(self, change: Change, reply: Reply[Any]) -> None:
+        if isinstance(self.pending_change, EvictPods):
+            self._collect_reply(change, reply)
+            return
         self.pending_change = None
         lease_denied = isinstance(change, LEASE_CHANGES) and isinstance(reply, Rejection) and reply.code in (401, 403)
         if lease_denied or (
@@ -308,6 +320,13 @@ class SimEngine:
             self.release_failed = True
         self.schedule.checker.on_reply(self, change, reply)
         self.schedule.deliver(self, ReplyInput(change, reply))
+
+    def _collect_reply(self, eviction: EvictPod, reply: Reply[Any]) -> None:
+        self.schedule.checker.on_reply(self, eviction, reply)
+        self._eviction_replies[eviction] = reply
+        if len(self._eviction_replies) == len(self.pending_change.evictions):
+            self.pending_change = None
+            self.schedule.deliver(self, EvictionRepliesInput(self._eviction_replies))
 
     def pick_rejection(self, change: Change) -> Rejection:
         rng = self.schedule.rng

@@ -189,7 +189,7 @@ class AdviceSchedule:
         return self.violations
 
 
-def _fail_to_write(event):
+def _fail_to_write(event, *, sync=True):
     raise JournalError("The disk is full.")
 
 

@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
+from tests.unit.maintenance.schedules.busy import BusySchedule
 from tests.unit.maintenance.schedules.coverage import Coverage, CoveragePoint
 from tests.unit.maintenance.schedules.directed import (
     DIRECTED_SCHEDULES,
@@ -26,7 +27,16 @@ from tests.unit.maintenance.schedules.directed import (
 from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
-from zktui.maintenance.engine import commands, cordon_ahead, lease_renewal, node_steps, observe, outcome, state_machine
+from zktui.maintenance.engine import (
+    commands,
+    cordon_ahead,
+    lease_renewal,
+    members_first,
+    node_steps,
+    observe,
+    outcome,
+    state_machine,
+)
 from zktui.maintenance.gates import evaluate, restart_checks
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import RunStatus
@@ -39,6 +49,7 @@ FIXED_SEEDS = range(20)
 MAX_SEARCH_SEEDS = 2000
 """The number of seeds to search when the recorded seeds no longer reach their target."""
 DIRECTED = "directed"
+BUSY = "busy"
 MIXES = {
     "calm": FaultProfile(),
     "aimed": FaultProfile(loss_rate=0.02, targeted_events=1),
@@ -65,13 +76,15 @@ MIXES = {
         lost_path_rate=0.2,
     ),
 }
-NEW_SEED_COUNTS = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10}
+NEW_SEED_COUNTS = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10, BUSY: 15}
 """The number of new seeds that are explored for each mix."""
 
 
 def make_schedule(mix: str, seed: int) -> Schedule:
     if mix == DIRECTED:
         return DIRECTED_SCHEDULES[seed % len(DIRECTED_SCHEDULES)](seed)
+    if mix == BUSY:
+        return BusySchedule(seed)
     return Schedule(seed, MIXES[mix], node_count=1 + seed % 3, horizon=90, randomized=True)
 
 
@@ -103,6 +116,22 @@ def test_invariants_hold_for_fixed_seeds(mix: str) -> None:
         for point, schedule_name in DIRECTED_TARGETS.items():
             count = coverage.hits[point]
             assert count >= len(FIXED_SEEDS) // 10, f"{schedule_name} reached {point} only {count} times"
+
+
+@pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
+@pytest.mark.slow
+def test_refused_pod_never_leaves_a_member_without_its_node() -> None:
+    endings = set()
+    for seed in range(40):
+        schedule = BusySchedule(seed, FaultProfile(), horizon=220, unknown_server_rate=0.0).run()
+        world = schedule.world
+        guards = (guard for guard in world.guards.values() if guard.pod.uid in world.pods and guard.is_closed)
+        is_drain_stuck = any(world.nodes[guard.pod.node].unschedulable for guard in guards)
+        world.advance(world.now + 30)
+        pending = [pod.name for pod in world.pods.values() if pod.is_member and not pod.node]
+        assert not (is_drain_stuck and pending), f"seed {seed} leaves {pending} Pending"
+        endings.update(engine.state.run.reason_code or engine.state.run.status for engine in schedule.engines)
+    assert {"done", "timeout", "node-given-back"} <= endings
 
 
 @pytest.mark.explore
@@ -189,6 +218,8 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
         "no-rollout": [(evaluate, "evaluate_no_rollout_gate", _make_open_gate_stub(GateName.NO_ROLLOUT))],
         "stale evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
         "lease": [(lease_renewal, "announce_intent", make_stub(True))],
+        "batch": [(lease_renewal, "announce_batch", make_stub(True))],
+        "members last": [(members_first, "is_due", make_stub(True))],
         "abort": [(commands, "_abort", make_stub(None))],
         "unknown cordon outcome": [(node_steps, "is_outcome_unknown", make_stub(False))],
         "replaced node": [(module, "is_node_gone", make_stub(False)) for module in (observe, node_steps)],
@@ -209,6 +240,8 @@ DETECTING_SEEDS = {
     "no-rollout": 6,
     "stale evidence": 89,
     "lease": 0,
+    "batch": 0,
+    "members last": 0,
     "abort": 7,
     "unknown cordon outcome": 74,
     "replaced node": 61,

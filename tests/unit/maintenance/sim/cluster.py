@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.controllers import EPOCH, SimControllers, SimNode
+from tests.unit.maintenance.sim.guarded_pods import SimGuard
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.labels import Requirement, Selector
@@ -76,6 +77,8 @@ class SimWorld(SimControllers):
     unknown_groups: list[UnknownServerGroup] = field(default_factory=list["UnknownServerGroup"])
     """The groups of ZooKeeper servers on these nodes that belong to no known ensemble."""
     workloads: dict[str, SimWorkload] = field(default_factory=dict[str, "SimWorkload"])
+    guards: dict[str, SimGuard] = field(default_factory=dict[str, SimGuard])
+    """The PDB and the operator of each guarded pod, by its UID."""
     agent_report_delay: float = 0.0
     """The seconds after a boot for which the API still shows the old status of the node's agents."""
     leases: dict[str, Lease] = field(default_factory=dict[str, Lease])
@@ -145,7 +148,7 @@ class SimWorld(SimControllers):
                 self.remove_pod(pod)
         if self.missing_web_pods:
             self.replace_web_pods()
-        for group in (*self.unknown_groups, *self.workloads.values()):
+        for group in (*self.unknown_groups, *self.workloads.values(), *self.guards.values()):
             group.tick()
         for ensemble in (self, *self.neighbors):
             ensemble.now, ensemble.clock_offset = self.now, self.clock_offset
@@ -164,7 +167,7 @@ class SimWorld(SimControllers):
         if pod.deletion_timestamp is not None:
             return Success(EvictionReceipt(), self.now, 201)
         if pod.node and pod.is_running(self.now) and not pod.is_daemon and pod.unknown_group is None:
-            rejection = self.get_owner_world(pod).consume_budget(pod) if pod.is_member else self._check_web_budget()
+            rejection = self._check_budget(pod)
             if rejection is not None:
                 return rejection
         if pod.uid != key.uid:
@@ -174,6 +177,13 @@ class SimWorld(SimControllers):
             self.evicted.append(key)
             self.delete_pod(pod)
         return Success(EvictionReceipt(), self.now, 201)
+
+    def _check_budget(self, pod: SimPod) -> Rejection | None:
+        if pod.is_member:
+            return self.get_owner_world(pod).consume_budget(pod)
+        if pod.uid in self.guards:
+            return self.guards[pod.uid].check_eviction()
+        return self._check_web_budget()
 
     def consume_budget(self, pod: SimPod) -> Rejection | None:
         """Check the PDB as the eviction handler does, and consume a disruption if needed. Return None if granted."""
@@ -407,6 +417,7 @@ class SimWorld(SimControllers):
     def _build_other_pod(self, pod: SimPod) -> Pod:
         kind = "Node" if pod.is_static else "DaemonSet" if pod.is_daemon else self.web_owner_kind
         workload = pod.name.split(".")[0]
+        guard = self.guards.get(pod.uid)
         starts = sorted(EPOCH + at for at in (pod.running_at, *pod.restart_times) if at <= self.now)
         return Pod(
             NAMESPACE,
@@ -422,7 +433,7 @@ class SimWorld(SimControllers):
             ready_since=EPOCH + pod.running_at if pod.running_at > 0 else EPOCH - 999,
             created_at=pod.created_at,
             deleting_since=pod.deletion_timestamp,
-            labels={"app": "daemon" if pod.is_daemon else "web"},
+            labels=guard.labels if guard else {"app": "daemon" if pod.is_daemon else "web"},
             owner=OwnerReference(kind, workload, f"owner-{workload}", "apps/v1"),
             spec=TOLERANT_SPEC if pod.tolerates_cordon else PodSpec(),
             ip=f"10.0.0.{pod.uid.partition('-')[2]}",
@@ -472,11 +483,10 @@ class SimWorld(SimControllers):
     def list_budgets(self) -> tuple[DisruptionBudget, ...]:
         """Return the PDBs in this ensemble's namespace."""
         budget = self.get_budget()
-        member_budgets = tuple(
-            replace(budget, name=f"{budget.name}{'' if n == 0 else n}") for n in range(self.budget_count)
-        )
+        budgets = tuple(replace(budget, name=f"{budget.name}{'' if n == 0 else n}") for n in range(self.budget_count))
+        budgets += tuple(guard.get_budget() for guard in self.guards.values() if guard.is_closed)
         if self.web_budget is None:
-            return member_budgets
+            return budgets
         web_selector = Selector.from_labels({"app": "web"})
         web_pdb = DisruptionBudget(
             NAMESPACE,
@@ -489,7 +499,7 @@ class SimWorld(SimControllers):
             desired_healthy=4,
         )
         return (
-            *member_budgets,
+            *budgets,
             replace(
                 web_pdb, observed_generation=1, disruptions_allowed=self.web_budget, current_healthy=4, expected_pods=4
             ),

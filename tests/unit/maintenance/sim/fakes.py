@@ -345,6 +345,17 @@ class FakeMemberClient:
         return MemberSessions()
 
 
+class FakeQuorumBoundMemberClient(FakeMemberClient):
+    """A client whose configuration read times out without a quorum, because no real session can be opened then."""
+
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+        if self.world.has_quorum():
+            return await super().read_config(ensemble, pods)
+        at = self.clock.now()
+        await self.clock.sleep(5.0)
+        return NoResponse("no configuration in 5 s", at)
+
+
 @dataclass
 class Harness:
     """A simulated world with its fake clients and a maintenance service."""

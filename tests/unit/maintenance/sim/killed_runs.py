@@ -50,7 +50,6 @@ class KillableEngine(SimEngine):
         if not self.delivery:
             super().send(change)
             return
-        self.pending_change = change
         if self.delivery == "late":
             self.schedule.call_at(
                 self.schedule.world.now + self.schedule.late_delay, lambda: self.apply_without_reply(change)

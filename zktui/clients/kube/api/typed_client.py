@@ -34,6 +34,7 @@ from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import MERGE_PATCH, RetryBudget, Transport, join_path
 from zktui.core.deltas import SourceKind, WatchedObject
 from zktui.core.interfaces import DeltaSource, EvictionReceipt, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces.kube import MAX_CONCURRENT_WRITES
 from zktui.core.kube.objects import (
     FIELD_MANAGER,
     AttachLimits,
@@ -58,7 +59,7 @@ W = TypeVar("W", bound=structs.KubeObject)
 S = TypeVar("S", bound=msgspec.Struct)
 
 READ_THREADS = 6
-WRITE_THREADS = 4
+WRITE_THREADS = MAX_CONCURRENT_WRITES
 """Writes have their own threads, so that a Lease is renewed on time even while six reads hang."""
 PROBE_TIMEOUT = 2.0
 """Seconds to wait for the probe that confirms that a watch can be trusted."""

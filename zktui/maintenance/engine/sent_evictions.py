@@ -1,0 +1,164 @@
+"""Follows an eviction, of a server or of an ordinary pod, from its request until the pod is deleted."""
+
+from __future__ import annotations
+
+from zktui.core import command_hints
+from zktui.core.kube.objects import Pod
+from zktui.core.kube.pdb import find_pod_budgets
+from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
+from zktui.maintenance.gates.remediations import build_out_of_service_action
+from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult
+from zktui.maintenance.model.grace_period import resolve_grace_period
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import JournalKind, PodRun, PodStep
+from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
+from zktui.maintenance.state.effects import EvictPod
+from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
+from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.text import format_duration
+
+GRACE_MARGIN = 30.0
+"""Seconds beyond its grace period after which a terminating pod is overdue."""
+
+
+def begin_eviction(ctx: StepContext, pod: PodRun) -> EvictPod:
+    """Record in the run that the pod's eviction is being sent, and return the request."""
+    ctx.update_drain(evicted=ctx.state.drain.evicted | {pod.pod.uid})
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    if not pod.member and observed is not None and observed.owner is not None:
+        ctx.update_drain(evicted_owners=ctx.state.drain.evicted_owners | {observed.owner.uid})
+    ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
+    return EvictPod(pod.pod, _get_grace_period(ctx, pod))
+
+
+def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
+    return resolve_grace_period(ctx.run.plan.options, is_server=pod.is_server)
+
+
+def can_retry(ctx: StepContext, pod: PodRun) -> bool:
+    """Return whether an eviction can be sent. After a rejection, the delay must have passed or the PDB have changed."""
+    if pod.retry_at is None or ctx.now >= pod.retry_at:
+        return True
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    message, version = ctx.state.drain.rejections.get(pod.pod.uid, ("", ""))
+    return observed is not None and bool(message and version) and _get_budget_version(ctx, observed) != version
+
+
+def _get_budget_version(ctx: StepContext, pod: Pod) -> str:
+    budgets = find_pod_budgets(pod, ctx.snapshot.get_budgets(pod.namespace).value or ())
+    return budgets[0].resource_version if budgets else ""
+
+
+def record_result(ctx: StepContext, pod: PodRun, result: EvictionResult, *, routine: bool) -> None:
+    text = result.describe(ctx.name_pod(pod.pod))
+    ctx.record(JournalKind.REPLY, text, pod.pod, {"outcome": result.outcome.value}, routine=routine)
+
+
+def apply_result(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
+    """Move the pod to the step that follows the reply. A missing permission fails the run."""
+    uid = pod.pod.uid
+    ctx.update_pod(uid, last_reply=result.message, last_outcome=result.outcome)
+    match result.outcome:
+        case EvictionOutcome.GRANTED:
+            ctx.update_pod(uid, step=PodStep.TERMINATING, gates=(), evicted_at=ctx.now, note="terminating")
+        case EvictionOutcome.UNKNOWN | EvictionOutcome.GONE:
+            note = "eviction outcome unknown; checking the pod"
+            ctx.update_pod(uid, retry_at=ctx.now + result.retry_delay, note=note)
+        case EvictionOutcome.FORBIDDEN:
+            ctx.update_pod(uid, step=PodStep.GATE)
+            ctx.update_drain(evicted=ctx.state.drain.evicted - {uid})
+            fail_run(ctx, "forbidden", result.describe(ctx.name_pod(pod.pod)))
+        case _:
+            _on_rejected(ctx, pod, result)
+
+
+def _on_rejected(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
+    """Return the pod to its gates, with the server's message, until the delay has passed or the PDB has changed."""
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    version = _get_budget_version(ctx, observed) if observed is not None else ""
+    if result.outcome in (EvictionOutcome.THROTTLED, EvictionOutcome.NOT_SENT, EvictionOutcome.REJECTED):
+        version = ""  # the PDB did not cause this, so a change in it does not end the delay
+    ctx.update_drain(
+        evicted=ctx.state.drain.evicted - {pod.pod.uid},
+        rejections={**ctx.state.drain.rejections, pod.pod.uid: (result.message, version)},
+    )
+    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), retry_at=ctx.now + result.retry_delay, note=result.message)
+
+
+def track_sent_evictions(ctx: StepContext) -> bool:
+    """Determine the outcome of the evictions already sent, without sending any. Return False if that ends the run."""
+    for pod in ctx.node.pods:
+        if pod.step is PodStep.EVICT:
+            _resolve_unknown_eviction(ctx, pod)
+        elif pod.step is PodStep.TERMINATING:
+            _track_termination(ctx, pod)
+        if ctx.state.closing is not None:
+            return False
+    return True
+
+
+def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
+    """Determine whether an eviction with an unknown outcome took effect, while the pod is not terminating.
+
+    The request may still arrive, or may be granted with the deletion still to come. The server adds the pod's name to
+    the PDB's disruptedPods before it deletes the pod, and the entry expires after two minutes.
+    """
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    if observed is None or (pod.retry_at is not None and ctx.now < pod.retry_at):
+        return
+    budgets = ctx.snapshot.get_budgets(pod.pod.namespace)
+    if pod.is_server and not budgets.is_fresh(ctx.now):
+        fail_on_pod_timeout(ctx, pod, f"for the outcome of the eviction of {ctx.name_pod(pod.pod)}", budgets.reason)
+        return
+    granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
+    if granting:
+        note = f"listed as disrupted in PDB {granting[0].name}; the deletion may still follow"
+        ctx.update_pod(pod.pod.uid, note=note)
+        return
+    # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
+    if pod.is_server:
+        ctx.note("not-evicted", f"{ctx.name_pod(pod.pod)} was not evicted. Repeating the pre-eviction checks", pod.pod)
+    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), note="")
+
+
+def _track_termination(ctx: StepContext, pod: PodRun) -> None:
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    grace = _get_grace_period(ctx, pod)
+    if grace is None:
+        grace = observed.spec.grace_period if observed is not None else 30
+    time_limit = grace + GRACE_MARGIN
+    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
+    node = find_node(ctx.snapshot, ctx.node.name)
+    not_ready = node is not None and node.ready is not True
+    node_hint = f": {ctx.node.name} is NotReady" if not_ready else ""
+    ctx.update_pod(pod.pod.uid, note=f"terminating{node_hint}")
+    ctx.set_message(f"{ctx.name_pod(pod.pod)} is terminating{node_hint}")
+    overdue_finding = (
+        check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
+        if observed is not None and not pod.member
+        else None
+    )
+    if overdue_finding is not None:
+        ctx.note("delete-timeout", f"{ctx.name_pod(pod.pod)}: {overdue_finding.text}", pod.pod)
+        ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=overdue_finding.text)
+        return
+    if waited > time_limit:
+        reason = (
+            f"{ctx.name_pod(pod.pod)} is still terminating after {format_duration(waited)} (grace period "
+            f"{format_duration(grace)}){node_hint}"
+        )
+        since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
+        action = build_out_of_service_action(ctx.node.name) if not_ready else None
+        command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
+        remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
+        gate = Gate(
+            GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, ctx.snapshot.at, remedy, action, closed_since=since
+        )
+        ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
+        ctx.set_message(reason)
+    fail_on_pod_timeout(ctx, pod, f"for {ctx.name_pod(pod.pod)} to terminate")
+
+
+def fail_on_pod_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:
+    key = WaitKey(Awaited.POD_STEP, pod.pod.uid)
+    fail_on_timeout(ctx, key, f" waiting {awaited}. {detail}" if detail else f" waiting {awaited}")
