@@ -23,6 +23,8 @@ REMEDIATIONS = "maintenance/gates/test_remediations.py"
 RUNNER = "maintenance/engine/test_runner.py"
 CORDON = "maintenance/engine/test_cordon_ahead.py"
 EVICT = "maintenance/engine/test_evict.py"
+ORDINARY_PODS = "maintenance/engine/test_ordinary_pods.py"
+MEMBERS_FIRST = "maintenance/engine/test_members_first.py"
 EVICTION_RESULT = "maintenance/model/test_eviction_result.py"
 SIMULATION = "maintenance/planner/test_simulation.py"
 TYPED_CLIENT = "clients/kube/api/test_typed_client.py"
@@ -283,6 +285,18 @@ PLAN_RULES = (
         f"{PLAN}::test_other_pod_blocked_by_pdb_is_reported",
     ),
     make_rule(
+        "Other pods are recorded once and evicted together. A pause, an abort or a lost Lease stops the rest.",
+        f"{ORDINARY_PODS}::test_hundred_pods_are_recorded_once_and_evicted_sixteen_at_a_time",
+        f"{ORDINARY_PODS}::test_command_stops_the_evictions_not_yet_sent",
+        f"{ORDINARY_PODS}::test_lost_lease_stops_the_evictions_not_yet_sent",
+        f"{ORDINARY_PODS}::test_resume_amid_a_batch_evicts_nothing_twice",
+    ),
+    make_rule(
+        "A member goes before a pod behind a single-pod PDB only if it has another node or can get its own back.",
+        f"{MEMBERS_FIRST}::test_member_goes_before_a_refused_pod",
+        f"{MEMBERS_FIRST}::test_node_is_given_back_to_a_member_that_went_first",
+    ),
+    make_rule(
         "A run cordons its first node only after the pre-eviction checks of that node's member have passed.",
         f"{RUNNER}::test_blocked_quorum_gate_offers_uncordon_that_opens_it",
     ),
@@ -298,7 +312,7 @@ PLAN_RULES = (
 
 REPLY_RULES = (
     make_rule(
-        "The PDB, the pod and the members are read right before each eviction, and after every 429.",
+        "The PDB, the pod and the members are read right before each member's eviction, and after every 429.",
         f"{EVICT}::test_snapshot_is_fresh_before_each_eviction_and_retry",
         "/scenarios/test_write_order.py::test_each_change_follows_recorded_intent_and_fresh_reads",
     ),
