@@ -198,5 +198,7 @@ def classify_wait(run: Run, *, is_asking: bool) -> tuple[Hashable, float]:
         return work.result.status, STATUS_INTERVAL if is_held_up else LONG_WORK_WAIT
     if closed := tuple((gate.name, gate.status) for gate in run.gates if not gate.is_open):
         return closed, STATUS_INTERVAL if run.blocked_gates else LONG_CHECK_WAIT + dwell
+    if node is not None and any(pod.last_outcome is not None for pod in node.remaining_ordinary_pods):
+        return NodeStep.DRAIN, LONG_WORK_WAIT  # The journal names the pod that holds up the drain.
     is_without_quorum = node is not None and node.step is NodeStep.DRAINED and bool(node.note)
     return is_without_quorum, STATUS_INTERVAL if is_without_quorum else LONG_WAIT + dwell

@@ -122,6 +122,9 @@ def track_wait(ctx: StepContext) -> None:
     remaining = ctx.node.remaining_ordinary_pods
     if not remaining:
         return
+    for pod in remaining:
+        if pod.step is PodStep.GATE:
+            ctx.update_pod(pod.pod.uid, note=_describe_state(ctx, pod))
     _describe_wait(ctx, remaining)
 
     for pod in remaining:

@@ -175,6 +175,11 @@ class PodRun(Struct, frozen=True):
         """Whether the pod runs ZooKeeper, as a member or in an unknown ensemble. Any other pod is ordinary."""
         return self.member or self.unknown_server is not None
 
+    @property
+    def is_retried(self) -> bool:
+        """Whether an eviction has failed, and the run keeps trying."""
+        return self.last_outcome is not None and self.step.may_need_eviction
+
     def describe_downtime(self) -> str:
         """Return the time from the deletion to the rejoin as a parenthesis, or "" unless all of it was observed."""
         if self.deleted_at is None or self.rejoined_at is None or self.was_unwatched:

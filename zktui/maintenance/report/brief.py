@@ -26,7 +26,7 @@ from zktui.util.document import (
 from zktui.util.text import format_duration
 
 MAX_UNUSUAL = 8
-_ORDINARY_CODES = ("leader-changed", "protection", "awaiting-node")
+_ORDINARY_CODES = ("other-pods", "leader-changed", "protection", "awaiting-node")
 """The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
 _COLUMNS = (
     *map(TableColumn, ("Node", "Result", "Members")),
@@ -103,7 +103,8 @@ def _iter_unusual(report: RunReport) -> Iterator[Paragraph]:
         if node.evidence is not None and (node.evidence.needs_attention or node.evidence.attempts > 1):
             yield Paragraph(f"{node.name}: {describe_evidence(node.evidence)}", WARNING)
     events = [event for event in report.messages if _is_unusual(report, event)]
-    events += [reply for reply in report.replies if reply.data.get("outcome") not in (None, EvictionOutcome.GRANTED)]
+    replies = (reply for reply in report.replies if not reply.is_routine)
+    events += [reply for reply in replies if reply.data.get("outcome") not in (None, EvictionOutcome.GRANTED)]
     yield from describe_events(sorted(events, key=lambda event: event.timestamp))
     for finding in get_objects(report.plan, "findings"):
         if get_string(finding, "level") != "info":

@@ -517,6 +517,8 @@ class StepContext:
         node = self.node
         old = next(pod for pod in node.pods if pod.pod.uid == uid)
         new = replace(old, **fields)
+        if new == old:  # Each snapshot updates every pod of a busy node, and changes few.
+            return old
         self._replace_node(replace(node, pods=tuple(new if pod is old else pod for pod in node.pods)))
         retried = {old.step, new.step} == {PodStep.GATE, PodStep.EVICT}
         if new.step is not old.step and not retried:

@@ -20,6 +20,7 @@ from zktui.maintenance.model.node_work import NodeHealth, NodeWork
 from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.waits import Awaited
+from zktui.tui.maintenance.panels.safety import build_run_headline
 
 DISK_PDB = make_budget(
     name="disk",
@@ -150,6 +151,16 @@ GIVEN_BACK = "uncordon node-1"
 )
 def test_node_is_given_back_to_a_member_that_went_first(case, expected):
     assert summarize(case.apply(give_back.advance_give_back, has_leases=True)) == expected
+
+
+@for_each(
+    {
+        "member is Pending": (PENDING, "Waiting to evict default/disk-1."),
+        "member is terminating": (LEAVING, "Waiting for zk-0 to terminate."),
+    }
+)
+def test_wizard_names_what_the_drain_waits_for(case, expected):
+    assert build_run_headline(case.context.run, None, NOW).message == expected
 
 
 # --- whole runs

@@ -22,6 +22,8 @@ from zktui.core.zookeeper.peer_paths import PathKind
 from zktui.maintenance.engine import evict, ordinary_pods
 from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.report.brief import build_unusual_section
+from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.lease_record import encode_record
 from zktui.maintenance.state.waits import Awaited
 
@@ -140,6 +142,8 @@ async def test_request_reaches_the_operator_that_moves_a_pod_behind_a_closed_pdb
     engine = await start_run(harness, (NODE,), replace(FAST_OPTIONS, timeout=60))
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
     assert not [line for line in list_progress(engine) if "moved" in line]
+    warnings = repr(build_unusual_section(build_report(engine.journal.events)))
+    assert "From the review" in warnings and "Evicti" not in warnings
 
 
 async def test_refused_pod_is_retried_every_five_seconds_and_costs_nothing_else(tmp_path):

@@ -90,11 +90,13 @@ def _is_message_useful(view: RunView, state: NodeState) -> bool:
     """Return whether only the engine's message can explain a delay, such as a failed read or a rejected request."""
     run, node = view.run, state.node
     is_slow = node.since is not None and view.now - node.since >= SLOW_STEP_SECONDS
+    others = node.remaining_ordinary_pods
     is_explained = (
         node.step is NodeStep.HOLD
         or bool(run.awaiting_node)
         or run.check_wait is not None
         or any(not gate.is_open for gate in run.gates)
+        or (bool(others) and all(pod.step is not PodStep.PENDING for pod in others))
         or (node.step is not NodeStep.UNCORDON and any(m.status is not MoveStatus.REJOINED for m in state.moves))
     )
     is_halted = run.status is RunStatus.PAUSED or run.pausing or run.aborting
@@ -148,6 +150,7 @@ def _iter_other_pod_rows(node: NodeRun) -> Iterator[PageRow]:
         return
     text = f"{len(pods) - len(remaining)} of {format_count(len(pods), 'other pod')} deleted"
     yield build_row(WAIT_HEAD, text)
+    remaining.sort(key=lambda pod: pod.step is PodStep.TERMINATING)
     for pod in [pod for pod in remaining if pod.step is not PodStep.PENDING][:MAX_OTHER_PODS]:
         status = Span(f"  {pod.note or pod.last_reply}", Tone.DIM)
         yield build_row("   ", [Span(f"{pod.pod.namespace}/{pod.pod.name}"), status])

@@ -178,6 +178,9 @@ def _build_step_headline(run: Run, moves: Sequence[Move]) -> Headline:
     if node.step is NodeStep.DRAINED and node.note:
         return _build_waiting_headline(end_sentence(run.message))
     moving = [move for move in moves if move.node == node.name and move.status is not MoveStatus.REJOINED]
+    refused = next((pod for pod in node.remaining_ordinary_pods if pod.is_retried), None)
+    if refused is not None and gated is None and all(move.is_deleted for move in moving):
+        return _build_waiting_headline(f"Waiting to evict {refused.pod.qualified_name}.")
     if moving and node.step is not NodeStep.UNCORDON:
         return _build_waiting_headline(_describe_move(moving[0]))
     if gated is not None and any(not gate.is_open for gate in run.gates):
