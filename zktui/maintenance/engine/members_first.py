@@ -56,6 +56,8 @@ def admit_member(ctx: StepContext, member: PodRun) -> bool:
         f"Cannot drain {ctx.node.name}: {describe_refusal(refused)}. {name} keeps running, because it fits on no "
         f"other node and zktui could not give this one back: {obstacle}. {describe_next_action(ctx, refused)}"
     )
+    if not ctx.node.cordoned_by_us:
+        reason += f". Or, if nobody is working on {ctx.node.name}, uncordon it and resume"
     ctx.update(intent=None)
     ctx.update_run(blocked=True)
     fail_run(ctx, MEMBER_NEEDS_NODE_CODE, reason)

@@ -55,6 +55,7 @@ def find_closed_gate(
         wait = (
             _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles)
             or _find_blocked_pod(snapshot, node, options, recovering)
+            or _find_stranded_member(node)
             or _evict_members(node_snapshot, node, ensembles, options, moved)
         )
         if wait is None:
@@ -91,13 +92,20 @@ def _find_blocked_pod(
         elif not pod.ready:
             recovering.update(budgets)
 
-    must_stay = any(finding.code == MEMBER_NEEDS_NODE_CODE for finding in node.findings)
-    after_members = [] if must_stay else list_pods_after_members(snapshot, node, options)
+    after_members = list_pods_after_members(snapshot, node, options)
     for pod, finding, budgets in blocked:
         if not budgets & recovering and pod not in after_members:
             text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows 0 disruptions"
             return Finding(FindingLevel.WARN, text, finding.remedy, GATE_CLOSED_CODE)
     return None
+
+
+def _find_stranded_member(node: NodePlan) -> Finding | None:
+    finding = next((finding for finding in node.findings if finding.code == MEMBER_NEEDS_NODE_CODE), None)
+    if finding is None:
+        return None
+    text = f"The run would stop at {node.name}: a PDB holds up the drain, and a member fits on no other node"
+    return Finding(FindingLevel.WARN, text, finding.remedy, GATE_CLOSED_CODE)
 
 
 def _evict_members(

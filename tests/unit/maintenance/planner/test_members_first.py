@@ -29,6 +29,10 @@ def plan_node(kind=GuardKind.STORAGE, node="node-2", timeout=60, spare_nodes=1, 
         "member needs a node that is already cordoned": row(
             {"is_cordoned": True, "spare_nodes": 0}, codes={"member-needs-node", "gate-closed"}
         ),
+        "it also does without --timeout": row(
+            {"is_cordoned": True, "spare_nodes": 0, "timeout": 0},
+            codes={"member-needs-node", "gate-closed", "budget-never"},
+        ),
     }
 )
 def test_warnings(case, codes):
