@@ -14,7 +14,7 @@ from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_owner_gro
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.test_recorder import ALL_NODES, FAST_OPTIONS, make_recording_harness
 from tests.unit.maintenance.engine.work_helpers import REBOOT, choose, make_work_harness, set_script, wait_for_choices
-from tests.unit.maintenance.schedules.test_schedules import DIRECTED, make_schedule
+from tests.unit.maintenance.schedules.test_schedules import BUSY, DIRECTED, make_schedule
 from tests.unit.maintenance.state.test_lease_record import make_state
 from tests.unit.maintenance.state.test_stored_ensemble import ZOO_CONFIG
 from tests.unit.operations.drills.fakes import DrillHarness
@@ -120,7 +120,13 @@ def test_journal_lines_of_runs_with_faults():
     A change of the engine can send a schedule another way. If that loses a line, add a seed that reaches it.
     """
     operators = {}
-    schedules = {DIRECTED: range(10), "stormy": (*range(20), 23, 57, 61, 75, 76), "worst": (*range(10), 23, 51)}
+    schedules = {
+        DIRECTED: range(10),
+        BUSY: (*range(6), 11, 13, 18, 42),
+        "lossy": (14,),
+        "stormy": (*range(20), 23, 57, 61, 75, 76),
+        "worst": (*range(10), 15, 23, 46, 51, 91),
+    }
     for mix, seeds in schedules.items():
         for seed in seeds:
             simulation = make_schedule(mix, seed)

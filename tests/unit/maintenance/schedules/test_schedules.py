@@ -23,6 +23,7 @@ from tests.unit.maintenance.schedules.directed import (
     DiskFullInHold,
     DiskFullInRejoin,
     NoCapacity,
+    ProcessSuspension,
 )
 from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
@@ -165,10 +166,11 @@ DIRECTED_TARGETS: dict[CoveragePoint, str] = {
 
 COVERING_SEEDS = {
     "aimed": (10, 40, 41, 43, 53, 120, 126, 136, 156, 218),
-    "directed": (0, 1, 2, 3, 5, 10, 11),
-    "lossy": (1, 11, 12, 16, 24, 26, 37, 55, 82, 111),
-    "stormy": (2, 5, 8, 14, 16, 19, 23, 24, 27, 31, 32, 46, 48, 49, 75, 80, 84, 92, 107, 111, 114, 339),
-    "worst": (6, 14, 15, 19, 23, 29, 40, 45, 50, 51, 65, 78, 88, 95, 156, 302),
+    "busy": (2, 18, 35),
+    "directed": (0, 1, 2, 3, 6),
+    "lossy": (9, 11, 12, 14, 16, 26, 37, 61, 63, 82, 111, 168),
+    "stormy": (2, 5, 8, 16, 24, 27, 32, 36, 48, 49, 80, 92, 107, 111, 114),
+    "worst": (3, 14, 15, 19, 24, 29, 40, 45, 50, 51, 65, 95, 150),
 }
 """The seeds of each mix that together reach every required coverage point."""
 
@@ -234,16 +236,16 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
 
 DETECTING_SEEDS = {
     "quorum": 27,
-    "election paths": 2,
+    "election paths": 8,
     "ready without quorum": 65,
-    "settled": 17,
-    "no-rollout": 6,
-    "stale evidence": 89,
+    "settled": 12,
+    "no-rollout": 16,
+    "stale evidence": 20,
     "lease": 0,
-    "batch": 0,
-    "members last": 0,
+    "batch": 1,
+    "members last": 5,
     "abort": 7,
-    "unknown cordon outcome": 74,
+    "unknown cordon outcome": 16,
     "replaced node": 61,
     "cordon owner": 44,
     "leftovers at end": 2,
@@ -265,6 +267,8 @@ DETECTING_FAULTS = {
 
 
 def _make_detecting_schedule(rule: str, seed: int) -> Schedule:
+    if rule == "stale evidence":
+        return ProcessSuspension(seed)
     if rule in DETECTING_FAULTS:
         return Schedule(seed, DETECTING_FAULTS[rule], node_count=1 + seed % 3, horizon=90, randomized=True)
     return make_schedule(tuple(NEW_SEED_COUNTS)[seed % len(NEW_SEED_COUNTS)], seed)
