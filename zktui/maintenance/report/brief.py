@@ -26,6 +26,7 @@ from zktui.util.document import (
 from zktui.util.text import format_duration
 
 MAX_UNUSUAL = 8
+_MAX_REPEATS = 2
 _ORDINARY_CODES = ("other-pods", "leader-changed", "protection", "awaiting-node")
 """The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
 _COLUMNS = (
@@ -106,9 +107,22 @@ def _iter_unusual(report: RunReport) -> Iterator[Paragraph]:
     replies = (reply for reply in report.replies if not reply.is_routine)
     events += [reply for reply in replies if reply.data.get("outcome") not in (None, EvictionOutcome.GRANTED)]
     yield from describe_events(sorted(events, key=lambda event: event.timestamp))
+    for text in _iter_review_warnings(report):
+        yield Paragraph(f"From the review: {text}", BULLET)
+
+
+def _iter_review_warnings(report: RunReport) -> Iterator[str]:
+    """Count a warning that many pods have, so that it does not crowd out the others."""
+    texts_by_code: dict[str, list[str]] = {}
     for finding in get_objects(report.plan, "findings"):
         if get_string(finding, "level") != "info":
-            yield Paragraph(f"From the review: {get_string(finding, 'text')}", BULLET)
+            texts_by_code.setdefault(get_string(finding, "code"), []).append(get_string(finding, "text"))
+
+    for code, texts in texts_by_code.items():
+        if code and len(texts) > _MAX_REPEATS:
+            yield f"{texts[0]} (and {len(texts) - 1} similar warnings)"
+        else:
+            yield from texts
 
 
 def _is_unusual(report: RunReport, event: JournalEvent) -> bool:

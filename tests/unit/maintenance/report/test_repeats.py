@@ -7,6 +7,7 @@ from tests.unit.maintenance.report.test_report import T0, make_event, make_quoru
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.as_json import encode_report
+from zktui.maintenance.report.brief import build_unusual_section
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.report.outages import format_bound
@@ -56,3 +57,12 @@ def test_flapping_quorum_is_counted(ends_unknown):
 
 def test_bounds_are_rounded_outward():
     assert (format_bound(10.6, upper=False), format_bound(10.4, upper=True)) == ("10s", "11s")
+
+
+def test_warning_of_many_pods_does_not_crowd_out_another():
+    findings = [{"level": "warn", "code": "emptydir", "text": f"web-{number} loses data"} for number in range(20)]
+    findings.append({"level": "warn", "code": "no-budget", "text": "zk has no PDB"})
+    report = replace(build_report([make_event(1, "plan")]), plan={"findings": findings})
+    section = repr(build_unusual_section(report))
+    assert "web-0 loses data (and 19 similar warnings)" in section
+    assert "zk has no PDB" in section
