@@ -26,12 +26,15 @@ from zktui.util.structs import replace
 
 def advance_drain(ctx: StepContext) -> bool:
     """Take the next step for the current node's pods. Return True once every pod to be evicted is deleted."""
-    if not sent_evictions.track_sent_evictions(ctx):
+    # Pods that were sent together time out together, and a refused one explains more than a slow one.
+    ordinary_pods.check_timeout(ctx)
+    if ctx.state.closing is not None or not sent_evictions.track_sent_evictions(ctx):
         return False
     if all(pod.step.is_finished for pod in ctx.node.pods):
         return True
 
     ordinary_pods.track_wait(ctx)
+    ordinary_pods.check_timeout(ctx)  # Also for those that have only now turned out not to be evicted.
     members_first.track_refusals(ctx)
     # A member goes before any retry, because on a slow link a retry is always due.
     for send_next in (_advance_members, ordinary_pods.evict_due_pods, _evict_next_unknown_server):

@@ -118,7 +118,7 @@ def on_replies(ctx: StepContext, replies: Mapping[EvictPod, Reply[EvictionReceip
 
 
 def track_wait(ctx: StepContext) -> None:
-    """Say what the drain is waiting for, and fail the run if a pod is still not evicted at --timeout."""
+    """Say what the drain is waiting for."""
     remaining = ctx.node.remaining_ordinary_pods
     if not remaining:
         return
@@ -127,6 +127,10 @@ def track_wait(ctx: StepContext) -> None:
             ctx.update_pod(pod.pod.uid, note=_describe_state(ctx, pod))
     _describe_wait(ctx, remaining)
 
+
+def check_timeout(ctx: StepContext) -> None:
+    """Fail the run if a pod is still not evicted at --timeout."""
+    remaining = ctx.node.remaining_ordinary_pods
     for pod in remaining:
         if pod.step is PodStep.GATE and has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid)):
             ctx.update_run(blocked=any(_is_held_by_budget(ctx, other) for other in remaining))

@@ -156,7 +156,8 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
         )
         ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
         ctx.set_message(reason)
-    fail_on_pod_timeout(ctx, pod, f"for {ctx.name_pod(pod.pod)} to terminate")
+    name = ctx.name_pod(pod.pod) if pod.member else pod.pod.qualified_name
+    fail_on_pod_timeout(ctx, pod, f"for {name} to terminate")
 
 
 def fail_on_pod_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:

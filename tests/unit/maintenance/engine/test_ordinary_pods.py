@@ -136,6 +136,16 @@ async def test_timeout_applies_to_a_pod_that_was_terminating_before_the_resume(t
     assert (await wait_for_run_end(harness, timeout=30)).reason_code == "timeout"
 
 
+async def test_timeout_names_a_refused_pod_rather_than_a_slow_one(tmp_path):
+    harness = make_harness(tmp_path)
+    add_guarded_pod(harness.world, NODE, GuardKind.SINGLETON)
+    await start_run(harness, (NODE,), replace(FAST_OPTIONS, timeout=10))
+    await harness.clock.advance_until(lambda: bool(harness.world.evicted))
+    harness.world.find_pod("web-1").deleted_at += 1000
+    run = await wait_for_run_end(harness)
+    assert run.blocked and "waiting to evict" in run.reason
+
+
 async def test_request_reaches_the_operator_that_moves_a_pod_behind_a_closed_pdb(tmp_path):
     harness = make_harness(tmp_path)
     add_guarded_pod(harness.world, NODE, GuardKind.MOVED)
