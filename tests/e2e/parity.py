@@ -41,6 +41,13 @@ class OwnerKind(enum.StrEnum):
     """An object of kind DaemonSet outside apps/v1."""
 
 
+class Operator(enum.Enum):
+    """What releases a pod from behind its closed PDB (see operators.py)."""
+
+    STORAGE = enum.auto()
+    DRAIN_CLEANER = enum.auto()
+
+
 @dataclass(frozen=True)
 class CasePod:
     """One pod on the node. `key` is its name and the value of its `parity` label."""
@@ -63,6 +70,7 @@ class CasePod:
     """Whether the pod is deleted before the drain, longer ago than the cases' --skip-wait-for-delete-timeout."""
     budgets: int = 0
     """The number of PDBs that cover the pod and never allow a disruption."""
+    operator: Operator | None = None
 
 
 @dataclass(frozen=True)
@@ -153,6 +161,13 @@ LONG_GRACE = CasePod("patient", "a pod with terminationGracePeriodSeconds 7", gr
 HIGH_TIER = CasePod("upper", "a pod labeled tier=5", tier="5")
 WITH_PDB = CasePod("guarded", "a pod whose PDB allows 0 disruptions", budgets=1)
 WITH_TWO_PDBS = CasePod("twice", "a pod that matches two PDBs", budgets=2)
+STORAGE = CasePod(
+    "storage", "a pod whose PDB is deleted once the member has left", budgets=1, operator=Operator.STORAGE
+)
+MOVED = CasePod(
+    "moved", "a pod that an operator deletes when its eviction is requested", budgets=1, operator=Operator.DRAIN_CLEANER
+)
+CROWD = tuple(CasePod(f"small-{number}", MANAGED.description) for number in range(30))
 
 DOZEN = (
     MANAGED,
@@ -346,8 +361,17 @@ CASES = (
         ("--timeout=3s",),
         ("Cannot evict pod as it would violate the pod's disruption budget.",),
         ("failed:timeout",),
-        ("waiting to evict guarded",),
+        ("waiting to evict parity/guarded",),
     ),
+    ParityCase(
+        "storage pod waits for the member",
+        (STORAGE, MANAGED),
+        (EVICTED, EVICTED),
+        zktui_codes=("warn:member-first", "note:member-first"),
+        with_member=True,
+    ),
+    ParityCase("eviction starts the move", (MOVED,), (EVICTED,), real_only_reason="the demo has no admission webhooks"),
+    ParityCase("thirty pods", CROWD, (EVICTED,) * len(CROWD)),
     ParityCase(
         "two budgets",
         (WITH_TWO_PDBS, MANAGED),
@@ -395,6 +419,8 @@ def _format_row(case: ParityCase) -> str:
 def _format_pods(case: ParityCase) -> str:
     if case.pods == DOZEN:
         return f"{len(DOZEN)} of the pods above{', and a ZooKeeper member' if case.with_member else ''}"
+    if case.pods == CROWD:
+        return f"{len(CROWD)} pods with a controller"
     cordon_note = "; the node is already cordoned" if case.cordoned_before else ""
     cluster_note = f" (real cluster only: {case.real_only_reason})" if case.real_only_reason else ""
     pods = "; ".join(f"`{pod.key}`: {pod.description}" for pod in case.pods)
@@ -415,9 +441,10 @@ def _format_pod_outcomes(case: ParityCase) -> str:
         if keys := [f"`{key}`" for key, value in kubectl_outcomes.items() if value is pod_outcome]:
             label = "to be evicted" if case.dry_run and pod_outcome is PodOutcome.EVICTED else pod_outcome.value
             grace_note = f" with a grace period of {case.grace_period}s" if case.grace_period is not None else ""
-            parts.append(f"{', '.join(keys)}: {label}{grace_note}")
+            subject = "all" if case.pods == CROWD else ", ".join(keys)
+            parts.append(f"{subject}: {label}{grace_note}")
     if case.with_member:
-        parts.append("the member: evicted last, rejoins on another node")
+        parts.append("the member: evicted, rejoins on another node")
     if zktui_outcomes != kubectl_outcomes:
         parts.append(f"zktui: {', '.join(f'`{key}` {value.value}' for key, value in zktui_outcomes.items())}")
     if case.difference_reason:

@@ -8,7 +8,7 @@ import re
 import signal
 import time
 from collections.abc import Generator, Iterable
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
@@ -16,7 +16,8 @@ from typing import Any, NamedTuple
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import images
-from tests.e2e.parity import CasePod, DrainOutcome, OwnerKind, ParityCase, PodOutcome
+from tests.e2e.operators import run_drain_cleaner, run_storage_controller
+from tests.e2e.parity import CasePod, DrainOutcome, Operator, OwnerKind, ParityCase, PodOutcome
 from tests.e2e.scenario_cluster import RealCluster
 from tests.scenarios.api import PATCH_TYPES, RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
@@ -231,7 +232,8 @@ class ParityRig:
         pod_list = self.api.get(API_PATHS["Pod"])
         before, member = _index_by_key(pod_list), self.list_members().get(node)
         run = self._kubectl_drain if program == "kubectl" else self._zktui_maintain
-        outcome, reported, output, codes = run(case, node)
+        with self._run_operators(case, node):
+            outcome, reported, output, codes = run(case, node)
         after = self.list_pods()
         grace_periods = self._read_grace_periods(pod_list["metadata"]["resourceVersion"], before, after)
         pod_outcomes = {
@@ -249,6 +251,17 @@ class ParityRig:
                 f"{program} did not move {member['name']}: {output}"
             )
         return DrainResult(outcome, pod_outcomes, grace_periods, output, codes)
+
+    @contextmanager
+    def _run_operators(self, case: ParityCase, node: str) -> Generator[None]:
+        with ExitStack() as operators:
+            for pod in case.pods:
+                if pod.operator is Operator.STORAGE:
+                    budget_path = f"{API_PATHS['PodDisruptionBudget']}/{pod.key}-1"
+                    operators.enter_context(run_storage_controller(self.api, node, budget_path))
+                elif pod.operator is Operator.DRAIN_CLEANER:
+                    operators.enter_context(run_drain_cleaner(self.api, NAMESPACE))
+            yield
 
     def _kubectl_drain(self, case: ParityCase, node: str) -> DrainReport:
         target = f"--selector={HOSTNAME_LABEL}={node}" if case.by_label else node
@@ -318,14 +331,15 @@ class ParityRig:
             record_grace_period(pod["metadata"], False)
         return grace_periods
 
-    def create_user_without_cordon(self) -> Path:
-        """Return the kubeconfig of a user with every permission that a drain needs except patching nodes.
+    def create_user(self, verb: str, resource: str) -> Path:
+        """Return the kubeconfig of a user who may drain, but of cordoning and evicting may do only the one named.
 
         This works only on the real cluster.
         """
         rules = [
             {"apiGroups": ["*"], "resources": ["*"], "verbs": ["get", "list", "watch"]},
-            {"apiGroups": [""], "resources": ["pods/eviction", "pods/portforward"], "verbs": ["create"]},
+            {"apiGroups": [""], "resources": ["pods/portforward"], "verbs": ["create"]},
+            {"apiGroups": [""], "resources": [resource], "verbs": [verb]},
             {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["create", "update"]},
         ]
         role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "evicts"}}

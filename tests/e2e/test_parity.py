@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from _pytest.mark import ParameterSet
 
-from tests.e2e.parity import CASES, ParityCase
+from tests.e2e.parity import CASES, DAEMON, REMAINS, ParityCase
 from tests.e2e.parity_rig import ParityRig
 from tests.e2e.parity_runner import assert_parity
 from tests.e2e.scenario_cluster import RealCluster
@@ -38,7 +38,7 @@ def test_denied_cordon_stops_zktui_but_not_kubectl(rig: ParityRig) -> None:
 
     tests/scenarios/test_degraded.py covers the missing permission on the embedded cluster.
     """
-    node, kubeconfig_flag = rig.find_spare_node(), f"--kubeconfig={rig.create_user_without_cordon()}"
+    node, kubeconfig_flag = rig.find_spare_node(), f"--kubeconfig={rig.create_user('create', 'pods/eviction')}"
     try:
         rig.create_pods(MANAGED_CASE, node)
         before = rig.list_pods()
@@ -50,5 +50,18 @@ def test_denied_cordon_stops_zktui_but_not_kubectl(rig: ParityRig) -> None:
         drained = rig.kubectl("drain", node, kubeconfig_flag)
         assert f'unable to cordon node "{node}"' in drained.err, drained
         assert drained.code == 0 and not rig.list_pods() and not rig.is_cordoned(node)
+    finally:
+        rig.clean_up(node, last=True)
+
+
+@pytest.mark.xdist_group("parity-1")
+def test_pod_that_stays_needs_no_right_to_evict_it(rig: ParityRig) -> None:
+    node = rig.find_spare_node()
+    flags = ("--ignore-daemonsets", f"--kubeconfig={rig.create_user('patch', 'nodes')}")
+    try:
+        rig.create_pods(ParityCase("agent", (DAEMON,), (REMAINS,)), node)
+        result = rig.cluster.zktui("maintain", node, "--yes", *flags)
+        assert result.code == 0, result
+        rig.kubectl_checked("drain", node, *flags)
     finally:
         rig.clean_up(node, last=True)
