@@ -20,6 +20,9 @@ from tests.bench import tools
 from tests.bench.page import ResultsPage, describe_background_load
 from tests.bench.resource_usage import BackgroundLoadMeter
 from tests.bench.terminal import OPEN_PROGRAMS
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.neighbours import run_neighbours
+from tests.e2e.scenario_cluster import RealCluster, require_real_nodes
 from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
 from tests.scenarios.cluster import ScenarioCluster
 from zktui import __version__
@@ -28,6 +31,7 @@ PAGE_PATH = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 BENCH_DIR = Path(__file__).parent
 MODULE_ORDER = (
     "test_start",
+    "test_busy_node",
     "test_idle",
     "test_probe",
     "test_latency",
@@ -83,7 +87,7 @@ def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
 @pytest.fixture(autouse=True)
 def background_load(request: pytest.FixtureRequest, page: ResultsPage) -> Generator[None]:
     """Record the load from other programs during a test, excluding the builds and cluster starts before it."""
-    for name in ("other_tools", "sources", "startup_cluster", "small_cluster", "large_cluster"):
+    for name in ("other_tools", "sources", "real_nodes", "small_cluster", "large_cluster"):
         if name in request.fixturenames:
             request.getfixturevalue(name)
     meter = BackgroundLoadMeter()
@@ -109,6 +113,18 @@ def large_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[Scenari
     cluster = ScenarioCluster(tmp_path_factory.mktemp("large"), 1000, 3, "--sleeping", "10000")
     try:
         yield cluster.wait_for_quorum()
+    finally:
+        cluster.stop()
+
+
+@pytest.fixture(scope="module")
+def real_nodes(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """A real cluster with neighbour pods. It stops after each module, so that it does not load the other benchmarks."""
+    require_real_nodes()
+    cluster = RealCluster(tmp_path_factory.mktemp("real"))
+    try:
+        with run_neighbours(DrainHarness(cluster.wait_for_quorum()), cluster.folder):
+            yield cluster
     finally:
         cluster.stop()
 

@@ -11,11 +11,11 @@ from pathlib import Path
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
+from tests.bench.tools import BITS_PER_SECOND, DELAY_SECONDS
 from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.latency_proxy import LatencyProxy, SimulatedLink
 
-DELAY_SECONDS, BITS_PER_SECOND = 0.1, 1e6
 ROUNDS = 2
 IDLE_SECONDS = 60.0
 """The longest cycle of the UI's polls, that of `mntr`."""

@@ -7,16 +7,11 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Generator
-
-import pytest
+from collections.abc import Callable
 
 from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
-from tests.e2e.drain_methods import DrainHarness
-from tests.e2e.neighbours import run_neighbours
-from tests.e2e.scenario_cluster import RealCluster, require_real_nodes
 from tests.scenarios.cluster import ScenarioCluster
 
 ROUNDS = 9
@@ -27,26 +22,14 @@ STERN_LINE_PATTERN = re.compile(r"^zk-\d \S+ \d{4}-\d\d-\d\d ", re.MULTILINE)
 """Matches a server's log line in stern's output."""
 
 
-@pytest.fixture(scope="module")
-def startup_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
-    """A real cluster with neighbour pods. It stops after this module, so that it does not load the other benchmarks."""
-    require_real_nodes()
-    cluster = RealCluster(tmp_path_factory.mktemp("real"))
-    try:
-        with run_neighbours(DrainHarness(cluster.wait_for_quorum()), cluster.folder):
-            yield cluster
-    finally:
-        cluster.stop()
-
-
 def get_section(cluster: ScenarioCluster) -> str:
     version = cluster.kubectl("get", "--raw", "/version").json()["gitVersion"].removeprefix("v")
     return f"Startup, on real Kubernetes {version}"
 
 
-def test_start(startup_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+def test_start(real_nodes: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
     """Measure the time until the members appear with their roles, and until the first log line appears."""
-    env = tools.build_env(startup_cluster)
+    env = tools.build_env(real_nodes)
     wall, cpu = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
 
     def measure(name: str, program: TerminalProgram, is_ready: Callable[[str], object], quit_keys: str) -> None:
@@ -76,7 +59,7 @@ def test_start(startup_cluster: ScenarioCluster, other_tools: tools.OtherTools, 
             follow = [str(other_tools.stern), "zk-", "--tail", "20"]
             measure("stern", TerminalProgram(follow, env), STERN_LINE_PATTERN.search, tools.CTRL_C)
 
-    section = get_section(startup_cluster)
+    section = get_section(real_nodes)
     shipped, splashless = "k9s with its splash screen", "k9s --splashless"
 
     def select_baselines(
@@ -106,16 +89,16 @@ def test_start(startup_cluster: ScenarioCluster, other_tools: tools.OtherTools, 
     page.add(section, "Time until a log line is shown", "s", wall["log"][1:], select_baselines(wall, "stern"))
 
 
-def test_status(startup_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+def test_status(real_nodes: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
     """`zktui status` also queries the members, which `kubectl get pods` cannot do."""
-    env = tools.build_env(startup_cluster)
+    env = tools.build_env(real_nodes)
     ours, theirs = list[resource_usage.Cost](), list[resource_usage.Cost]()
     for _ in range(1 + page.get_rounds(ROUNDS)):
         ours.append(resource_usage.measure_command([*tools.ZKTUI_COMMAND, "status"], env))
         if not isinstance(other_tools.kubectl, str):
             theirs.append(resource_usage.measure_command([str(other_tools.kubectl), "get", "pods"], env))
     baselines = {"kubectl get pods": theirs[1:] or str(other_tools.kubectl)}
-    add_cost_rows(page, get_section(startup_cluster), "`zktui status`", ours[1:], baselines)
+    add_cost_rows(page, get_section(real_nodes), "`zktui status`", ours[1:], baselines)
 
 
 def add_cost_rows(

@@ -15,6 +15,9 @@ from tests.scenarios.latency_proxy import SimulatedLink
 
 GO_MODULES = {"kubectl": "kubernetes", "k9s": "k9s", "stern": "stern"}
 ZKTUI_COMMAND = (sys.executable, "-m", "zktui")
+DELAY_SECONDS = 0.1
+BITS_PER_SECOND = 1e6
+"""The slow link has this delay and bandwidth in each direction."""
 CTRL_C = "\x03"
 ZKTUI_HELP_TEXT, K9S_HELP_TEXT = "Keys and symbols", "GENERAL"
 GO_MISSING_MESSAGE = "not measured, because Go is not installed"
