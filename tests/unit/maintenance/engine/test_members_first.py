@@ -247,3 +247,16 @@ async def test_pod_that_a_resume_found_stays_no_proof_in_the_next_resume(tmp_pat
     run = await wait_for_run_end(harness)
     assert (run.reason_code, get_exit_code(run)) == ("member-needs-node", 3)
     assert "evict zk-0" not in harness.cluster.calls and "may protect storage" in run.reason
+
+
+async def test_advice_to_uncordon_and_resume_finishes_the_drain(tmp_path):
+    harness = make_harness(tmp_path, spare_nodes=0)
+    add_guarded_pod(harness.world, NODE, GuardKind.STORAGE)
+    harness.world.kubectl_cordon(NODE, unschedulable=True)
+    await start_run(harness, (NODE,), replace(FAST_OPTIONS, timeout=300))
+    run = await wait_for_run_end(harness)
+    assert "uncordon it and resume" in run.reason
+
+    harness.world.kubectl_cordon(NODE, unschedulable=False)
+    await resume_by_id(harness, run.id)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
