@@ -6,10 +6,10 @@ from pathlib import Path
 from tests.golden.compare import assert_golden
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
+from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import StartupState
-from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.client_sessions import ExpiryStep
 from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_checks import CheckStatus

@@ -8,8 +8,9 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.logs.filter import LogFilter, PollTraceFinder, is_poll
-from zktui.logs.parser import EventGrouper, all_start_events
+from zktui.core.logs.events import EventGrouper, all_start_events
+from zktui.core.logs.polls import PollTraceFinder, is_poll
+from zktui.logs.filter import LogFilter
 from zktui.util.indexed_queue import SortedIntQueue, make_uint32_queue
 
 
@@ -118,7 +119,15 @@ class LogBuffer:
 
     def _group_lines(self, lines: Sequence[LogLine], number: int) -> tuple[list[int], list[int]]:
         """Return each line's distance from the start of its event, and the numbers of the lines that log a poll."""
-        head_offsets, polls = [0] * len(lines), {number + index for index in self._poll_traces.find(lines)}
+        head_offsets = [0] * len(lines)
+        poll_traces = self._poll_traces.find(lines, number)
+        polls = set[int]()
+        for line_number in poll_traces:
+            if line_number >= number:
+                polls.add(line_number)
+            else:
+                self._mark_as_poll(line_number)
+
         numbers: Iterable[int] = range(number, number + len(lines))
         if all_start_events(lines):  # only each pod's last line affects later grouping
             polls.update(compress(numbers, map(is_poll, map(attrgetter("text"), lines))))
@@ -127,10 +136,16 @@ class LogBuffer:
             line = lines[line_number - number]
             if offset := line_number - self._grouper.find_head(line_number, line):
                 head_offsets[line_number - number] = offset
-            elif not line.marker and is_poll(line.text):
+            elif not line.marker and line_number not in poll_traces and is_poll(line.text):
                 polls.add(line_number)
                 self._grouper.end_event(line.uid)
         return head_offsets, sorted(polls)
+
+    def _mark_as_poll(self, number: int) -> None:
+        """Treat a line of an earlier batch as a poll, now that its exception has arrived."""
+        self._polls.add(number)
+        if self._rows is not None and not self.filter.show_polls:
+            self._rows.discard(number)
 
     def _refilter_from(self, number: int) -> list[int]:
         """Return the visible line numbers from `number` on, and from earlier if an event spans that line.

@@ -1,11 +1,7 @@
-"""Filters the events of a merged log by member, level and text, optionally with context lines.
-
-It also recognizes the lines that only log a poll by a probe or by zktui.
-"""
+"""Filters the events of a merged log by member, level and text, optionally with context lines."""
 
 from __future__ import annotations
 
-import re
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,75 +9,12 @@ from dataclasses import dataclass
 from msgspec import Struct, field
 
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.events import EventGrouper, infer_event_level, infer_level
+from zktui.core.logs.parser import LEVEL_RANKS, LogLevel
+from zktui.core.logs.polls import PollTraceFinder, is_bookkeeping, is_poll
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.markers import get_marker_run_id, split_marker
-from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_event_level, infer_level, parse_log_line
 from zktui.logs.query import SearchQuery
-
-_NO_SESSION_TEXT = "(no session established for client)"
-_NO_DATA_TEXT = "Unable to read additional data from client, "
-"""With session 0x0, this marks a connection that sent nothing: a port probe, or an unused connection."""
-_ZERO_SESSION_PATTERN = re.compile(r", session = 0x0\b")
-_CHALLENGE_TEXT, _EOF_TEXT = "Exception reading or writing challenge", "java.io.EOFException"
-"""Together, these mark a connection to the election port that sent nothing, like those of `core.peer_connections`."""
-_QUERY_PATTERN = re.compile(r"running stat$|The list of (?:known|enabled) four|This ZooKeeper instance is not current")
-"""Matches what the AdminServer logs for a query, and what a server logs for its first four-letter word."""
-
-
-def is_poll(text: str) -> bool:
-    """Return whether a line only logs a four-letter word, an empty connection or a session's bookkeeping.
-
-    Readiness probes and monitors, including zktui, cause such lines every second (NettyServerCnxn and NIOServerCnxn,
-    "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 also logs the opening and closing of each query's
-    connection. Hiding those loses no client address, because a client's session line includes it.
-    """
-    if " command" in text or "running stat" in text:
-        if " command from /" in text:
-            return "Processing " in text
-        if _QUERY_PATTERN.match(parse_log_line(text).message):
-            return True
-    if " socket connection f" in text and ("Accepted socket connection from /" in text or _NO_SESSION_TEXT in text):
-        return True
-    if _NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text, text.index(_NO_DATA_TEXT)):
-        return True
-    return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or mentions_own_session(text) or _is_bookkeeping(text)
-
-
-def _is_bookkeeping(text: str) -> bool:
-    """Return whether a line has only the id of a session that begins or ends. Every zktui command leaves several."""
-    return "ing global " in text and ("Committing global session 0x" in text or "Submitting global closeSess" in text)
-
-
-class PollTraceFinder:
-    """Finds the warnings about an empty election connection that have a stack trace, which `is_poll` cannot judge.
-
-    Only the second line tells them from real failures. A warning stays visible if that line is in a later batch.
-    """
-
-    def __init__(self) -> None:
-        self._in_trace: set[str] = set()
-        """The UIDs of the pods whose latest line belongs to such a trace."""
-
-    def find(self, lines: Sequence[LogLine]) -> set[int]:
-        """Return the indexes of their lines in the next batch."""
-        found, heads = set[int](), dict[str, int]()
-        if not self._in_trace and not [line for line in lines if _CHALLENGE_TEXT in line.text]:
-            return found
-        for index, line in enumerate(lines):
-            if (head := heads.pop(line.uid, None)) is not None and line.text.startswith(_EOF_TEXT):
-                found |= {head, index}
-                self._in_trace.add(line.uid)
-            elif line.uid in self._in_trace and line.text.startswith("\tat "):
-                found.add(index)
-            else:
-                self._in_trace.discard(line.uid)
-                if _CHALLENGE_TEXT in line.text:
-                    heads[line.uid] = index
-        return found
-
-    def drop(self, lines: Sequence[LogLine]) -> Sequence[LogLine]:
-        found = self.find(lines)
-        return [line for index, line in enumerate(lines) if index not in found] if found else lines
 
 
 class LogFilter(Struct, frozen=True):
@@ -120,7 +53,7 @@ class LogFilter(Struct, frozen=True):
         """Return whether the line is hidden as a poll. A query still finds the start and end of a client's session."""
         if self.show_polls or not is_poll(text):
             return False
-        return not (_is_bookkeeping(text) and self.query.find_spans(text)) or mentions_own_session(text)
+        return not (is_bookkeeping(text) and self.query.find_spans(text)) or mentions_own_session(text)
 
     def hides_source(self, line: LogLine) -> bool:
         """Return whether the member filter excludes a line. It keeps only the run steps that concern a shown member."""

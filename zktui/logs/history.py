@@ -13,8 +13,10 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.polls import may_start_poll_trace
 from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
 
+MAX_READ_AHEAD_LINES = 100_000
 _get_sort_key = itemgetter(0)
 
 
@@ -29,14 +31,23 @@ class _Stream:
     count: int = 0
     truncation_reason: str = ""
 
+    def _needs_lines(self) -> bool:
+        if self.ended:
+            return False
+        if not self.pending:
+            return True
+        # A filter can hide a poll with a stack trace only if it gets the first two lines together.
+        _, last_line = self.pending[-1]
+        return may_start_poll_trace(last_line.text) and len(self.pending) < MAX_READ_AHEAD_LINES
+
     async def fill(self, reader: LogHistoryReader, tail: int | None) -> None:
         """Wait for the stream's next lines, or for its end."""
-        while not (self.pending or self.ended):
+        while self._needs_lines():
             batch = await anext(self.batches, None) if self.batches is not None else None
             if batch is None or self.pod is None:
                 self.ended = True
                 return
-            self.pending = list(zip(self.keyer.assign_keys(batch.lines), batch.lines, strict=True))
+            self.pending += zip(self.keyer.assign_keys(batch.lines), batch.lines, strict=True)
             if batch.cursor is not None:
                 reader.cursors[self.pod.uid] = batch.cursor
             self.count += len(batch.lines)

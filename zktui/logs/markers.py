@@ -10,7 +10,7 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.parser import LogLevel
+from zktui.core.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp
 
 if TYPE_CHECKING:

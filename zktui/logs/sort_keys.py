@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.parser import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, starts_event
+from zktui.core.logs.events import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, starts_event
 
 
 def stamp_sort_key(stamp: str) -> str:

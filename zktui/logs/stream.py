@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from zktui.core.interfaces import Clock, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs.markers import make_marker
-from zktui.logs.parser import LogLevel
 from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
 from zktui.util.concurrency import spawn_task
 from zktui.util.text import format_count

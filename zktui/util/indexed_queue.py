@@ -83,6 +83,22 @@ class SortedIntQueue(IndexedQueue[int]):
         self.drop(count)
         return count
 
+    def __contains__(self, number: int) -> bool:
+        index = self.bisect(number)
+        return index < len(self) and self[index] == number
+
+    def list_between(self, start: int, stop: int) -> MutableSequence[int]:
+        """Return the numbers from `start` to `stop` (exclusive)."""
+        return self.slice(self.bisect(start), self.bisect(stop))
+
+    def add(self, number: int) -> None:
+        if number not in self:
+            self._items.insert(self._dropped + self.bisect(number), number)
+
+    def discard(self, number: int) -> None:
+        if number in self:
+            del self._items[self._dropped + self.bisect(number)]
+
     def prepend_numbers(self, numbers: Iterable[int]) -> None:
         self.prepend(array("q", numbers))
 

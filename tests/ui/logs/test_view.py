@@ -176,10 +176,10 @@ async def test_markup_and_control_characters_in_lines_are_escaped() -> None:
     driver = LogViewDriver()
     async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
-        driver.view.extend([make_log_line(0, text="[bold]x[/y] \x1b[31mred\x1b[0m \u202egnp.exe\rover\x07")])
+        driver.view.extend([make_log_line(0, text="[bold]x[/y] \x1b[31mred\x1b[0m \x1b[2J\u202egnp.exe\rover\x07")])
         await pilot.pause()
         row = driver.view.render_line(0).text
-        assert "[bold]x[/y] ␛[31mred␛[0m \\u202egnp.exe␍over␇" in row
+        assert "[bold]x[/y] red ␛[2J\\u202egnp.exe␍over␇" in row
         assert not any(ord(char) < 32 for char in row)
 
 

@@ -7,9 +7,10 @@ import random
 import pytest
 
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.events import MAX_EVENT_LINES, EventGrouper
+from zktui.core.logs.parser import LogLevel
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter
-from zktui.logs.parser import MAX_EVENT_LINES, EventGrouper, LogLevel
 from zktui.logs.query import SearchQuery
 
 HEAD_TEMPLATE = "2026-09-21 14:00:00,123 [myid:1] - {} [main:Main@1] - {}"

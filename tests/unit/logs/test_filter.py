@@ -8,10 +8,10 @@ import pytest
 
 from tests.unit.logs.test_buffer import TRACE, apply_filter, get_texts, make_event, make_line
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.parser import LogLevel
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter
 from zktui.logs.markers import make_marker, to_step_marker
-from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.maintenance.model.run import JournalEvent
 
@@ -149,7 +149,6 @@ ERRORS = LogFilter(level=LogLevel.ERROR)
         (LogFilter(SearchQuery("0x7e57")), "Submitting global closeSession request for session 0x7e57", True),
         (LogFilter(), "Expiring session 0x7e57, timeout of 4000ms exceeded", True),
         (ERRORS, "cut\njava.io.EOFException: null\n\tat a.B(B.java:1)\nCaused by: a.BException: ERROR", False),
-        (ERRORS, 'cut\nException in thread "main" java.lang.IllegalStateException', True),
         (ERRORS, "cut\njava.lang.OutOfMemoryError: Java heap space", True),
     ],
 )

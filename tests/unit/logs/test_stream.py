@@ -12,11 +12,11 @@ from tests.ui.fakes import FakeWorld
 from tests.ui.pane_app import wait_until
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs import stream
 from zktui.logs.filter import LogFilter
 from zktui.logs.markers import split_marker
-from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import END_MARKER_DELAY, RECONNECT_BACKOFF, REMOVED_POD_TIMEOUT, LogFeed

@@ -57,7 +57,7 @@ def add_flags(parser: Parser) -> None:
 def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.bootstrap import run_with_session
     from zktui.cli.handlers.logs import LogsRequest, run_logs
-    from zktui.logs.parser import LogLevel
+    from zktui.core.logs.parser import LogLevel
 
     request = LogsRequest(
         follow=args.follow,

@@ -11,10 +11,10 @@ from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
+from zktui.core.logs.parser import parse_log_line
 from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.summary import build_summary_document
-from zktui.logs.parser import parse_log_line
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError

@@ -9,8 +9,8 @@ from itertools import cycle
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.markers import split_marker
-from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
 from zktui.util import terminal

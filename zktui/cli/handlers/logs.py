@@ -18,10 +18,11 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.logs.filter import LogFilter, PollTraceFinder, StreamFilter
+from zktui.core.logs.parser import LogLevel
+from zktui.core.logs.polls import PollTraceFinder
+from zktui.logs.filter import LogFilter, StreamFilter
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import to_step_marker
-from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import LogFeed, has_log

@@ -13,6 +13,7 @@ from contextlib import aclosing
 from typing import cast
 
 from zktui.core.interfaces import Clock, LogBatch, LogSource, MemberClient
+from zktui.core.logs.parser import is_server_info
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, is_own_session, list_unconfirmed_sessions
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.expiry_ledger import ExpiryLedger, ExpirySource, ServerRecord
@@ -33,8 +34,6 @@ LOG_TAIL_LINES = 1000
 _EXPIRY_PATTERN = re.compile(r"Expiring session 0x([0-9a-f]{1,16}), timeout of")
 _LOCAL_SESSIONS_LINE = "Local sessions enabled"
 """Logged once, when a server starts."""
-_SERVER_LINE_PATTERN = re.compile(r"myid[:=]|zookeeper\.server\.|o\.a\.z\.s|ServerCnxn|Processing \w{4} command")
-"""Matches a line of the server itself. Bitnami's start script logs at INFO even where the server does not."""
 
 
 class SessionCounter:
@@ -181,12 +180,8 @@ class SessionCounter:
                     if (match := _EXPIRY_PATTERN.search(line.text))
                     and (parse_timestamp(line.stamp) or 0.0) >= self._start_timestamp
                 )
-                if expired or (server.source is None and any(_is_server_info(line.text) for line in batch.lines)):
+                if expired or (server.source is None and any(is_server_info(line.text) for line in batch.lines)):
                     self.ledger.record_log(server, expired, self._clock.now())
-
-
-def _is_server_info(line: str) -> bool:
-    return "INFO" in line and _SERVER_LINE_PATTERN.search(line) is not None
 
 
 def _spawn(read: Coroutine[None, None, None]) -> asyncio.Task[None]:

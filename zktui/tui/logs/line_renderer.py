@@ -10,8 +10,8 @@ from rich.segment import Segment
 from rich.style import Style as RichStyle
 
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.markers import split_marker
-from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
 from zktui.tui.support.text import fit_to_width, sanitize

@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.markers import make_marker, to_step_marker
-from zktui.logs.parser import LogLevel
 from zktui.maintenance.report.log_markers import select_markers
 from zktui.session import Session
 

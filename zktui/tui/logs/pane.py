@@ -11,8 +11,8 @@ from textual.content import Content
 from textual.style import Style
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time

@@ -18,9 +18,9 @@ from zktui.core.deltas import PollResult, SourceKind
 from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.logs.markers import split_marker
-from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path
 from zktui.tui.logs.markers import MarkerTracker

@@ -18,8 +18,8 @@ from zktui.cli.handlers.log_format import TextFormatter, should_use_color
 from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.parser import LogLevel
 from zktui.logs.markers import make_marker
-from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent

@@ -13,8 +13,9 @@ from zktui.core.interfaces import ApiResource, DynamicClient, LogBatch, LogRange
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.core.log_buffer import LogLine
-from zktui.logs.filter import is_poll
-from zktui.logs.parser import LogLevel, parse_log_line
+from zktui.core.logs.events import is_frame
+from zktui.core.logs.parser import LogLevel, parse_log_line
+from zktui.core.logs.polls import drop_polls
 from zktui.tui.support.text import Span, fit_spans
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -96,12 +97,13 @@ async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Fee
     try:
         async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
             async for batch in stream:
-                lines = [*lines, *(line for line in batch.lines if not is_poll(line.text))][-LOG_LINES:]
+                lines += batch.lines
                 if batch.end_reason and not batch.complete and not lines:
                     return Feed(old.entries, batch.end_reason, batch.denied)
     except TimeoutError:
         return Feed(old.entries, "timed out")
-    return Feed(tuple(map(_convert_line, lines)))
+    shown = [line for line in drop_polls(lines) if not is_frame(line.text)]
+    return Feed(tuple(map(_convert_line, shown[-LOG_LINES:])))
 
 
 def _convert_line(line: LogLine) -> Entry:

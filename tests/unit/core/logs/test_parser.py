@@ -7,9 +7,10 @@ import time
 
 import pytest
 
+from zktui.core.logs.events import infer_level, starts_event
+from zktui.core.logs.parser import LogLevel, ParsedLine, parse_log_line
+from zktui.core.logs.polls import is_poll
 from zktui.core.zookeeper import own_sessions
-from zktui.logs.filter import is_poll
-from zktui.logs.parser import LogLevel, ParsedLine, infer_level, parse_log_line, starts_event
 
 
 @pytest.mark.parametrize(
@@ -76,7 +77,7 @@ from zktui.logs.parser import LogLevel, ParsedLine, infer_level, parse_log_line,
         (
             '{"message":"gone","log":{"level":"error","logger":"Learner"},'
             '"error":{"stack_trace":"java.io.EOFException\\n\\tat x"}}',
-            ParsedLine(LogLevel.ERROR, "gone: java.io.EOFException", "Learner"),
+            ParsedLine(LogLevel.ERROR, "gone: java.io.EOFException", "Learner", "java.io.EOFException\n\tat x"),
         ),
         ('{"data":{"Severity":"critical"},"msg":"bad"}', ParsedLine(LogLevel.FATAL, "bad", "json")),
         ('{"neither": 1}', ParsedLine(LogLevel.NONE, '{"neither": 1}')),

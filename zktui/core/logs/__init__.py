@@ -1,0 +1,1 @@
+"""Parses the servers' logs, groups their lines into events, and selects the lines to quote."""

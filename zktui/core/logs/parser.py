@@ -1,0 +1,195 @@
+"""Parses the level, message and source of log lines in any common layout.
+
+Log content is untrusted, so every pattern here runs in linear time.
+"""
+
+from __future__ import annotations
+
+import enum
+import json
+import re
+from typing import cast
+
+from msgspec import Struct
+
+
+class LogLevel(enum.StrEnum):
+    """The level of a log event. NONE is for a line without a level, such as a line of a stack trace."""
+
+    NONE = ""
+    TRACE = "TRACE"
+    DEBUG = "DEBUG"
+    INFO = "INFO"
+    WARN = "WARN"
+    ERROR = "ERROR"
+    FATAL = "FATAL"
+
+
+LEVEL_RANKS = {level: rank for rank, level in enumerate(LogLevel)}
+"""A more severe level has a higher rank."""
+_LEVELS_BY_NAME = {level.value: level for level in LogLevel}
+"""A lookup through the enum itself would take as long as the rest of parsing a line."""
+
+
+class ParsedLine(Struct, frozen=True, gc=False):
+    level: LogLevel
+    message: str
+    source: str = ""
+    """The thread, class and line number as the layout has them, or "" if the layout is unknown."""
+    trace: str = ""
+    """The stack trace that a JSON line holds. Other layouts write it in the lines that follow."""
+
+
+LEVEL_REGEX = "TRACE|DEBUG|INFO|WARN|ERROR|FATAL"
+_LEVEL_FIELD_REGEX = rf"(?P<bracket>\[ ?)?(?P<level>{LEVEL_REGEX})(?(bracket) ?\])"
+TIME_REGEX = r"\[?(?:\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d(?:[,.]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]?"
+
+# conf/logback.xml of ZooKeeper 3.8 and 3.9, and the log4j.properties before it, all write
+# `%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n`; thread names hold brackets themselves.
+# The possessive quantifiers, and the skip to the first `]`, make a match three times as fast.
+_ZOOKEEPER_PATTERN = re.compile(
+    r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d[,.]\d++ ++(?:\[myid:[^\]]*+\] ++)?- ++"
+    rf"({LEVEL_REGEX}) ++\[([^\]]*+.*?)\] - (.*)",
+    re.DOTALL | re.ASCII,
+)
+_GENERIC_PATTERN = re.compile(
+    rf"{TIME_REGEX} +(?:\[(?P<thread>.{{0,200}}?)\] +)??{_LEVEL_FIELD_REGEX} +(?P<rest>.*)", re.DOTALL
+)
+"""Matches the layouts of log4j, logback, Confluent and Strimzi, which differ only after the level."""
+_LEVEL_FIRST_PATTERN = re.compile(
+    rf"{_LEVEL_FIELD_REGEX} +(?:\[(?P<thread>[^\]]{{0,200}})\] +)?{TIME_REGEX} +(?P<rest>.*)",
+    re.DOTALL,
+)
+"""Matches `[%p] %d …`, `%p %d …` and `%p [%t] %d …`."""
+_METHOD_PATTERN = re.compile(r"\[(?P<thread>.{1,200}?)\] (?P<logger>[\w$]++(?:\.[\w$]++)++(?: [\w$<>]++)?) - ")
+"""Matches `[%t] %c %M - %m`, as Confluent for Kubernetes writes it."""
+JVM_PREFIX_REGEX = r"(?:\[\d[\w.,:+ -]{0,40}\]){1,6}\[(?P<jvm_level>trace|debug|info|warning|error) {0,4}\]"
+_JVM_PATTERN = re.compile(rf"{JVM_PREFIX_REGEX}(?:\[(?P<tags>[\w,]{{1,100}}) *\])? ?(?P<rest>.*)", re.DOTALL)
+"""Matches the JVM's own log (-Xlog), such as `[2.500s][error][gc] message`."""
+_LOGGER_PATTERN = re.compile(
+    r"(?:\[(?P<thread>[^\]]{1,200})\] +)?(?P<logger>[\w$]+(?:\.[\w$]+)+(?: \([^ )]*\))?)(?: --?|:) "
+)
+"""Matches `%c - %m` and `[%t] %c: %m`."""
+_CLASS_PATTERN = re.compile(r"[\w$]+(?:\.[\w$]+)+(?::\d+)?")
+_BITNAMI_PATTERN = re.compile(
+    rf"(?P<name>[\w-]{{0,40}}) +\d\d:\d\d:\d\d[.,]\d+ +(?P<level>{LEVEL_REGEX}) +==> ?(?P<rest>.*)", re.DOTALL
+)
+"""Matches the lines that the scripts in Bitnami's images write around the server's log."""
+_ANSI_COLOR_PATTERN = re.compile(r"\x1b\[[\d;]{0,20}m")
+_SERVER_LINE_PATTERN = re.compile(
+    r"myid[:=]|zookeeper\.server\.|o\.a\.z\.s|ServerCnxn|QuorumPeer\b|ZooKeeperServer\b|Processing \w{4} command"
+)
+_LEVEL_WORD_PATTERN = re.compile(rf"\b({LEVEL_REGEX})(?:ING)?\b")
+_LEVEL_SEARCH_CHARS = 60
+"""In a line with an unknown layout, a level is recognized only within this many leading characters."""
+
+
+def parse_log_line(text: str) -> ParsedLine:
+    """Return the level, message and source of a raw log line."""
+    match = _ZOOKEEPER_PATTERN.match(text)
+    if match is not None:
+        level, source, message = match.groups()
+        return ParsedLine(_LEVELS_BY_NAME[level], message, source)
+    if "\x1b" in text and (plain := strip_colors(text)) != text:
+        # Removing a code can form another, so only a line that is free of them is parsed again.
+        if "\x1b" not in plain:
+            return parse_log_line(plain)
+        text = plain
+
+    if text.startswith("{") and (parsed := _parse_json(text)) is not None:
+        return parsed
+    if (match := _GENERIC_PATTERN.match(text) or _LEVEL_FIRST_PATTERN.match(text)) is not None:
+        return _parse_generic(match)
+    if " ==> " in text and (match := _BITNAMI_PATTERN.match(text)) is not None:
+        return ParsedLine(_LEVELS_BY_NAME[match["level"]], match["rest"], match["name"] or "script")
+    if (match := _JVM_PATTERN.match(text)) is not None:
+        return ParsedLine(_parse_level(match["jvm_level"]), match["rest"], match["tags"] or "jvm")
+
+    level_match = _LEVEL_WORD_PATTERN.search(text, 0, _LEVEL_SEARCH_CHARS)
+    return ParsedLine(_LEVELS_BY_NAME[level_match[1]] if level_match else LogLevel.NONE, text)
+
+
+def strip_colors(text: str) -> str:
+    """Remove ANSI color codes. Any other escape sequence stays, so that `sanitize` makes it visible."""
+    return _ANSI_COLOR_PATTERN.sub("", text)
+
+
+def is_server_info(text: str) -> bool:
+    """Return whether the server wrote a line at the level INFO. Bitnami's script does so where the server does not."""
+    return "INFO" in text and _SERVER_LINE_PATTERN.search(text) is not None
+
+
+def _parse_generic(match: re.Match[str]) -> ParsedLine:
+    level, thread, rest = _LEVELS_BY_NAME[match["level"]], match["thread"] or "", match["rest"]
+    logger = _LOGGER_PATTERN.match(rest) or _METHOD_PATTERN.match(rest)
+    if logger is not None:
+        source = ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
+        return ParsedLine(level, rest[logger.end() :], source)
+    # `%m (%c)` and `%m (%c) [%t]` are parsed from the end, because a message may contain brackets too.
+    body = rest
+    if rest.endswith("]") and (index := rest.rfind(") [")) >= 0:
+        body, thread = rest[: index + 1], rest[index + 3 : -1]
+    index = body.rfind(" (")
+    if index < 0 or not body.endswith(")") or _CLASS_PATTERN.fullmatch(body, index + 2, len(body) - 1) is None:
+        return ParsedLine(level, rest, thread)
+    return ParsedLine(level, body[:index], ":".join(filter(None, (thread, body[index + 2 : -1]))))
+
+
+# -- JSON lines: Logstash's encoder, log4j 2's layouts, ECS, and any other format with a level
+
+_LEVEL_ALIASES = {"WARNING": "WARN", "ERR": "ERROR", "SEVERE": "ERROR", "CRITICAL": "FATAL", "NOTICE": "INFO"}
+_LEVEL_FIELDS = ("level", "severity", "log.level", "loglevel", "levelname", "lvl")
+_MESSAGE_FIELDS = ("message", "msg", "text", "log")
+_LOGGER_FIELDS = ("logger_name", "loggername", "logger", "log.logger", "class")
+_THREAD_FIELDS = ("thread_name", "threadname", "thread", "process.thread.name")
+_TRACE_FIELDS = ("stack_trace", "error.stack_trace", "exception", "stacktrace", "thrown.extendedstacktrace")
+_MAX_JSON_CHARS = 1_000_000
+"""A longer line is not parsed as JSON."""
+_MAX_JSON_DEPTH = 3
+
+
+def _parse_json(text: str) -> ParsedLine | None:
+    """Parse a JSON line. Return None if it is not an object, or has neither a level nor a message."""
+    if len(text) > _MAX_JSON_CHARS:
+        return None
+    try:
+        document = cast("object", json.loads(text))
+    except (ValueError, RecursionError):
+        return None
+    fields = dict[str, str]()
+    _flatten(document, "", fields, _MAX_JSON_DEPTH)
+    level = next((_parse_level(fields[name]) for name in _LEVEL_FIELDS if name in fields), None)
+    if level is None:
+        # The level may be nested under another name, such as `data.level`.
+        suffixes = tuple(f".{name}" for name in _LEVEL_FIELDS)
+        level = next((_parse_level(value) for name, value in fields.items() if name.endswith(suffixes)), LogLevel.NONE)
+    message = _get_first_field(fields, _MESSAGE_FIELDS)
+    if not message and level is LogLevel.NONE:
+        return None
+    trace = _get_first_field(fields, _TRACE_FIELDS)
+    exception = trace.partition("\n")[0]
+    full_message = message if exception in message else f"{message}: {exception}"
+    thread, logger = _get_first_field(fields, _THREAD_FIELDS), _get_first_field(fields, _LOGGER_FIELDS)
+    source = ":".join(filter(None, (thread, logger)))
+    return ParsedLine(level, full_message or text, source or "json", trace)
+
+
+def _flatten(document: object, prefix: str, fields: dict[str, str], depth: int) -> None:
+    if not isinstance(document, dict):
+        return
+    for name, value in cast("dict[str, object]", document).items():
+        key = prefix + name.casefold()
+        if isinstance(value, str):
+            fields.setdefault(key, value)
+        elif depth > 1:
+            _flatten(value, key + ".", fields, depth - 1)
+
+
+def _get_first_field(fields: dict[str, str], names: tuple[str, ...]) -> str:
+    return next((fields[name] for name in names if fields.get(name)), "")
+
+
+def _parse_level(word: str) -> LogLevel:
+    word = word.strip().upper()
+    word = _LEVEL_ALIASES.get(word, word)
+    return LogLevel(word) if word in LEVEL_RANKS else LogLevel.NONE
