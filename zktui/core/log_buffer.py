@@ -71,6 +71,21 @@ class LogRing:
             self._lines.drop(excess)
             self._origin_ids.drop(excess)
 
+    def copy_before(self, number: int) -> LogRing:
+        """Return a new ring with the lines before line `number`, under the same numbers."""
+        duplicate = LogRing(self.capacity)
+        duplicate._lines = self._lines.copy_first(number - self.first)
+        duplicate._origin_ids = self._origin_ids.copy_first(number - self.first)
+        duplicate._origins = list(self._origins)
+        duplicate._ids_by_origin = dict(self._ids_by_origin)
+        duplicate._total = number
+        return duplicate
+
+    def find_next_of_pod(self, number: int, limit: int) -> int | None:
+        """Return the number of the next line of the same pod, if it is among the next `limit` lines."""
+        index = self._origin_ids.find_next(number - self.first, limit)
+        return None if index is None else self.first + index
+
     def _add_origin(self, origin: tuple[str, str, bool]) -> int:
         self._ids_by_origin[origin] = len(self._origins)
         self._origins.append(origin)

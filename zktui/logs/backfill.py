@@ -1,16 +1,19 @@
-"""Inserts older log lines before the buffered ones, without duplicates."""
+"""Inserts older log lines among the buffered ones, by time and without blocking the event loop."""
 
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict
-from collections.abc import AsyncIterator, Iterable, Iterator
+from bisect import bisect_right
+from collections import defaultdict, deque
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from heapq import merge
+from itertools import islice
 from operator import attrgetter
+from typing import NamedTuple
 
 from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs.buffer import LogBuffer
-from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
 
 MAX_BACKFILL_LINES = 2_000_000
 """At most this many older lines are kept. The newest of them have priority."""
@@ -18,6 +21,8 @@ HEADROOM_LINES = 200_000
 """The number of lines that can follow the backfilled ones before the oldest are dropped."""
 CHUNK_LINES = 5_000
 """The number of lines that are processed before yielding to the event loop."""
+MIN_MERGE_LINES = 256
+"""Late lines are merged with at least this many of the newest lines."""
 
 
 async def backfill_history(buffer: LogBuffer, history: AsyncIterator[list[LogLine]]) -> tuple[LogBuffer, int]:
@@ -46,21 +51,31 @@ async def backfill_history(buffer: LogBuffer, history: AsyncIterator[list[LogLin
         return buffer, 0
     merged.ring.capacity = min(count, MAX_BACKFILL_LINES) + max(total - buffer.ring.first, HEADROOM_LINES)
     buffered = (line for _, line in buffer.ring.iter_from(0, total))
-    batch: list[LogLine] = []
-    for _, line in merge(_with_sort_keys(_drain(older)), _with_sort_keys(buffered), key=_get_sort_key):
-        batch.append(line)
-        if len(batch) >= CHUNK_LINES:
-            merged.extend(batch)
-            batch = []
+    keyed = merge(_with_sort_keys(_drain(older)), _with_sort_keys(buffered), key=_get_sort_key)
+    await _extend_in_chunks(merged, (line for _, line in keyed))
+    await _catch_up(merged, buffer, total)
+    return merged, count
+
+
+async def _extend_in_chunks(buffer: LogBuffer, lines: Iterator[LogLine]) -> None:
+    while chunk := list(islice(lines, CHUNK_LINES)):
+        buffer.extend(chunk)
+        if len(chunk) == CHUNK_LINES:
             await asyncio.sleep(0)
-    merged.extend(batch)
+
+
+async def _catch_up(merged: LogBuffer, buffer: LogBuffer, total: int) -> None:
+    """Apply what has happened to `buffer` since it had `total` lines."""
+    while buffer.ring.total - total > CHUNK_LINES:
+        arrived = buffer.ring.iter_from(total)
+        total = buffer.ring.total
+        await _extend_in_chunks(merged, (line for _, line in arrived))
     while merged.filter != buffer.filter or merged.is_scanning:  # the user may have changed the filter meanwhile
         if merged.filter != buffer.filter:
             merged.set_filter(buffer.filter)
         merged.scan_older(CHUNK_LINES)
         await asyncio.sleep(0)
-    merged.extend([line for _, line in buffer.ring.iter_from(total)])  # lines that arrived meanwhile
-    return merged, count
+    merged.extend([line for _, line in buffer.ring.iter_from(total)])
 
 
 def _drain(ring: LogRing) -> Iterator[LogLine]:
@@ -71,16 +86,54 @@ def _drain(ring: LogRing) -> Iterator[LogLine]:
         ring.drop_before(stop)
 
 
-def merge_late_lines(buffer: LogBuffer, late: Iterable[LogLine]) -> LogBuffer:
-    """Return a buffer with the `late` lines merged in by time. It never yields, so pass a few thousand at most."""
-    merged = LogBuffer(buffer.ring.capacity)
-    buffered = (line for _, line in buffer.ring.iter_from(0))
-    merged.extend([line for _, line in merge(_with_sort_keys(buffered), _with_sort_keys(late), key=_get_sort_key)])
-    merged.set_filter(buffer.filter)
-    return merged
+class LateMerge(NamedTuple):
+    """A buffer with late lines merged in."""
+
+    buffer: LogBuffer
+    positions: Sequence[int]
+    """For each late line, the old number of the line before which it was inserted."""
+
+    def renumber(self, old_number: int) -> int:
+        return old_number + bisect_right(self.positions, old_number)
 
 
-def _with_sort_keys(lines: Iterable[LogLine]) -> Iterator[tuple[str, LogLine]]:
+async def merge_late_lines(buffer: LogBuffer, late: Iterable[KeyedLine]) -> LateMerge:
+    """Merge one or more lines into a copy of the buffer. The cost depends on how many buffered lines are newer."""
+    remaining = deque(sorted(late, key=_get_sort_key))
+    total = buffer.ring.total
+    merged = buffer.copy_before(_find_older_line(buffer.ring, _get_sort_key(remaining[0])))
+    start = merged.ring.total
+    buffered = (line for _, line in buffer.ring.iter_from(start))
+    positions: list[int] = []
+
+    def interleave() -> Iterator[LogLine]:
+        for number, (key, line) in enumerate(_with_sort_keys(buffered), start):
+            while remaining and _get_sort_key(remaining[0]) < key:
+                _, late_line = remaining.popleft()
+                positions.append(number)
+                yield late_line
+            yield line
+        for _, late_line in remaining:
+            positions.append(total)
+            yield late_line
+
+    await _extend_in_chunks(merged, interleave())
+    await _catch_up(merged, buffer, total)
+    return LateMerge(merged, positions)
+
+
+def _find_older_line(ring: LogRing, key: str) -> int:
+    """Return the number of a line that is older than `key`, or else of the first line. Search from the end."""
+    distance = MIN_MERGE_LINES
+    while distance < len(ring):
+        line = ring[ring.total - distance]
+        if line.stamp and not line.marker and stamp_sort_key(line.stamp) < key:
+            return ring.total - distance
+        distance *= 2
+    return ring.first
+
+
+def _with_sort_keys(lines: Iterable[LogLine]) -> Iterator[KeyedLine]:
     """Yield each line with a non-decreasing sort key, which preserves the order of the lines."""
     keyers = defaultdict[str, LineKeyer](LineKeyer)
     highest = ""
@@ -89,5 +142,5 @@ def _with_sort_keys(lines: Iterable[LogLine]) -> Iterator[tuple[str, LogLine]]:
         yield highest, line
 
 
-def _get_sort_key(item: tuple[str, LogLine]) -> str:
+def _get_sort_key(item: KeyedLine) -> str:
     return item[0]

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import compress, filterfalse
+from heapq import merge
+from itertools import compress, filterfalse, takewhile
 from operator import attrgetter
 from typing import NamedTuple
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.core.logs.events import EventGrouper, all_start_events
+from zktui.core.logs.events import MAX_EVENT_SPAN, EventGrouper, all_start_events
 from zktui.core.logs.polls import PollTraceFinder, is_poll
 from zktui.logs.filter import LogFilter
 from zktui.util.indexed_queue import SortedIntQueue, make_uint32_queue
@@ -21,14 +22,23 @@ class RowChange(NamedTuple):
     added: int
 
 
+class _Selection(NamedTuple):
+    """The numbers of the lines that pass the filter."""
+
+    rows: Iterable[int]
+    folded: Iterable[int] = ()
+
+
 class LogBuffer:
-    """The newest `capacity` log lines. Its rows are the lines whose event passes the filter."""
+    """The newest `capacity` log lines. Its rows are the lines whose event passes the filter, less folded frames."""
 
     def __init__(self, capacity: int) -> None:
         self.ring = LogRing(capacity)
         self.filter = LogFilter()
-        self._rows: SortedIntQueue | None = SortedIntQueue()
-        """The numbers of the visible lines, or None while all are visible."""
+        self._rows = SortedIntQueue()
+        """The numbers of the visible lines."""
+        self._folded = SortedIntQueue()
+        """The numbers of the stack frames that pass the filter, but have no row."""
         self._polls = SortedIntQueue()
         """The numbers of the buffered lines that only log a poll."""
         self._head_offsets = make_uint32_queue()
@@ -38,7 +48,12 @@ class LogBuffer:
         self._scanned_from = 0
 
     def __len__(self) -> int:
-        return len(self.ring) if self._rows is None else len(self._rows)
+        return len(self._rows)
+
+    @property
+    def filtered_count(self) -> int:
+        """The number of lines that pass the filter, including the folded ones."""
+        return len(self._rows) + len(self._folded)
 
     @property
     def unfiltered_count(self) -> int:
@@ -57,13 +72,7 @@ class LogBuffer:
 
     def get_line_number(self, row: int) -> int:
         """Return the permanent number of the line in a row. Raises IndexError if there is no such row."""
-        if row < 0:
-            raise IndexError(row)
-        if self._rows is not None:
-            return self._rows[row]
-        if row >= len(self.ring):
-            raise IndexError(row)
-        return self.ring.first + row
+        return self._rows[row]
 
     def get_line(self, row: int) -> LogLine:
         """Return the line in a row. Raises IndexError if there is no such row."""
@@ -71,16 +80,26 @@ class LogBuffer:
 
     def find_row(self, number: int) -> int:
         """Return the row of this line, or of the next visible line, or the number of rows if there is neither."""
-        if self._rows is None:
-            return min(max(0, number - self.ring.first), len(self.ring))
         return self._rows.bisect(number)
 
     def iter_lines(self, start: int, stop: int) -> Iterator[tuple[int, LogLine]]:
-        """Iterate lazily over the currently visible lines with numbers from `start` to `stop` (exclusive)."""
-        numbered = self.ring.iter_from(start, stop)
-        if self._rows is None:
-            return numbered
-        return _select_by_number(numbered, self._rows.slice(self.find_row(start), self.find_row(stop)))
+        """Iterate lazily over the lines that now pass the filter, folded or not, from `start` to `stop` (exclusive)."""
+        rows = self._rows.list_between(start, stop)
+        folded = self._folded.list_between(start, stop)
+        return _select_by_number(self.ring.iter_from(start, stop), merge(rows, folded) if folded else rows)
+
+    def copy_before(self, number: int) -> LogBuffer:
+        """Return a new buffer with the lines before line `number`, or with fewer if that would split an event."""
+        stop = self._find_event_boundary(number, min(self.ring.total, number + MAX_EVENT_SPAN))
+        duplicate = LogBuffer(self.ring.capacity)
+        duplicate.ring = self.ring.copy_before(stop)
+        duplicate.filter = self.filter
+        duplicate._rows = self._rows.copy_below(stop)
+        duplicate._folded = self._folded.copy_below(stop)
+        duplicate._polls = self._polls.copy_below(stop)
+        duplicate._head_offsets = self._head_offsets.copy_first(stop - self.ring.first)
+        duplicate._scanned_from = min(self._scanned_from, stop)
+        return duplicate
 
     def clear(self) -> None:
         self.ring.clear()
@@ -90,11 +109,45 @@ class LogBuffer:
         self._poll_traces = PollTraceFinder()
         self.set_filter(self.filter)
 
+    # -- events
+
+    def list_event(self, number: int) -> list[LogLine]:
+        """Return the buffered lines of the event that this line belongs to."""
+        head = number - self._head_offsets[number - self.ring.first]
+        if head < self.ring.first:
+            head = number
+        return [self.ring[line_number] for line_number in (head, *self._iter_rest_of_event(head))]
+
+    def count_folded_frames(self, number: int) -> int:
+        """Return the number of folded frames that directly follow this line in its event."""
+        return len(list(takewhile(self._folded.__contains__, self._iter_rest_of_event(number))))
+
+    def unfold(self, number: int) -> bool:
+        """Give a row to this line until the filter changes. Return whether it was folded."""
+        if number not in self._folded:
+            return False
+        self._folded.discard(number)
+        self._rows.add(number)
+        return True
+
+    def fold(self, number: int) -> None:
+        """Undo `unfold`."""
+        if number in self._rows and self.filter.folds(self.ring[number].text):
+            self._rows.discard(number)
+            self._folded.add(number)
+
+    def _iter_rest_of_event(self, number: int) -> Iterator[int]:
+        following = self.ring.find_next_of_pod(number, MAX_EVENT_SPAN)
+        while following is not None and self._head_offsets[following - self.ring.first]:
+            yield following
+            following = self.ring.find_next_of_pod(following, MAX_EVENT_SPAN)
+
     # -- appending lines
 
     def extend(self, lines: Sequence[LogLine]) -> RowChange:
         """Append lines, oldest first."""
-        number, before, old_first = self.ring.total, len(self), self.ring.first
+        number = self.ring.total
+        rows_before = len(self)
         self.ring.extend(lines)
         head_offsets, polls = self._group_lines(lines, number)
         first = self.ring.first
@@ -103,19 +156,28 @@ class LogBuffer:
         self._polls.extend(polls)
         self._polls.drop_below(first)
         self._scanned_from = max(self._scanned_from, first)
-        if self._rows is None:
-            dropped = first - old_first
-            return RowChange(dropped, len(self) + dropped - before)
+
         if not self.filter.is_restrictive:
             hidden = set(() if self.filter.show_polls else polls)
-            self._rows.extend(filterfalse(hidden.__contains__, range(number, self.ring.total)))
+            folded = [n for n in self._find_foldable(lines, number, head_offsets) if n not in hidden]
+            hidden.update(folded)
+            selection = _Selection(filterfalse(hidden.__contains__, range(number, self.ring.total)), folded)
         elif not any(head_offsets):
             matches_line = self.filter.matches_line
-            self._rows.extend([n for n, line in enumerate(lines, number) if matches_line(line)])
+            selection = _Selection([n for n, line in enumerate(lines, number) if matches_line(line)])
         else:
-            self._rows.extend(self._refilter_from(number))
+            selection = self._refilter_from(number)
+
+        self._rows.extend(selection.rows)
+        self._folded.extend(selection.folded)
+        self._folded.drop_below(first)
         dropped = self._rows.drop_below(first)
-        return RowChange(dropped, len(self) + dropped - before)
+        return RowChange(dropped, len(self) + dropped - rows_before)
+
+    def _find_foldable(self, lines: Sequence[LogLine], number: int, head_offsets: Sequence[int]) -> list[int]:
+        """Return the numbers of the frames to fold. The first line of an event always keeps its row."""
+        continuations = compress(enumerate(lines, number), head_offsets)
+        return [line_number for line_number, line in continuations if self.filter.folds(line.text)]
 
     def _group_lines(self, lines: Sequence[LogLine], number: int) -> tuple[list[int], list[int]]:
         """Return each line's distance from the start of its event, and the numbers of the lines that log a poll."""
@@ -144,20 +206,19 @@ class LogBuffer:
     def _mark_as_poll(self, number: int) -> None:
         """Treat a line of an earlier batch as a poll, now that its exception has arrived."""
         self._polls.add(number)
-        if self._rows is not None and not self.filter.show_polls:
+        if not self.filter.show_polls:
             self._rows.discard(number)
 
-    def _refilter_from(self, number: int) -> list[int]:
-        """Return the visible line numbers from `number` on, and from earlier if an event spans that line.
+    def _refilter_from(self, number: int) -> _Selection:
+        """Select the lines from `number` on, and from earlier if an event spans that line.
 
         The rows in that range are removed, so the caller must append the result.
         """
-        assert self._rows is not None
         start = self._find_event_boundary(max(number, self.ring.first), self.ring.total)
-        visible = self._filter_range(start, self.ring.total)
         self._rows.truncate(self._rows.bisect(start))
+        self._folded.truncate(self._folded.bisect(start))
         self._scanned_from = min(self._scanned_from, start)
-        return visible
+        return self._filter_range(start, self.ring.total)
 
     def _find_event_boundary(self, start: int, stop: int) -> int:
         """Return the highest line number, at most `start`, that splits no event with lines before `stop`."""
@@ -169,50 +230,54 @@ class LogBuffer:
                 return start
             start, stop = lowest, start
 
-    def _filter_range(self, start: int, stop: int) -> list[int]:
-        """Return the numbers of the visible lines from `start` to `stop`. The range must not split an event."""
+    def _filter_range(self, start: int, stop: int) -> _Selection:
+        """Select the lines from `start` to `stop`. The range must not split an event."""
         first = self.ring.first
-        lines = list(self.ring.iter_from(start, stop))
+        numbered = self.ring.iter_from(start, stop)
         head_offsets = self._head_offsets.slice(start - first, stop - first)
-        heads = {start + i - offset for i, offset in enumerate(head_offsets) if offset}
-        if not heads:
-            matches_line = self.filter.matches_line
-            return [number for number, line in lines if matches_line(line)]
-        events: dict[int, list[LogLine]] = {}
-        for (number, line), offset in zip(lines, head_offsets, strict=True):
-            if offset or number in heads:
-                events.setdefault(number - offset, []).append(line)
+        matches_line = self.filter.matches_line
+        if not any(head_offsets):
+            return _Selection([number for number, line in numbered if matches_line(line)])
+
+        lines = [line for _, line in numbered]
+        heads = [number - offset for number, offset in enumerate(head_offsets, start)]
+        events = {head: list[LogLine]() for head in compress(heads, head_offsets)}
+        for line, head in zip(lines, heads, strict=True):
+            if head in events:
+                events[head].append(line)
         passes = {head: self.filter(event) for head, event in events.items()}
-        matches_line, polls = self.filter.matches_line, self._polls
-        hidden = set(() if self.filter.show_polls else polls.slice(polls.bisect(start), polls.bisect(stop)))
-        return [
-            number
-            for (number, line), offset in zip(lines, head_offsets, strict=True)
-            if (number not in hidden and passes[number - offset] if offset or number in heads else matches_line(line))
-        ]
+
+        hidden = set(() if self.filter.show_polls else self._polls.list_between(start, stop))
+        foldable = set(self._find_foldable(lines, start, head_offsets))
+        rows: list[int] = []
+        folded: list[int] = []
+        for number, (line, head) in enumerate(zip(lines, heads, strict=True), start):
+            is_selected = passes[head] and number not in hidden if head in passes else matches_line(line)
+            if is_selected:
+                (folded if number in foldable else rows).append(number)
+        return _Selection(rows, folded)
 
     # -- changing the filter
 
     def set_filter(self, log_filter: LogFilter) -> None:
         """Replace the filter. To reveal the buffered lines that pass it, call `scan_older` while `is_scanning`."""
         self.filter = log_filter
-        if log_filter.accepts_all:
-            self._rows = None
-            self._scanned_from = self.ring.first
-        else:
-            self._rows = SortedIntQueue()
-            self._scanned_from = self.ring.total
+        self._rows = SortedIntQueue()
+        self._folded = SortedIntQueue()
+        self._scanned_from = self.ring.total
 
     def scan_older(self, count: int) -> int:
         """Filter `count` older lines, or a few more to complete an event. Return the number of rows prepended."""
-        stop, first = self._scanned_from, self.ring.first
-        if self._rows is None or stop <= first:
+        if not self.is_scanning:
             return 0
-        start = self._find_event_boundary(max(first, stop - count), stop)
-        visible = self._filter_range(start, stop)
-        self._rows.prepend_numbers(visible)
+        rows_before = len(self)
+        stop = self._scanned_from
+        start = self._find_event_boundary(max(self.ring.first, stop - count), stop)
+        selection = self._filter_range(start, stop)
+        self._rows.prepend_numbers(selection.rows)
+        self._folded.prepend_numbers(selection.folded)
         self._scanned_from = start
-        return len(visible)
+        return len(self) - rows_before
 
 
 def _select_by_number(numbered: Iterator[tuple[int, LogLine]], numbers: Iterable[int]) -> Iterator[tuple[int, LogLine]]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from msgspec import Struct, field
 
 from zktui.core.log_buffer import LogLine
-from zktui.core.logs.events import EventGrouper, infer_event_level, infer_level
+from zktui.core.logs.events import EventGrouper, infer_event_level, infer_level, is_frame
 from zktui.core.logs.parser import LEVEL_RANKS, LogLevel
 from zktui.core.logs.polls import PollTraceFinder, is_bookkeeping, is_poll
 from zktui.core.zookeeper.own_sessions import mentions_own_session
@@ -27,15 +27,16 @@ class LogFilter(Struct, frozen=True):
     """The names of the pods whose lines are excluded."""
     show_polls: bool = False
     """Whether to include the lines that only log four-letter words and zktui's own sessions."""
+    fold_frames: bool = False
 
     @property
     def is_restrictive(self) -> bool:
         """Whether the filter excludes more than polls."""
         return bool(self.query or self.level or self.hidden_pods)
 
-    @property
-    def accepts_all(self) -> bool:
-        return self.show_polls and not self.is_restrictive
+    def folds(self, text: str) -> bool:
+        """Return whether a line gets no row, because it is a stack frame that does not hold the query's match."""
+        return self.fold_frames and is_frame(text) and not (self.query and self.query.find_spans(text))
 
     def matches_line(self, line: LogLine) -> bool:
         """Return whether an event that consists of this line passes the filter."""

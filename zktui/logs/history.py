@@ -14,7 +14,7 @@ from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.logs.polls import may_start_poll_trace
-from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
 
 MAX_READ_AHEAD_LINES = 100_000
 _get_sort_key = itemgetter(0)
@@ -22,7 +22,7 @@ _get_sort_key = itemgetter(0)
 
 @dataclass(slots=True)
 class _Stream:
-    pending: list[tuple[str, LogLine]] = field(default_factory=list[tuple[str, LogLine]])
+    pending: list[KeyedLine] = field(default_factory=list[KeyedLine])
     pod: Pod | None = None
     batches: AsyncIterator[LogBatch] | None = None
     """None if `pending` already holds all lines."""
@@ -95,7 +95,7 @@ def _take_merged(streams: Sequence[_Stream]) -> list[LogLine]:
     """Remove and return, in order, the pending lines that no future line can precede."""
     # For equal keys, the earlier stream comes first, so that an event can continue in that stream's next batch.
     limit, limit_index = min(((s.pending[-1][0], i) for i, s in enumerate(streams) if not s.ended), default=("", -1))
-    merged: list[tuple[str, LogLine]] = []
+    merged: list[KeyedLine] = []
     for index, stream in enumerate(streams):
         stop = len(stream.pending)
         if limit_index >= 0:

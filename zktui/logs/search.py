@@ -1,4 +1,4 @@
-"""Searches the visible log lines incrementally, newest first, while more lines arrive."""
+"""Searches the log lines that pass the filter incrementally, newest first, while more lines arrive."""
 
 from __future__ import annotations
 
@@ -31,6 +31,15 @@ class LogSearch:
         """Search the lines that have arrived since the last call."""
         self._numbers += self._search_range(max(self._scanned_to, self._buffer.ring.first), self._buffer.ring.total)
         self._scanned_to = self._buffer.ring.total
+
+    def move_to(self, buffer: LogBuffer, changed_from: int) -> None:
+        """Continue in a buffer whose lines differ from number `changed_from` on."""
+        numbers = self.matching_lines
+        del numbers[bisect_left(numbers, changed_from) :]
+        self._buffer = buffer
+        self._scanned_from = min(self._scanned_from, changed_from)
+        self._scanned_to = changed_from
+        self.scan_new()
 
     def scan_older(self, count: int) -> None:
         """Search up to `count` older lines, but only those that the buffer has already filtered."""

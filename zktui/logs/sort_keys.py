@@ -5,7 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.log_buffer import LogLine
-from zktui.core.logs.events import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, starts_event
+from zktui.core.logs.events import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, continues_trace, starts_event
+from zktui.util.text import parse_timestamp
+
+KeyedLine = tuple[str, LogLine]
+"""A line with its sort key."""
+MAX_CONTINUATION_DELAY = 1.0
+"""A line without a header keeps its own time if it was written more than this many seconds after the last header."""
 
 
 def stamp_sort_key(stamp: str) -> str:
@@ -17,7 +23,8 @@ class LineKeyer:
     """Assigns merge keys to the lines of one member.
 
     The keys never decrease, so a merge keeps the member's order even if its node's clock was set back. All lines of an
-    event get the key of its first line, so that no other member's line comes between them.
+    event get the key of its first line, so that no other member's line comes between them. A marker has its own
+    time, which may come from another clock, and so does not affect later keys.
     """
 
     __slots__ = ("_continuation_count", "_has_header", "key")
@@ -39,12 +46,20 @@ class LineKeyer:
     def assign_key(self, line: LogLine) -> str:
         if line.marker:
             self._has_header = False
-            return self.key
+            return max(self.key, stamp_sort_key(line.stamp))
         if line.text[:3] == YEAR_PREFIX or starts_event(line.text):
             self._has_header, self._continuation_count = True, 0
-        elif self._has_header and self._continuation_count < MAX_EVENT_LINES:
+        elif self._has_header and self._continuation_count < MAX_EVENT_LINES and self._is_prompt(line):
             self._continuation_count += 1
             return self.key
         if (key := stamp_sort_key(line.stamp)) > self.key:
             self.key = key
         return self.key
+
+    def _is_prompt(self, line: LogLine) -> bool:
+        """Return whether a line was written together with the last header, unlike a script's later output."""
+        if line.stamp[:19] == self.key[:19] or continues_trace(line.text):
+            return True
+        written_at = parse_timestamp(line.stamp)
+        header_at = parse_timestamp(f"{self.key}Z")
+        return written_at is None or header_at is None or written_at - header_at <= MAX_CONTINUATION_DELAY

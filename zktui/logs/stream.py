@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from operator import itemgetter
 
 from zktui.core.interfaces import Clock, LogSource
 from zktui.core.kube.objects import Pod
@@ -12,7 +14,8 @@ from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs.markers import make_marker
-from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
+from zktui.logs.timestamps import format_log_stamp
 from zktui.util.concurrency import spawn_task
 from zktui.util.text import format_count
 
@@ -24,6 +27,8 @@ FLUSH_INTERVAL = 0.1
 """Lines are collected and merged for this many seconds before they are delivered."""
 INITIAL_MERGE_TIMEOUT = 1.0
 """The first streams wait at most this many seconds for each other, so that their past lines are merged."""
+MAX_LIVE_AGE = 2.0
+"""A line that is older than this many seconds when it is delivered is a past line, as after a broken connection."""
 END_MARKER_DELAY = 0.5
 """The seconds between a stream's end and its marker, because the watch often reports the reason a moment later."""
 RECONNECT_BACKOFF = (0.0, 1.0, 2.0, 4.0, 8.0, 15.0)
@@ -31,26 +36,49 @@ RECONNECT_BACKOFF = (0.0, 1.0, 2.0, 4.0, 8.0, 15.0)
 REMOVED_POD_TIMEOUT = 30.0
 """The stream of a removed pod is closed after this many seconds. On a dead node, it never ends by itself."""
 
+_get_sort_key = itemgetter(0)
+
 
 @dataclass(slots=True)
 class _Stream:
     pod: Pod
     task: asyncio.Task[None] | None = None
-    pending: list[tuple[str, LogLine]] = field(default_factory=list[tuple[str, LogLine]])
+    pending: list[KeyedLine] = field(default_factory=list[KeyedLine])
     keyer: LineKeyer = field(default_factory=LineKeyer)
     removed_at: float | None = None
     """When the pod left the ensemble. The remaining output is still read, but the stream is not reopened."""
     responded: bool = False
     """Whether the stream has produced a batch or has ended, so that the others need not wait for it."""
-    delivered: bool = False
-    """Whether any of its lines have been delivered."""
+    line_count: int = 0
+    backlog_key: str = ""
+    """The key of the last of its first `TAIL_LINES` lines, which may be past lines whatever the clocks say."""
+    lowest_key: str = ""
+    """Late lines get at least this key, so that they never pass the stream's lines that were appended."""
     done: bool = False
 
     def add(self, line: LogLine) -> None:
         self.pending.append((self.keyer.assign_key(line), line))
+        self.line_count += not line.marker
+        if self.line_count <= TAIL_LINES:
+            self.backlog_key = self.keyer.key
+
+    def take_pending(self, delivered_key: str, live_key: str) -> tuple[list[KeyedLine], list[KeyedLine]]:
+        """Return the past lines that belong before `delivered_key`, and the lines to append.
+
+        Live lines, which are newer than `live_key`, are appended as they arrive.
+        """
+        pending = sorted(self.pending, key=_get_sort_key)
+        self.pending = []
+        older_count = bisect_left(pending, delivered_key, key=_get_sort_key)
+        past_count = bisect_right(pending, max(live_key, self.backlog_key), key=_get_sort_key)
+        late_count = min(older_count, past_count)
+        late = [(max(key, self.lowest_key), line) for key, line in pending[:late_count]]
+        if any(not line.marker for _, line in pending[late_count:older_count]):
+            self.lowest_key = delivered_key
+        return late, pending[late_count:]
 
     def add_marker(self, level: LogLevel, text: str, timestamp: float) -> None:
-        """Append a marker after the lines received so far. `timestamp` is when the event was noticed."""
+        """Add a marker at its time, but not before the lines received so far."""
         self.add(make_marker(level, text, timestamp, self.pod.name, self.pod.uid))
 
 
@@ -68,14 +96,14 @@ class LogFeed:
         on_lines: LinesCallback,
         report_error: Callable[[Exception], str],
         cursors: Mapping[str, LogCursor] | None = None,
-        on_late_lines: LinesCallback | None = None,
+        on_late_lines: Callable[[list[KeyedLine]], None] | None = None,
     ) -> None:
         """Create a feed that resumes from `cursors` (by pod UID), and starts other pods with their last lines.
 
-        `on_late_lines` receives the past lines of a member that the others did not wait for. Those belong before lines
-        that were already delivered.
+        `on_late_lines` receives the past lines that belong before lines that were already delivered. Without it, they
+        go to `on_lines`.
         """
-        self._on_late_lines = on_late_lines or on_lines
+        self._on_late_lines = on_late_lines
         self._cursors = dict(cursors or {})
         self._logs = logs
         self._report_error = report_error
@@ -83,7 +111,7 @@ class LogFeed:
         self._on_lines = on_lines
         self._streams: dict[str, _Stream] = {}
         self._uids_by_name: dict[str, str] = {}
-        self._markers: list[tuple[str, LogLine]] = []
+        self._markers: list[KeyedLine] = []
         self._flush_timer: asyncio.TimerHandle | None = None
         self._hold_until = 0.0
         self._last_delivered_key = ""
@@ -141,9 +169,11 @@ class LogFeed:
         stream = self._streams[pod.uid] = _Stream(pod)
         previous_uid = self._uids_by_name.get(pod.name)
         if previous_uid is not None and previous_uid != pod.uid:
-            stream.keyer.key = max(other.keyer.key for other in self._streams.values())
+            if previous_uid in self._streams:
+                stream.keyer.key = self._streams[previous_uid].keyer.key
             message = f"Pod {pod.name} recreated{f' on {pod.node}' if pod.node else ''} (UID {pod.uid[:8]})"
-            stream.add_marker(LogLevel.INFO, message, self._clock.timestamp())
+            started_at = pod.get_start_time(ensemble.get_owner_group(pod).container)
+            stream.add_marker(LogLevel.INFO, message, started_at or pod.created_at or self._clock.timestamp())
             self._schedule_flush()
         self._uids_by_name[pod.name] = pod.uid
         task = spawn_task(self._follow(ensemble.get_owner_group(pod).container, stream), f"log {pod.name}")
@@ -175,11 +205,12 @@ class LogFeed:
                     self._mark_responded(stream)
             except Exception as error:  # noqa: BLE001  # the other members' logs must continue
                 reason = f"internal error ({type(error).__name__}). {self._report_error(error)}"
+            ended_at = self._clock.timestamp()
             await self._clock.sleep(END_MARKER_DELAY)
             failures = 0 if line_count else failures + 1
             level, message = _describe_end(stream, reason)
             if line_count or message != last_message:
-                stream.add_marker(level, message, self._clock.timestamp())
+                stream.add_marker(level, message, ended_at)
                 last_message = message
             self._mark_responded(stream)
             await self._clock.sleep(RECONNECT_BACKOFF[min(failures, len(RECONNECT_BACKOFF) - 1)])
@@ -201,22 +232,24 @@ class LogFeed:
             self._schedule_flush()
             return
         self._hold_until = 0.0
-        merged, self._markers = self._markers, []
-        late: list[tuple[str, LogLine]] = []
+
+        live_key = stamp_sort_key(format_log_stamp(self._clock.timestamp() - MAX_LIVE_AGE))
+        delivered_key = self._last_delivered_key if self._on_late_lines is not None else ""
+        late: list[KeyedLine] = []
+        appended = self._markers
+        self._markers = []
         for stream in self._streams.values():
-            if stream.pending and not stream.delivered and stream.pending[0][0] < self._last_delivered_key:
-                late += stream.pending
-            else:
-                merged += stream.pending
-            stream.delivered = stream.delivered or bool(stream.pending)
-            stream.pending = []
+            late_lines, new_lines = stream.take_pending(delivered_key, live_key)
+            late += late_lines
+            appended += new_lines
         self._streams = {uid: stream for uid, stream in self._streams.items() if not stream.done}
-        # Each stream's keys never decrease, so this stable sort is a merge.
-        for lines, callback in ((late, self._on_late_lines), (merged, self._on_lines)):
-            if lines:
-                lines.sort(key=lambda item: item[0])
-                self._last_delivered_key = max(self._last_delivered_key, lines[-1][0])
-                callback([line for _, line in lines])
+
+        if late and self._on_late_lines is not None:
+            self._on_late_lines(late)
+        if appended:
+            appended.sort(key=_get_sort_key)  # The sort is stable, so each member's lines keep their order.
+            self._last_delivered_key = max(self._last_delivered_key, _get_sort_key(appended[-1]))
+            self._on_lines([line for _, line in appended])
 
 
 def has_log(pod: Pod) -> bool:

@@ -57,6 +57,16 @@ class CompressedQueue:
         blocks = self._blocks[first : end // BLOCK_SIZE + 1]
         return islice(chain.from_iterable(map(_decompress, blocks)), offset, offset + end - start)
 
+    def copy_first(self, count: int) -> CompressedQueue:
+        """Return a new queue with the first `count` strings. It shares the full blocks, which never change."""
+        full_blocks, rest = divmod(self._dropped + count, BLOCK_SIZE)
+        duplicate = CompressedQueue()
+        duplicate._tail = _decompress(self._blocks[full_blocks])[:rest]
+        duplicate._blocks = [*self._blocks[:full_blocks], duplicate._tail]
+        duplicate._dropped = self._dropped
+        duplicate._next_to_compress = min(self._next_to_compress, full_blocks)
+        return duplicate
+
     def extend(self, strings: Sequence[str]) -> None:
         free = BLOCK_SIZE - len(self._tail)
         self._tail.extend(strings[:free])

@@ -6,7 +6,8 @@ from array import array
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, MutableSequence
 from contextlib import suppress
-from typing import Generic, TypeVar
+from copy import copy
+from typing import Generic, Self, TypeVar
 
 T = TypeVar("T")
 COMPACTION_RATIO = 16
@@ -40,6 +41,21 @@ class IndexedQueue(Generic[T]):
             while True:
                 index = self._items.index(item, index + 1)
                 yield index - self._dropped
+
+    def find_next(self, index: int, limit: int) -> int | None:
+        """Return the index of the next item that equals the one at `index`, if it is among the next `limit`."""
+        start = self._dropped + index + 1
+        try:
+            return self._items.index(self[index], start, start + limit) - self._dropped
+        except ValueError:
+            return None
+
+    def copy_first(self, count: int) -> Self:
+        """Return a new queue with the first `count` items."""
+        duplicate = copy(self)
+        duplicate._items = self.slice(0, count)
+        duplicate._dropped = 0
+        return duplicate
 
     def extend(self, items: Iterable[T]) -> None:
         self._items.extend(items)
@@ -90,6 +106,9 @@ class SortedIntQueue(IndexedQueue[int]):
     def list_between(self, start: int, stop: int) -> MutableSequence[int]:
         """Return the numbers from `start` to `stop` (exclusive)."""
         return self.slice(self.bisect(start), self.bisect(stop))
+
+    def copy_below(self, number: int) -> Self:
+        return self.copy_first(self.bisect(number))
 
     def add(self, number: int) -> None:
         if number not in self:

@@ -124,7 +124,7 @@ async def test_level_and_text_filters_keep_stack_traces_intact(world: FakeWorld,
             LINE_TEMPLATE.format("ERROR", "gone"),
         )
         await append_lines(driver, pilot, *(make_log_line(n, text=text) for n, text in enumerate(texts)))
-        await pilot.press("l")
+        await pilot.press("o", "l")
         assert driver.texts == [texts[1], *trace, texts[4]]
         await pilot.pause()
         assert "WARN" in driver.title

@@ -133,15 +133,32 @@ async def test_letters_typed_into_filter_trigger_no_bindings(world: FakeWorld, s
 
 
 async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -> None:
-    async with open_log_pane(world, session, (125, 20)) as (driver, pilot):
+    async with open_log_pane(world, session, (136, 20)) as (driver, pilot):
         common_hints = ["level", "members", "one member", "health checks"]
-        assert driver.list_footer_hints() == ["pause", "filter", "search", "whole line", *common_hints, "time", "raw"]
+        assert driver.list_footer_hints() == [
+            "pause",
+            "filter",
+            "search",
+            "whole event",
+            "unfold",
+            *common_hints,
+            "time",
+            "raw",
+        ]
         await pilot.press("space", "slash")
         await pilot.pause()
         assert driver.list_footer_hints() == ["done", "cancel"]
         await pilot.press("x", "enter")
         await pilot.pause()
-        assert driver.list_footer_hints() == ["follow", "filter", "search", "whole line", "clear filter", *common_hints]
+        assert driver.list_footer_hints() == [
+            "follow",
+            "filter",
+            "search",
+            "whole event",
+            "unfold",
+            "clear filter",
+            *common_hints,
+        ]
         await pilot.press("s")
         await pilot.pause()
         assert driver.list_footer_hints() == ["select", "show or hide", "all", "done"]
@@ -195,7 +212,7 @@ async def test_replacement_pod_is_followed_automatically(world: FakeWorld, sessi
         driver.show()
         world.logs.write(driver.view.members[1].pod.key, "hello again", stamp="2026-09-21T14:00:30Z")
         await wait_until(lambda: "hello again" in driver.texts)
-        assert any("node-4" in text and "uid-seco" in text for text in driver.texts)
+        await wait_until(lambda: any("node-4" in text and "uid-seco" in text for text in driver.texts))
         await pilot.pause()
         styles = {driver.pane.log_view.get_pod_style(pod) for pod in ("zk-1", "zk-0", "zk-2")}
         assert len(styles) == 3, "each member has its own color"

@@ -11,6 +11,7 @@ from textual.signal import Signal
 
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines, wait_until
 from zktui.logs.query import SearchQuery
+from zktui.logs.sort_keys import stamp_sort_key
 from zktui.tui.logs import base_view
 from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.logs.view import LogView
@@ -75,18 +76,36 @@ async def test_scroll_position_is_kept_while_ring_drops_lines() -> None:
         assert driver.read_messages()[0] == "line 40", "the view moves to the oldest retained line"
 
 
+def add_keys(lines):
+    return [(stamp_sort_key(line.stamp), line) for line in lines]
+
+
+async def test_cursor_and_search_follow_their_lines_when_late_lines_are_inserted() -> None:
+    driver = LogViewDriver()
+    view = driver.view
+    async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
+        await focus_view(driver, pilot)
+        view.extend([make_log_line(n, text="needle" if n == 50 else "") for n in range(0, 100, 2)])
+        await pilot.pause()
+        view.find(SearchQuery("needle"))
+        view.insert(add_keys(make_log_line(n, "zk-1", "late needle") for n in (1, 51)))
+        await wait_until(lambda: len(view) == 52)
+        assert view.match_position == (2, 3)
+        assert [line.text for line in view.get_selected_lines()] == ["needle"]
+
+
 async def test_late_lines_are_inserted_in_time_order() -> None:
     driver = LogViewDriver()
     async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
         driver.view.extend([make_log_line(n) for n in range(0, 100, 2)])
-        driver.view.insert([make_log_line(n, "zk-1") for n in range(1, 100, 2)])
+        driver.view.insert(add_keys(make_log_line(n, "zk-1") for n in range(1, 100, 2)))
         await pilot.pause()
         assert [driver.view.get_line(row).text for row in range(100)] == [f"line {n}" for n in range(100)]
         assert driver.read_messages()[-1] == "line 99"
         await pilot.press("pageup", "pageup")
         before = driver.read_messages()
-        driver.view.insert([make_log_line(n, "zk-2", f"third {n}") for n in range(40)])
+        driver.view.insert(add_keys(make_log_line(n, "zk-2", f"third {n}") for n in range(40)))
         await pilot.pause()
         assert driver.read_messages() == before, "the scroll position is kept"
 
@@ -205,6 +224,7 @@ async def test_zookeeper_prefix_is_split_into_columns_unless_raw() -> None:
     async with driver.app.run_test(size=(150, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
         driver.view.extend([make_log_line(0, text=text)])
+        driver.view.update_filter(fold_frames=False)
         await pilot.pause()
         assert read_lines(driver.view)[0].split("  ") == [
             "14:00:00.000 zk-0 WARN",

@@ -21,7 +21,7 @@ SECTIONS = {
     "History": "HistoryScreen",
     "Ensemble list": "EnsemblesScreen",
     "Context list": "ContextsScreen",
-    "Log pane": "LogPane LogView LogLineScreen",
+    "Log pane": "LogPane LogView LogEventScreen",
     "Member filter": "MemberBar",
     "Incident timeline": "IncidentScreen",
     "Znode pane": "ZnodePane ZnodeTree ValuePane",

@@ -117,7 +117,7 @@ async def test_late_backlog_is_delivered_separately(harness: FeedHarness, monkey
     harness.world.logs.write(zk1.key, "older", stamp="2026-09-21T14:00:01Z")
     harness.world.logs.write(zk2.key, "newest", stamp="2026-09-21T14:00:10Z")
     await wait_until(lambda: harness.texts == ["newer", "newest"])
-    assert [line.text for line in late] == ["older"]
+    assert [line.text for _, line in late] == ["older"]
     await feed.close()
 
 
@@ -138,7 +138,7 @@ async def test_broken_stream_resumes_from_cursor_with_marker(harness: FeedHarnes
     harness.world.logs.write(zk0.key, "before", stamp="2026-09-21T14:00:01Z")
     harness.world.logs.end_stream(zk0.key, "connection reset by peer")
     await harness.advance(END_MARKER_DELAY, 0)
-    harness.world.logs.write(zk0.key, "after", stamp="2026-09-21T14:00:02Z")
+    harness.world.logs.write(zk0.key, "after", stamp="2026-09-21T14:13:22Z")
     await wait_until(lambda: len(harness.lines) == 3)
     before, marker, after = harness.lines
     assert (before.text, marker.marker, after.text) == ("before", True, "after")

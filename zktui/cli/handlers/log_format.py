@@ -9,7 +9,7 @@ from itertools import cycle
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
-from zktui.core.logs.parser import LogLevel, parse_log_line
+from zktui.core.logs.parser import LogLevel, ParsedLine, parse_log_line
 from zktui.logs.markers import split_marker
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
@@ -68,9 +68,15 @@ class TextFormatter:
         if self._use_color:
             messages = [self._highlight(message, line.level) for message, line in zip(messages, parsed, strict=True)]
         return [
-            f"{self._level_labels[line.level]} {message}  {source}" if source else f"      {message}"
+            f"{self._level_labels[line.level]} {message}  {source}"
+            if source
+            else self._format_sourceless(line, message)
             for line, message, source in zip(parsed, messages, sources, strict=True)
         ]
+
+    def _format_sourceless(self, line: ParsedLine, message: str) -> str:
+        level = line.level if line.needs_level_column else LogLevel.NONE
+        return f"{self._level_labels[level]} {message}"
 
     def _format_marker(self, marker: LogLine) -> str:
         return self._colorize(f"── {sanitize(split_marker(marker)[1])} ──", _YELLOW)

@@ -39,6 +39,11 @@ class ParsedLine(Struct, frozen=True, gc=False):
     trace: str = ""
     """The stack trace that a JSON line holds. Other layouts write it in the lines that follow."""
 
+    @property
+    def needs_level_column(self) -> bool:
+        """Whether the level was parsed out of the line. In an unknown layout, it is still part of the message."""
+        return bool(self.source) or self.level not in self.message[:_LEVEL_SEARCH_CHARS]
+
 
 LEVEL_REGEX = "TRACE|DEBUG|INFO|WARN|ERROR|FATAL"
 _LEVEL_FIELD_REGEX = rf"(?P<bracket>\[ ?)?(?P<level>{LEVEL_REGEX})(?(bracket) ?\])"
@@ -121,7 +126,9 @@ def is_server_info(text: str) -> bool:
 
 def _parse_generic(match: re.Match[str]) -> ParsedLine:
     level, thread, rest = _LEVELS_BY_NAME[match["level"]], match["thread"] or "", match["rest"]
-    logger = _LOGGER_PATTERN.match(rest) or _METHOD_PATTERN.match(rest)
+    logger = _LOGGER_PATTERN.match(rest)
+    if logger is None and match.re is _LEVEL_FIRST_PATTERN:
+        logger = _METHOD_PATTERN.match(rest)
     if logger is not None:
         source = ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
         return ParsedLine(level, rest[logger.end() :], source)

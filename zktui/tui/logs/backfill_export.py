@@ -136,14 +136,14 @@ class BackfillExportMixin(Pane):
         async def fetch() -> None:
             history = LogHistoryReader(self._session.logs)
             try:
-                buffer, older_count = await backfill_history(
-                    self._log_view.buffer, history.read(containers, log_range, markers)
-                )
+                async with self._log_view.merge_lock:
+                    older_lines = history.read(containers, log_range, markers)
+                    buffer, older_count = await backfill_history(self._log_view.buffer, older_lines)
+                    if older_count:
+                        self._log_view.replace_buffer(buffer)
             finally:
                 self.backfill_status = ""
                 self._log_view.post_message(self._log_view.Changed())
-            if older_count:
-                self._log_view.replace_buffer(buffer)
             for name, error in history.errors.items():
                 self.notify(f"The log of {name} is incomplete: {error}.", severity="warning", markup=False)
             if target:
@@ -159,7 +159,9 @@ class BackfillExportMixin(Pane):
     # -- export
 
     def action_copy(self) -> None:
-        lines = self._log_view.get_selected_lines()
+        self._copy_lines(self._log_view.get_selected_lines())
+
+    def _copy_lines(self, lines: Sequence[LogLine]) -> None:
         text = "\n".join(map(format_log_line, lines))
         if len(text) > MAX_CLIPBOARD_CHARS:
             self.notify(
@@ -177,7 +179,8 @@ class BackfillExportMixin(Pane):
 
     @property
     def _save_label(self) -> str:
-        shown, buffered = len(self._log_view), len(self._log_view.ring)
+        shown = self._log_view.buffer.filtered_count
+        buffered = len(self._log_view.ring)
         return f"save all {buffered:,} lines to" if self._save_all else f"save {shown:,} shown lines to"
 
     def action_toggle_save_all(self) -> None:

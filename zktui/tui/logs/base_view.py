@@ -12,11 +12,11 @@ from textual.message import Message
 from textual.style import Style
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.logs.backfill import merge_late_lines
+from zktui.logs.backfill import LateMerge, merge_late_lines
 from zktui.logs.buffer import LogBuffer, RowChange
 from zktui.logs.filter import LogFilter
 from zktui.logs.query import SearchQuery
-from zktui.logs.sort_keys import stamp_sort_key
+from zktui.logs.sort_keys import KeyedLine, stamp_sort_key
 from zktui.tui.logs.line_renderer import LineRenderer, TimestampFormat
 from zktui.tui.support.app_access import get_short_names
 from zktui.tui.support.text import measure_width, sanitize
@@ -25,6 +25,7 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.util.concurrency import spawn_task
 from zktui.util.structs import replace, takes_fields_of
+from zktui.util.text import format_count
 
 MAX_LINES = 200_000
 """The number of lines that are buffered for all members together."""
@@ -68,6 +69,11 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     def __init__(self, capacity: int = MAX_LINES, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
         self.buffer = LogBuffer(capacity)
+        self.buffer.set_filter(LogFilter(fold_frames=True))
+        self.merge_lock = asyncio.Lock()
+        """Held while a replacement for the buffer is built, because two at once would lose each other's lines."""
+        self._late_lines: list[KeyedLine] = []
+        self._merge_task: asyncio.Task[None] | None = None
         self.follow = True
         self.timestamp_format = TimestampFormat.TIME
         self.raw = False
@@ -86,7 +92,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     # -- content
 
     def __len__(self) -> int:
-        """Return the number of rows, which is the number of buffered lines that pass the filter."""
+        """Return the number of rows, which is the number of lines that pass the filter and are not folded."""
         return len(self.buffer)
 
     @property
@@ -131,6 +137,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         return self.get_visual_style(name, partial=True)
 
     def clear(self) -> None:
+        self._cancel_merge_task()
         self.buffer.clear()
         self._hues.clear()
         self.unseen_count = 0
@@ -140,32 +147,59 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     def extend(self, lines: Sequence[LogLine]) -> None:
         """Append lines, oldest first. They cause one repaint, or none if they are all hidden health checks."""
         old_count = self.buffer.unfiltered_count
+        old_folded_count = self.buffer.filtered_count - len(self)
         delta = self.buffer.extend(lines)
+        if self.buffer.filtered_count - len(self) != old_folded_count:
+            self.repaint()  # a row shows the number of its folded frames
         if delta.added or delta.dropped:
             self._update_viewport(max((len(line.text) for line in lines), default=0), delta)
         elif self.buffer.unfiltered_count != old_count:
             self.post_message(self.Changed())
 
-    def insert(self, lines: Sequence[LogLine]) -> None:
-        """Insert lines in time order. Append them instead if the buffer is larger than one scan batch."""
-        last_stamp = self.ring[self.ring.total - 1].stamp if len(self.ring) else ""
-        if len(self.ring) > SCAN_BATCH_SIZE or not any(
-            stamp_sort_key(line.stamp) < stamp_sort_key(last_stamp) for line in lines
-        ):
-            self.extend(lines)
-            return
-        position = self._position
-        current_line = self.ring[position[0]] if position is not None and position[0] >= self.ring.first else None
-        buffer = merge_late_lines(self.buffer, lines)
-        new_number = next((number for number, line in buffer.ring.iter_from(0) if line == current_line), None)
-        self.replace_buffer(
-            buffer, (new_number, position[1]) if new_number is not None and position is not None else None
-        )
+    def insert(self, lines: Sequence[KeyedLine]) -> None:
+        """Insert lines in time order, in the background."""
+        self._late_lines += lines
+        if self._merge_task is None:
+            self._merge_task = spawn_task(self._merge_late_lines(), "log merge", self._handle_merge_error)
 
-    def replace_buffer(self, buffer: LogBuffer, position: tuple[int, int] | None = None) -> None:
-        """Replace the buffer, for example after a backfill, and scroll to `position`, or to the end if it is None."""
+    async def _merge_late_lines(self) -> None:
+        while self._late_lines:
+            async with self.merge_lock:
+                late = self._late_lines
+                self._late_lines = []
+                self._adopt_merge(await merge_late_lines(self.buffer, late))
+        self._merge_task = None
+        self.record_success("merge")
+
+    def _adopt_merge(self, merge: LateMerge) -> None:
+        """Switch to the merged buffer, and keep the reading position."""
+        if self._position is not None:
+            number, offset = self._position
+            self._position = (merge.renumber(number), offset)
+        first_unseen = self.buffer.ring.total
+        if 0 < self.unseen_count <= len(self):
+            first_unseen = self.buffer.get_line_number(len(self) - self.unseen_count)
+
+        self.buffer = merge.buffer
+        self._seeking = self._position is not None
+        self.unseen_count = len(self) - self.buffer.find_row(merge.renumber(first_unseen))
+        self.repaint()
+        self._update_viewport(0, RowChange(0, 0))
+
+    def _cancel_merge_task(self) -> None:
+        self._late_lines = []
+        if self._merge_task is not None:
+            self._merge_task.cancel()
+            self._merge_task = None
+
+    def _handle_merge_error(self, error: Exception) -> None:
+        self._merge_task = None
+        self.record_failure("merge", error)
+
+    def replace_buffer(self, buffer: LogBuffer) -> None:
+        """Replace the buffer after a backfill, and scroll to the end."""
         self.buffer = buffer
-        self._position = position
+        self._position = None
         self._refilter()
 
     @takes_fields_of(LogFilter)
@@ -276,7 +310,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         if self.follow:
             self.jump_to_row(self.max_scroll_y)
         else:
-            self.unseen_count += delta.added
+            self.unseen_count = max(0, self.unseen_count + delta.added)
             if self._seeking and position is not None:
                 self._seeking = False
                 self.jump_to_row(self.buffer.find_row(position[0]) - position[1])
@@ -290,6 +324,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
 
     def on_mount(self) -> None:
         self.add_cleanup(self._cancel_filter_task)
+        self.add_cleanup(self._cancel_merge_task)
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         super().watch_scroll_y(old_value, new_value)
@@ -311,7 +346,13 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     @property
     def renderer(self) -> LineRenderer:
         return LineRenderer(
-            self.timestamp_format, self.raw, self._name_width, self._labels, self.line_filter.query, None
+            timestamp_format=self.timestamp_format,
+            raw=self.raw,
+            shows_source=not self.line_filter.fold_frames,
+            name_width=self._name_width,
+            labels=self._labels,
+            filter_query=self.line_filter.query,
+            search_query=None,
         )
 
     def get_row_key(self, row: int) -> Hashable | None:
@@ -326,14 +367,21 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         line = self.get_line(row)
         pod_style = self.get_pod_style(line.pod)
         if self.is_cursor_row(row):
-            return self.renderer.render(line, tones[Tone.PLAIN] + pod_style.rich_style, tones)
-        return self.renderer.render(line, (self.visual_style + pod_style).rich_style, tones)
+            name_style = tones[Tone.PLAIN] + pod_style.rich_style
+        else:
+            name_style = (self.visual_style + pod_style).rich_style
+        return [*self.renderer.render(line, name_style, tones), Segment(self._format_fold(row), tones[Tone.DIM])]
+
+    def _format_fold(self, row: int) -> str:
+        """Return the text that ends a row whose stack frames are folded, or ""."""
+        count = self.buffer.count_folded_frames(self.buffer.get_line_number(row))
+        return f" [{format_count(count, 'frame')}]" if count else ""
 
     def _describe_empty_view(self) -> str:
         if not self.ring.total:
             return self.empty_message
         if not self.line_filter.is_restrictive:
-            return "Only health checks so far. Press p to show them."
+            return "Only health checks so far. Press h to show them."
         return (
             "Filtering…"
             if self.is_filtering

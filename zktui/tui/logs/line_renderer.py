@@ -56,6 +56,8 @@ class LineRenderer(Struct, frozen=True):
     timestamp_format: TimestampFormat
     raw: bool
     """Whether lines are shown as they were written, rather than in columns of level, message and source."""
+    shows_source: bool
+    """Whether the thread and the logger are shown even if they hold no match."""
     name_width: int
     """The width of the column of member names, in cells."""
     labels: Mapping[str, str]
@@ -82,9 +84,12 @@ class LineRenderer(Struct, frozen=True):
         level_style = tones[LEVEL_TONES[event.level]]
         message_style = tones[Tone.PLAIN] if event.level is LogLevel.INFO else level_style + RichStyle(bold=False)
         message = self._highlight(sanitize(event.message, 8), message_style, tones)
-        if not event.source:
+        if not event.needs_level_column:
             return [*head, Segment(" " * 6, message_style), *message]
         source = self._highlight(f"  {sanitize(event.source)}", tones[Tone.DIM], tones)
+        has_match = len(source) > 1
+        if not (self.shows_source or has_match):
+            source = []
         return [*head, Segment(f"{event.level:<5} ", level_style), *message, *source]
 
     def _highlight(self, text: str, style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:

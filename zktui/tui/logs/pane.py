@@ -18,7 +18,7 @@ from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.backfill_export import BackfillExportMixin, RunOpener
-from zktui.tui.logs.line_screen import LogLineScreen
+from zktui.tui.logs.event_screen import LogEventScreen
 from zktui.tui.logs.markers import MarkerTracker
 from zktui.tui.logs.member_filter import MIN_LABEL_WIDTH, MemberBar
 from zktui.tui.logs.view import LogView
@@ -53,7 +53,9 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("slash", "filter", "Filter", key_display="/"),
         Binding("ctrl+f", "find", "Search"),
         Binding("enter", "open_run", "Run report"),
-        Binding("enter", "show_line", "Whole line"),
+        Binding("enter", "show_event", "Whole event"),
+        Binding("o", "fold(False)", "Unfold"),
+        Binding("o", "fold(True)", "Fold"),
         Binding("n", "go_to_match(1)", "Next match"),
         Binding("N", "go_to_match(-1)", "Previous match"),
         Binding("escape", "end_search", "End search"),
@@ -63,7 +65,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("s", "members", "Members"),
         Binding("left_square_bracket", "cycle_member(-1)", "One member", key_display="[ ]"),
         Binding("right_square_bracket", "cycle_member(1)", "Next member", show=False),
-        Binding("p", "toggle_polls", "Health checks"),
+        Binding("p,h", "toggle_polls", "Health checks", key_display="h"),
         Binding("t", "cycle_timestamps", "Time"),
         Binding("x", "toggle_raw", "Raw"),
         Binding("W", "toggle_wrap", "Wrap", show=False),
@@ -206,8 +208,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         if view.line_filter.level:
             parts += [" · ", (f"{view.line_filter.level} and above", Tone.KEY.value)]
         parts += self._build_search_parts()
-        parts.append(f" · {len(view):,}")
-        if len(view) != view.buffer.unfiltered_count:
+        parts.append(f" · {view.buffer.filtered_count:,}")
+        if view.buffer.filtered_count != view.buffer.unfiltered_count:
             parts.append(f" of {view.buffer.unfiltered_count:,}")
         parts.append(" lines" + ("…" if view.is_filtering else ""))
         if not view.line_filter.show_polls:
@@ -234,7 +236,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
 
     # -- keys
 
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "toggle_save_all":
             return self._prompt.is_open and self._prompt.purpose == "save"
         if self._prompt.is_open or self._member_bar.is_open:
@@ -246,7 +248,9 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
                 return self._log_view.follow
             case "follow":
                 return not self._log_view.follow
-            case "open_run" | "show_line":
+            case "fold":
+                return parameters != (self._log_view.line_filter.fold_frames,)
+            case "open_run" | "show_event":
                 return self._can_open_run == (action == "open_run")
             case "go_to_match" | "end_search":
                 return self._log_view.search_query is not None
@@ -265,15 +269,17 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     def _can_open_run(self) -> bool:
         return bool(self._run_id_at_cursor) and isinstance(self.screen, RunOpener)
 
-    def action_show_line(self) -> None:
-        """Show the line under the cursor. Without a cursor, put one on the last visible line."""
-        view = self._log_view
-        lines = view.get_selected_lines()
+    def action_show_event(self) -> None:
+        event = self._log_view.get_event_at_cursor()
         if self._can_open_run:
             self.action_open_run()
-        elif lines:
-            is_first = view.selected_range is not None and view.cursor == view.selected_range[0]
-            get_app(self).push_screen(LogLineScreen(lines[0 if is_first else -1]))
+        elif event:
+            get_app(self).push_screen(LogEventScreen(event))
+
+    def action_fold(self, fold: bool) -> None:
+        """Hide or show all stack frames, and each line's thread and logger."""
+        self._log_view.update_filter(fold_frames=fold)
+        self.refresh_bindings()
 
     def action_pause(self) -> None:
         self._log_view.set_follow(False)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Sequence
+from itertools import islice
 from typing import ClassVar
 
 from rich.segment import Segment
@@ -13,12 +14,14 @@ from textual.binding import Binding, BindingType
 from textual.strip import Strip
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.buffer import LogBuffer
+from zktui.logs.backfill import LateMerge
+from zktui.logs.buffer import LogBuffer, RowChange
 from zktui.logs.filter import LogFilter
 from zktui.logs.query import SearchQuery
 from zktui.logs.search import LogSearch
 from zktui.tui.logs.base_view import BaseLogView
 from zktui.tui.logs.line_renderer import LineRenderer
+from zktui.tui.logs.wrapping import iter_wrapped_lines
 from zktui.tui.support.theme import Tone
 from zktui.util.concurrency import spawn_task
 from zktui.util.structs import replace
@@ -50,6 +53,8 @@ class LogView(BaseLogView):
     wrap = False
     _anchor: int | None = None
     """The number of the line at which the selection began."""
+    _unfolded: int | None = None
+    """The number of the folded frame that has a row, because a search has put the cursor on it."""
     _search: LogSearch | None = None
     _search_task: asyncio.Task[None] | None = None
     _jump_limit: int | None = None
@@ -68,13 +73,38 @@ class LogView(BaseLogView):
         return min(anchor, self.cursor), max(anchor, self.cursor)
 
     def get_selected_lines(self) -> list[LogLine]:
-        """Return the selected lines that pass the filter. Without a cursor, first put it on the last visible line."""
+        """Return the selected lines and folded frames. Without a cursor, first put it on the last visible line."""
         if self.cursor is None and len(self):
             self.set_cursor(self.buffer.get_line_number(self._get_last_visible_row()))
         if (bounds := self.selected_range) is None:
             return []
-        rows = range(self.buffer.find_row(bounds[0]), self.buffer.find_row(bounds[1] + 1))
-        return [self.get_line(row) for row in rows]
+        first, last = bounds
+        return [line for _, line in self.buffer.iter_lines(first, self._find_next_shown(last))]
+
+    def _find_next_shown(self, number: int) -> int:
+        """Return the number of the next line that has a row, or else of the next line to arrive."""
+        row = self.buffer.find_row(number + 1)
+        return self.buffer.get_line_number(row) if row < len(self) else self.ring.total
+
+    def get_event_at_cursor(self) -> list[LogLine]:
+        """Return the event's lines. Without a cursor, first put it on the last visible line."""
+        if not len(self):
+            return []
+        if self.cursor is None:
+            self._move_cursor(0)
+        row = min(self.buffer.find_row(self.cursor or 0), len(self) - 1)
+        return self.buffer.list_event(self.buffer.get_line_number(row))
+
+    def _unfold_at_cursor(self) -> None:
+        """Show the frame under the cursor if it is folded, and fold the last such frame again."""
+        previous = self._unfolded
+        if previous is not None:
+            self.buffer.fold(previous)
+        is_unfolded = self.cursor is not None and self.buffer.unfold(self.cursor)
+        self._unfolded = self.cursor if is_unfolded else None
+        if previous is not None or is_unfolded:
+            self.repaint()
+            self._update_viewport(0, RowChange(0, 0))
 
     def set_cursor(self, number: int | None, *, extend: bool = False) -> None:
         """Move the cursor, or remove it if `number` is None. With `extend`, select the lines that it passes."""
@@ -83,6 +113,7 @@ class LogView(BaseLogView):
         elif self._anchor is None:
             self._anchor = self.cursor
         self.cursor = number
+        self._unfold_at_cursor()
         if number is not None:
             self.show_line(number)
         self.post_message(self.Changed())
@@ -122,6 +153,7 @@ class LogView(BaseLogView):
     def set_follow(self, follow: bool) -> None:
         if follow and self.cursor is not None:
             self.cursor = self._anchor = None
+            self._unfold_at_cursor()
             self.repaint()
         super().set_follow(follow)
 
@@ -148,7 +180,10 @@ class LogView(BaseLogView):
 
     def find(self, query: SearchQuery | None) -> None:
         """Highlight every match, and go to the newest one that is not below the viewport. None ends the search."""
-        self._jump_limit = self.buffer.get_line_number(self._get_last_visible_row()) if len(self) else None
+        self._jump_limit = None
+        if len(self):
+            last_visible = self.buffer.get_line_number(self._get_last_visible_row())
+            self._jump_limit = self._find_next_shown(last_visible) - 1
         self._start_search(query)
 
     def go_to_match(self, step: int) -> None:
@@ -201,6 +236,7 @@ class LogView(BaseLogView):
 
     def _apply_filter(self, line_filter: LogFilter) -> None:
         super()._apply_filter(line_filter)
+        self._unfold_at_cursor()
         if self._search is not None:
             self._start_search(self._search.query)
 
@@ -211,12 +247,32 @@ class LogView(BaseLogView):
 
     def clear(self) -> None:
         self._stop_search()
-        self.cursor = self._anchor = None
+        self.cursor = self._anchor = self._unfolded = None
         super().clear()
 
-    def replace_buffer(self, buffer: LogBuffer, position: tuple[int, int] | None = None) -> None:
-        self.cursor = self._anchor = None
-        super().replace_buffer(buffer, position)
+    def replace_buffer(self, buffer: LogBuffer) -> None:
+        self.cursor = self._anchor = self._unfolded = None
+        super().replace_buffer(buffer)
+        self._start_search(self.search_query)
+
+    def _adopt_merge(self, merge: LateMerge) -> None:
+        def renumber(number: int | None) -> int | None:
+            return None if number is None else merge.renumber(number)
+
+        self.cursor = renumber(self.cursor)
+        self._anchor = renumber(self._anchor)
+        self._unfolded = renumber(self._unfolded)
+        self._jump_limit = renumber(self._jump_limit)
+        super()._adopt_merge(merge)
+        self._unfold_at_cursor()
+
+        if self._search is None:
+            return
+        changed_from = merge.positions[0]
+        if self.ring.total - changed_from <= self._get_batch_size(self._search.query):
+            self._search.move_to(self.buffer, changed_from)
+        else:
+            self._start_search(self._search.query)
 
     def on_mount(self) -> None:
         self.add_cleanup(self._stop_search)
@@ -271,7 +327,8 @@ class LogView(BaseLogView):
 
     def paint_line(self, y: int) -> Strip:
         if not self.wrap:
-            return self._paint_cut_match(self.scroll_offset.y + y) or super().paint_line(y)
+            row = self.scroll_offset.y + y
+            return self._paint_cut_match(row) or self._paint_cut_fold(row) or super().paint_line(y)
         wrapped = self._get_wrapped_lines()
         row, strip = wrapped[y] if y < len(wrapped) else (-1, Strip([]))
         base = self.get_tone_styles(row >= 0 and self.is_cursor_row(row))[Tone.PLAIN]
@@ -296,6 +353,18 @@ class LogView(BaseLogView):
             start += segment.cell_length
         return None
 
+    def _paint_cut_fold(self, row: int) -> Strip | None:
+        """Return the row with a shortened message, if its number of frames would be cut off at the right edge."""
+        width = self.scrollable_content_region.width
+        strip = self.get_row_strip(row)
+        if self.scroll_offset.x or row >= len(self) or strip is None or strip.cell_length <= width:
+            return None
+        *_, fold = strip
+        if not fold.text:
+            return None
+        ending = Segment(f"…{fold.text}", fold.style)
+        return Strip([*strip.crop(0, width - ending.cell_length), ending])
+
     def _get_wrapped_lines(self) -> list[tuple[int, Strip]]:
         """Return the visible screen lines, each with the row that it belongs to."""
         top, size = self.scroll_offset.y, self.scrollable_content_region.size
@@ -319,19 +388,17 @@ class LogView(BaseLogView):
         return self._wrap_cache[1]
 
     def _wrap_strip(self, strip: Strip) -> list[Strip]:
-        """Split a row into lines of the viewport's width. Continuation lines are indented to the message."""
-        width = self.scrollable_content_region.width
-        if strip.cell_length <= width or width <= 0:
-            return [strip]
+        """Split a row into at most a screenful of lines. Continuation lines are indented to the message."""
+        width, height = self.scrollable_content_region.size
         indent = self.renderer.indent
         if width - indent < MIN_MESSAGE_WIDTH:
             indent = 0
-        lines, offset = [strip.crop(0, width)], width
-        while offset < strip.cell_length:
-            rest = strip.crop(offset, offset + width - indent)
-            lines.append(Strip([*Strip.blank(indent, self.get_tone_styles()[Tone.PLAIN]), *rest]) if indent else rest)
-            offset += width - indent
-        return lines
+        padding = Segment(" " * indent, self.get_tone_styles()[Tone.PLAIN])
+        return list(islice(iter_wrapped_lines(strip, width, padding), height))
+
+    def repaint(self) -> None:
+        self._wrap_cache = (None, [])
+        super().repaint()
 
     def clear_style_caches(self) -> None:
         super().clear_style_caches()
