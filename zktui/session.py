@@ -23,6 +23,7 @@ from zktui.core.interfaces import (
 
 if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import ZnodeConnector
+    from zktui.logs.incident.model import IncidentSources
     from zktui.maintenance.engine.runner import Engine
     from zktui.maintenance.service import MaintenanceService
     from zktui.operations.checks.service import EnsembleInspector
@@ -100,6 +101,19 @@ class Session:
     def znode_connector(self) -> ZnodeConnector | None:
         """The connector for sessions that read znodes in bulk or change them."""
         return self.make_znode_connector() if self.make_znode_connector is not None else None
+
+    @property
+    def incident_sources(self) -> IncidentSources:
+        from zktui.logs.incident.model import IncidentSources  # noqa: PLC0415  # loaded on first use
+
+        return IncidentSources(
+            logs=self.logs,
+            objects=self.objects,
+            members=self.members,
+            clock=self.clock,
+            state_dir=self.settings.state_dir,
+            server=self.context.server,
+        )
 
     @property
     def engine(self) -> Engine | None:

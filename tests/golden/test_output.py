@@ -36,6 +36,7 @@ from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
 from zktui.core.log_buffer import LogLine
+from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict, to_json
@@ -78,6 +79,8 @@ async def test_check(world, tmp_path, describe_output):
 
 async def test_incident(world, tmp_path, describe_output):
     world.logs.history["uid-zk-1"] = [make_log_line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
+    world.logs.history["uid-zk-2"] = [make_log_line(2, 0, "No space left on device")]
+    world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE)
     await run_incident(world.make_session(tmp_path), IncidentRequest(output="json"))
     kinds = [f"incident event: {signature.kind}" for signature in SIGNATURES]
     assert_golden("incident", [*describe_output("incident"), *kinds])

@@ -115,6 +115,6 @@ def test_status_quotes_damaged_database_error(empty_cluster: ScenarioCluster, fo
 
         def is_quoted_during_back_off() -> bool:
             status = empty_cluster.zktui("-n", shape.name, "status").out
-            return any(word in status for word in back_off) and "! zk-1: Unable to load database on disk" in status
+            return any(word in status for word in back_off) and "> Caused by: java.io.IOException" in status
 
         wait_for("status to report the cause", is_quoted_during_back_off, interval=1.0)

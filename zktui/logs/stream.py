@@ -42,6 +42,8 @@ _get_sort_key = itemgetter(0)
 @dataclass(slots=True)
 class _Stream:
     pod: Pod
+    container: str = ""
+    cursor: LogCursor | None = None
     task: asyncio.Task[None] | None = None
     pending: list[KeyedLine] = field(default_factory=list[KeyedLine])
     keyer: LineKeyer = field(default_factory=LineKeyer)
@@ -136,7 +138,9 @@ class LogFeed:
                 stream.add_marker(LogLevel.WARN, message, started_at or self._clock.timestamp())
                 self._schedule_flush()
             stream.pod = pod
-        started = [pod for pod in pods if pod.uid not in self._streams and has_log(pod)]
+            if pod.has_log and ensemble.get_log_container(pod) != stream.container:
+                self._follow_container(stream, ensemble.get_log_container(pod))
+        started = [pod for pod in pods if pod.uid not in self._streams and pod.has_log]
         if started and not self._streams:
             self._hold_until = asyncio.get_running_loop().time() + INITIAL_MERGE_TIMEOUT
         for pod in started:
@@ -166,7 +170,7 @@ class LogFeed:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def _start_stream(self, ensemble: Ensemble, pod: Pod) -> None:
-        stream = self._streams[pod.uid] = _Stream(pod)
+        stream = self._streams[pod.uid] = _Stream(pod, cursor=self._cursors.pop(pod.uid, None))
         previous_uid = self._uids_by_name.get(pod.name)
         if previous_uid is not None and previous_uid != pod.uid:
             if previous_uid in self._streams:
@@ -176,7 +180,14 @@ class LogFeed:
             stream.add_marker(LogLevel.INFO, message, started_at or pod.created_at or self._clock.timestamp())
             self._schedule_flush()
         self._uids_by_name[pod.name] = pod.uid
-        task = spawn_task(self._follow(ensemble.get_owner_group(pod).container, stream), f"log {pod.name}")
+        self._follow_container(stream, ensemble.get_log_container(pod))
+
+    def _follow_container(self, stream: _Stream, container: str) -> None:
+        """Follow this container from now on. A pod's stream moves from its init containers to the server."""
+        if stream.task is not None:
+            stream.task.cancel()
+        stream.container = container
+        task = spawn_task(self._follow(container, stream), f"log {stream.pod.name}")
         stream.task = task
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -191,13 +202,13 @@ class LogFeed:
             self._schedule_flush()
 
     async def _follow(self, container: str, stream: _Stream) -> None:
-        cursor = self._cursors.pop(stream.pod.uid, None)
+        is_init_container = stream.pod.init_container is not None
         last_message, failures = "", 0
         while stream.removed_at is None:
             reason, line_count = "", 0
             try:
-                async for batch in self._logs.follow(stream.pod.key, container, cursor=cursor, tail=TAIL_LINES):
-                    cursor = batch.cursor or cursor
+                async for batch in self._logs.follow(stream.pod.key, container, cursor=stream.cursor, tail=TAIL_LINES):
+                    stream.cursor = batch.cursor or stream.cursor
                     line_count += len(batch.lines)
                     reason = batch.end_reason or reason
                     for line in batch.lines:
@@ -209,7 +220,8 @@ class LogFeed:
             await self._clock.sleep(END_MARKER_DELAY)
             failures = 0 if line_count else failures + 1
             level, message = _describe_end(stream, reason)
-            if line_count or message != last_message:
+            has_initialized = is_init_container and stream.pod.init_container is None
+            if not has_initialized and (line_count or message != last_message):
                 stream.add_marker(level, message, ended_at)
                 last_message = message
             self._mark_responded(stream)
@@ -250,11 +262,6 @@ class LogFeed:
             appended.sort(key=_get_sort_key)  # The sort is stable, so each member's lines keep their order.
             self._last_delivered_key = max(self._last_delivered_key, _get_sort_key(appended[-1]))
             self._on_lines([line for _, line in appended])
-
-
-def has_log(pod: Pod) -> bool:
-    """Return whether the pod has a log. The kubelet replies 400 in ContainerCreating and PodInitializing."""
-    return pod.phase not in ("", "Pending", "Unknown") or pod.restarts > 0
 
 
 def _describe_end(stream: _Stream, reason: str) -> tuple[LogLevel, str]:

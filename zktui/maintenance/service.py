@@ -450,7 +450,9 @@ class MaintenanceService:
             probe=probe,
             event_recorder=self._event_recorder,
             store_watch=self._store_watch,
-            causes=CauseFinder(self._logs, self._objects, self._cluster) if self._logs is not None else None,
+            causes=CauseFinder(self._logs, self._clock, self._objects, self._cluster)
+            if self._logs is not None
+            else None,
             launcher=self._launcher,
             sessions=RunSessions(
                 state, self._members, self._clock, logs=self._logs, probe=probe, earlier_events=earlier

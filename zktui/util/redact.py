@@ -42,6 +42,12 @@ _COMMAND_PATTERNS = (
     re.compile(rf"""((?:(?<![\w-])-u +|--url[ =]|_URL=)['"]?(?![a-z]+://){_USER})(?!\$)[^\s'"]+(?=@)"""),
 )
 """The usual ways to pass a secret on a command line. A value that comes from a variable or a command stays visible."""
+_LOG_SECRET_PATTERN = re.compile(
+    r"""(?i)((?:passwords?|passwd)["']? *(?:=|:(?! *(?:permission denied|no such file|unbound|read-only))) *"""
+    r"""|superDigest *= *|\buser_\w{1,64} *= *(?=")|-(?:src|dest)?(?:store|key)pass +|\bpass:)"""
+    r"""(?!\[hidden\])(?:"[^"]*"?|\S+)"""
+)
+"""Matches the secrets of zoo.cfg, a JAAS file, keytool and openssl."""
 
 MIN_SECRET_LENGTH = 6
 """A shorter secret is not registered, because it could be an ordinary word."""
@@ -75,3 +81,8 @@ def redact_command(command: str) -> str:
     for pattern in _COMMAND_PATTERNS:
         command = pattern.sub(rf"\g<1>{REDACTED}", command)
     return command
+
+
+def redact_log_line(text: str) -> str:
+    """Return a log line without its secrets. A start script may print its commands and the server's settings."""
+    return redact_command(_LOG_SECRET_PATTERN.sub(rf"\g<1>{REDACTED}", redact_secrets(text)))

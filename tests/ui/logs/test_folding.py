@@ -16,7 +16,7 @@ from zktui.tui.widgets.page import Page
 EVENT = [
     "2026-09-21 14:00:00,123 [myid:1] - WARN  [sender:Link@1] - Peer is gone",
     "java.io.IOException: " + "very " * 30 + "broken",
-    "\tat a.Link.open(Link.java:1)",
+    "\tat a.very.long.package.before.a.Link.open(Link.java:1)",
     "\tat a.Link.run(Link.java:2)",
     "Caused by: a.PipeException: closed",
     "\tat a.Pipe.flush(Pipe.java:3)",
@@ -43,6 +43,7 @@ async def test_frames_and_source_are_folded_until_o(session):
         folded = read_rows(pane)
         message, exception, cause = folded
         assert message == "WARN  Peer is gone"
+        assert exception.startswith("IOException: very")
         assert exception.endswith("… [2 frames]")
         assert cause == "Caused by: a.PipeException: closed [1 frame]"
         await pilot.press("o")

@@ -15,6 +15,7 @@ from tests.ui.pane_app import make_log_line, read_lines
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.absences import FIRST_LOOKUP_DELAY
+from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.contexts import ContextsScreen
 from zktui.tui.support.theme import compute_contrast_ratio
@@ -123,4 +124,33 @@ async def test_advice_quotes_the_error_of_the_crashed_member(tmp_path):
         await wait_for_paint(pilot)
         world.clock.advance(FIRST_LOOKUP_DELAY)
         world.poll(DOWN, LOOKING, DOWN)
-        await wait_until(pilot, lambda: "No space left on device" in "".join(read_screen(pilot).splitlines()[:4]))
+        await wait_until(pilot, lambda: "No space left on device" in "".join(read_screen(pilot).splitlines()[:7]))
+
+
+async def test_banner_quotes_a_crashed_member_while_there_is_a_quorum(tmp_path):
+    world = make_world("healthy", GKE)
+    crashed = world.make_pod(2, GKE.nodes[2], reason="CrashLoopBackOff", ready=False, restarts=3)
+    world.upsert(SourceKind.PODS, crashed)
+    world.logs.history[crashed.uid] = [make_log_line(1, text="cp: [/data] is read-only")]
+    modes = (ServerMode.FOLLOWER, ServerMode.LEADER, DOWN)
+    world.poll(*modes)
+    async with ZktuiApp(make_session(world, tmp_path)).run_test(size=SMALL) as pilot:
+        await wait_for_paint(pilot)
+        world.clock.advance(FIRST_LOOKUP_DELAY)
+        world.poll(*modes)
+        await wait_until(pilot, lambda: "> cp: [/data] is read-only" in read_screen(pilot))
+
+
+async def test_previous_log_has_the_keys_of_the_log_pane(tmp_path):
+    async with open_state("details", GKE, SMALL, tmp_path) as pilot:
+        texts = ("first words", "last words", "Processing ruok command from /127.0.0.1:5")
+        pilot.app.session.logs.history[f"uid-{ENSEMBLE}-0"] = [make_log_line(1, text=text) for text in texts]
+        await pilot.press("p")
+        await wait_until(pilot, lambda: "last words" in read_screen(pilot))
+        assert "ruok" not in read_screen(pilot)
+        await pilot.press("h")
+        assert "ruok" in read_screen(pilot)
+        await pilot.press("slash", *"last", "enter")
+        assert "first words" not in read_screen(pilot)
+        await pilot.press("escape", "escape")
+        await wait_until(pilot, lambda: "MEMBER" in read_screen(pilot))

@@ -22,6 +22,7 @@ SECTIONS = {
     "Ensemble list": "EnsemblesScreen",
     "Context list": "ContextsScreen",
     "Log pane": "LogPane LogView LogEventScreen",
+    "Previous log": "PreviousLogScreen PreviousLogPane LogPane",
     "Member filter": "MemberBar",
     "Incident timeline": "IncidentScreen",
     "Znode pane": "ZnodePane ZnodeTree ValuePane",

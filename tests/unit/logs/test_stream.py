@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.pane_app import wait_until
-from zktui.core.kube.objects import Pod
+from zktui.core.interfaces import LogBatch
+from zktui.core.kube.objects import InitContainer, Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
@@ -229,3 +230,16 @@ async def test_close_stops_delivery_and_leaves_no_task(harness: FeedHarness) -> 
     await asyncio.sleep(2 * stream.FLUSH_INTERVAL)
     assert harness.lines == []
     assert not [task for task in asyncio.all_tasks() if task.get_name().startswith("log ")]
+
+
+async def test_stream_moves_from_the_init_container_to_the_server(harness: FeedHarness) -> None:
+    async def follow(pod, container, **_):
+        yield LogBatch((LogLine(pod.name, pod.uid, "2026-09-21T14:00:01Z", container),), None)
+        await asyncio.Event().wait()
+
+    harness.world.logs.follow = follow
+    pod = harness.pods[0]
+    harness.watch(replace(pod, phase="Pending", init_container=InitContainer("setup")))
+    await wait_until(lambda: harness.texts == ["setup"])
+    harness.watch(pod)
+    await wait_until(lambda: harness.texts == ["setup", harness.ensemble.container])

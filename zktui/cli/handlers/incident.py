@@ -12,7 +12,8 @@ from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
 from zktui.core.logs.parser import parse_log_line
-from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
+from zktui.core.zookeeper.log_quote import LogQuote
+from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
@@ -47,8 +48,7 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
     except ValueError as error:
         raise UsageError(f"--since: {error}.") from None
     view = await select_ensemble(session)
-    sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
-    evidence = await collect_evidence(sources, view, since, until)
+    evidence = await collect_evidence(session.incident_sources, view, since, until)
     events = evidence.timeline
     if request.output == "json":
         echo_json(_encode_incident(view, since, until, events, evidence), indent=2)
@@ -116,4 +116,10 @@ def _encode_incident(
             for event in events
         ],
         "missing": [*evidence.missing],
+        "notes": [*evidence.notes],
+        "quotes": [_encode_quote(member.name, member.quote) for member in evidence.members if member.quote is not None],
     }
+
+
+def _encode_quote(pod: str, quote: LogQuote) -> dict[str, JsonValue]:
+    return {"pod": pod, "label": quote.label, "lines": [*quote.lines], "advice": quote.advice or None}

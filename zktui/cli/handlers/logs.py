@@ -25,7 +25,7 @@ from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import to_step_marker
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
-from zktui.logs.stream import LogFeed, has_log
+from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.util import terminal
@@ -89,7 +89,7 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     members = _select_pods(view, request.members)
     hidden = frozenset(member.pod.name for member in view.members) - {pod.name for pod in members}
     printer = _LogPrinter(view, request, pattern, hidden, time_range.until)
-    pods = [pod for pod in members if has_log(pod) and (not request.previous or pod.restarts)]
+    pods = [pod for pod in members if pod.has_log and (not request.previous or pod.has_previous_log)]
     if request.previous and not pods:
         raise ZktuiError("No previous logs: the selected members have not restarted.")
     _warn_of_missing_logs(members, pods, time_range, request)
@@ -100,7 +100,7 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     filter_tail = tail is not None and not request.health_checks and tail <= MAX_FILTERED_TAIL
     read_tail = max(tail * TAIL_READ_FACTOR, MAX_FILTERED_TAIL) if filter_tail and tail is not None else tail
     log_range = LogRange(read_tail, time_range.since, request.previous)
-    containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
+    containers = [(pod, view.ensemble.get_log_container(pod)) for pod in pods]
     start_cursor = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
     names = {member.pod.name for member in view.members}
     markers = [to_step_marker(time_range.run_id, step, names) for step in time_range.steps]
@@ -207,12 +207,15 @@ def _select_pods(view: EnsembleView, names: Sequence[str]) -> list[Pod]:
 def _warn_of_missing_logs(
     members: Sequence[Pod], pods: Sequence[Pod], time_range: _TimeRange, request: LogsRequest
 ) -> None:
-    """Warn about members that have no log yet, or whose pod is newer than the start of the range."""
+    """Warn about members whose server has no log yet, or whose pod is newer than the start of the range."""
     if not request.previous:
         for pod in members:
             if pod not in pods:
                 warn(f"{sanitize(pod.name)} has no logs yet (status: {sanitize(pod.status)}).")
     for pod in pods:
+        if pod.init_container is not None:
+            container = pod.init_container.name
+            warn(sanitize(f"{pod.name} is in {pod.status}. Showing the log of its init container {container}."))
         if (
             time_range.since
             and pod.created_at is not None

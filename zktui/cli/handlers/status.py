@@ -382,6 +382,7 @@ def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
         command = crowded.format_command(command_hints.get_connection_flags())
         lines += [f"! {sanitize(crowded.describe())}. To {SPREAD_ACTION}:", f"  $ {sanitize(command)}"]
     lines += format_notes(view.members)
+    lines += _iter_quote_lines(view.members)
     if pods_error is None and advice is None:  # The advice names the voters without a pod.
         lines += [f"! {sanitize(warning)}" for warning in _describe_voter_list(view)]
     lines += [f"! {sanitize(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
@@ -445,11 +446,29 @@ def format_quorum(view: EnsembleView) -> str:
     return sanitize(f"{state}: {quorum.reason}; {count}{leader}")
 
 
+def _iter_quote_lines(members: Sequence[Member]) -> Iterator[str]:
+    first_names: dict[tuple[str, ...], str] = {}
+    for member in members:
+        quote = member.report.quote
+        if quote is None:
+            continue
+        name = sanitize(member.pod.name)
+        first_name = first_names.setdefault(quote.lines, name)
+        if first_name != name:
+            yield f"! {name}, {quote.label}: the same as for {first_name}."
+            continue
+        yield f"! {name}, {quote.label}:"
+        yield from (f"  > {line}" for line in quote.lines)
+        if quote.advice:
+            yield f"  {quote.advice}."
+
+
 def format_notes(members: Sequence[Member]) -> list[str]:
     """Format each distinct note on how members serve clients, with the members and the source that it comes from."""
     pods_by_note: dict[str, list[str]] = {}
     for member in members:
-        if note := member.report.note:
+        note = member.report.note
+        if note and member.report.quote is None:
             is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
             text = note if is_usual_source else f"{note} (source: {member.report.source})"
             pods_by_note.setdefault(text, []).append(member.pod.name)
@@ -500,7 +519,7 @@ async def _add_causes(session: Session, view: ClusterView) -> ClusterView:
         return view
     from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
 
-    finder = CauseFinder(session.logs, session.objects, session.cluster)
+    finder = CauseFinder(session.logs, session.clock, session.objects, session.cluster)
 
     async def explain(ensemble: EnsembleView) -> EnsembleView:
         causes = await finder.explain_all(find_absences(ensemble.ensemble, ensemble.members, ensemble.config))

@@ -13,10 +13,11 @@ from dataclasses import dataclass
 
 from msgspec import Struct
 
-from zktui.core.diagnosis.log_causes import read_logged_cause
+from zktui.core.diagnosis.log_quotes import QuoteReader
 from zktui.core.interfaces import ApiResource, Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, find_timestamp, get_text
+from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode
 from zktui.util.concurrency import report_handled_error
@@ -36,6 +37,7 @@ EVENTS = ApiResource("/api/v1", "events")
 _SETUP_FAILURE_REASONS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox")
 _SETUP_SUCCESS_REASONS = ("Pulling", "Pulled", "Created", "Started")
 _EVENT_SOURCE = "Kubernetes"
+_NUMBER_PATTERN = re.compile(r"0x[0-9a-f]+|\d+")
 
 
 class Absence(Struct, frozen=True):
@@ -45,6 +47,8 @@ class Absence(Struct, frozen=True):
     name: str
     """The pod's name, or the owner's (`deployment/zk`) if the name of a missing pod is unknown."""
     pod: Pod | None = None
+    is_electing: bool = False
+    """Whether the server responds, but has no leader."""
 
 
 class AbsenceCause(Struct, frozen=True):
@@ -53,11 +57,13 @@ class AbsenceCause(Struct, frozen=True):
     absence: Absence
     cause: str
     source: str
+    quote: LogQuote | None = None
+    """The lines that `cause` quotes, if its source is a log."""
 
 
 def find_absences(ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None) -> list[Absence]:
     """Return the members that are down and the pods that are missing. `members` must come from a successful list."""
-    absences = [Absence(ensemble.get_owner_group(m.pod), m.pod.name, m.pod) for m in members if _is_down(m)]
+    absences = [to_absence(ensemble, member) for member in members if member.is_down]
     for group in ensemble.parts:
         owner, names = group.statefulset, {member.pod.name for member in members if group.owns(member.pod)}
         if group.is_statefulset:
@@ -68,18 +74,19 @@ def find_absences(ensemble: Ensemble, members: Sequence[Member], config: Ensembl
     return absences[:MAX_ABSENCES]
 
 
-def _is_down(member: Member) -> bool:
-    role = member.role
-    return role in (ServerMode.UNREACHABLE, ServerMode.LOOKING) or not (role.is_serving or member.pod.ready)
+def to_absence(ensemble: Ensemble, member: Member) -> Absence:
+    pod = member.pod
+    return Absence(ensemble.get_owner_group(pod), pod.name, pod, is_electing=member.role is ServerMode.LOOKING)
 
 
 class CauseFinder:
     """Reads Events through `objects` and nodes through `cluster`. Without one of them it skips that source."""
 
     def __init__(
-        self, logs: LogSource, objects: DynamicClient | None = None, cluster: KubeClient | None = None
+        self, logs: LogSource, clock: Clock, objects: DynamicClient | None = None, cluster: KubeClient | None = None
     ) -> None:
         self._logs = logs
+        self._clock = clock
         self._objects = objects
         self._cluster = cluster
         self._forbidden: set[str] = set()
@@ -91,34 +98,44 @@ class CauseFinder:
 
     async def explain(self, absence: Absence) -> AbsenceCause | None:
         """Return the cause of an absence, or None if none is found within `LOOKUP_TIMEOUT` seconds."""
-        cause, source = "", ""
+        cause: str | LogQuote = ""
         with suppress(TimeoutError):
             async with asyncio.timeout(LOOKUP_TIMEOUT):
-                cause, source = await self._read_cause(absence)
+                cause = await self._read_cause(absence)
+        if isinstance(cause, LogQuote):
+            source = "previous container log" if cause.is_previous else "container log"
+            return AbsenceCause(absence, cause.describe(), source, quote=cause)
+
         cause = sanitize(" ".join(cause.split())).rstrip(".")
         if len(cause) > MAX_CAUSE_LENGTH:
             cause = f"{cause[: MAX_CAUSE_LENGTH - 1]}…"
-        return AbsenceCause(absence, cause, source) if cause else None
+        return AbsenceCause(absence, cause, _EVENT_SOURCE) if cause else None
 
-    async def _read_cause(self, absence: Absence) -> tuple[str, str]:
+    async def _read_cause(self, absence: Absence) -> str | LogQuote:
+        """Return what Kubernetes says, a quote from the log, or ""."""
         pod = absence.pod
         if pod is None:
-            return await self._read_creation_failure(absence), _EVENT_SOURCE
+            return await self._read_creation_failure(absence)
         if not pod.node:
             if pod.reason == "Unschedulable":  # The condition has the text of the latest event, and is never stale.
-                return f"FailedScheduling: {pod.message}", _EVENT_SOURCE
-            return _quote_latest(await self._list_events(pod.namespace, pod.uid), ("FailedScheduling",)), _EVENT_SOURCE
+                return f"FailedScheduling: {pod.message}"
+            return _quote_latest(await self._list_events(pod.namespace, pod.uid), ("FailedScheduling",))
         node = await self._cluster.get_node(pod.node) if self._cluster is not None else None
         if isinstance(node, Success) and node.value.ready is not True:
-            return f"{pod.node} is NotReady", _EVENT_SOURCE
+            return f"{pod.node} is NotReady"
         if pod.is_terminating:
-            return "", ""
+            return ""
+
+        if pod.phase == "Running" or pod.init_container is not None:
+            reader = QuoteReader(self._logs, pod, absence.owner_group.container, self._clock.timestamp())
+            if quote := await reader.read_quote(is_electing=absence.is_electing):
+                return quote
         if pod.phase == "Running":
-            return await read_logged_cause(self._logs, pod, absence.owner_group.container)
+            return ""
         if pod.reason and pod.message:
-            return f"{pod.reason}: {pod.message}", _EVENT_SOURCE
+            return f"{pod.reason}: {pod.message}"
         events = await self._list_events(pod.namespace, pod.uid)
-        return _quote_latest(events, _SETUP_FAILURE_REASONS, _SETUP_SUCCESS_REASONS), _EVENT_SOURCE
+        return _quote_latest(events, _SETUP_FAILURE_REASONS, _SETUP_SUCCESS_REASONS)
 
     async def _read_creation_failure(self, absence: Absence) -> str:
         group = absence.owner_group
@@ -158,12 +175,15 @@ def parse_event_time(event: Document) -> float:
 def add_notes(members: Sequence[Member], causes: Iterable[AbsenceCause]) -> tuple[Member, ...]:
     """Return the members with each cause in the note of its report."""
     by_uid = {explained.absence.pod.uid: explained for explained in causes if explained.absence.pod is not None}
-    return tuple(
-        replace(member, report=replace(member.report, note=explained.cause, source=explained.source))
-        if (explained := by_uid.get(member.pod.uid))
-        else member
-        for member in members
-    )
+
+    def add_note(member: Member) -> Member:
+        explained = by_uid.get(member.pod.uid)
+        if explained is None:
+            return member
+        report = replace(member.report, note=explained.cause, source=explained.source, quote=explained.quote)
+        return replace(member, report=report)
+
+    return tuple(map(add_note, members))
 
 
 @dataclass(slots=True)
@@ -191,7 +211,10 @@ class CauseMonitor:
         self._lookups = {}
         for absence in absences:
             pod = absence.pod
-            key = (pod.uid, pod.node, pod.phase) if pod is not None else (absence.owner_group.namespace, absence.name)
+            if pod is None:
+                key = (absence.owner_group.namespace, absence.name)
+            else:
+                key = (pod.uid, pod.node, pod.phase, pod.get_log_container(""))
             lookup = self._lookups[key] = earlier.pop(key, None) or _Lookup(now + FIRST_LOOKUP_DELAY)
             if lookup.task is None and now >= lookup.due:
                 lookup.task = asyncio.create_task(self._look_up(absence, lookup))
@@ -209,7 +232,18 @@ class CauseMonitor:
 
     async def _look_up(self, absence: Absence, lookup: _Lookup) -> None:
         try:
-            lookup.result = await self._finder.explain(absence)
+            result = await self._finder.explain(absence)
+            if not _repeats_quote(result, lookup.result):
+                lookup.result = result
         except Exception as error:  # noqa: BLE001 - a failed explanation must not end the operation that waits
             report_handled_error(error, f"the lookup of why {absence.name} is down")
         lookup.task, lookup.due = None, self._clock.now() + LOOKUP_INTERVAL
+
+
+def _repeats_quote(new: AbsenceCause | None, old: AbsenceCause | None) -> bool:
+    """Return whether two quotes differ only in numbers, as those of each retry do. A run would report every one."""
+    if new is None or old is None or new.quote is None or old.quote is None:
+        return False
+    new_words = {_NUMBER_PATTERN.sub("", line) for line in new.quote.lines}
+    old_words = {_NUMBER_PATTERN.sub("", line) for line in old.quote.lines}
+    return new_words == old_words

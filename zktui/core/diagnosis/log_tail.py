@@ -1,4 +1,4 @@
-"""Reads the end of a container's log within a time limit."""
+"""Reads the end of a container's log."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 from typing import cast
 
-from zktui.core.interfaces import LogBatch, LogSource
+from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import PodKey
+from zktui.core.log_buffer import LogLine
 
 IDLE_TIMEOUT = 0.2
 """The end of the log is reached after this many seconds without new lines."""
@@ -25,3 +26,14 @@ async def read_log_tail(logs: LogSource, pod: PodKey, container: str, tail: int,
                 async with asyncio.timeout(IDLE_TIMEOUT if batches else timeout):
                     batches.append(await anext(stream))
     return batches
+
+
+async def read_last_lines(logs: LogSource, pod: PodKey, container: str, log_range: LogRange) -> list[LogLine]:
+    """Return the lines of a short range, or none unless all of them arrive. The caller must limit the total time."""
+    lines: list[LogLine] = []
+    async with aclosing(cast("AsyncGenerator[LogBatch]", logs.read(pod, container, log_range))) as stream:
+        async for batch in stream:
+            lines += batch.lines
+            if batch.complete:
+                return lines
+    return []

@@ -79,7 +79,7 @@ def advise_on_quorum_loss(
 ) -> QuorumAdvice | None:
     """Return the advice, or None unless the quorum is lost, or unknown because of timeouts, and the pods are current.
 
-    `causes` holds what `CauseFinder` has found in the logs and Events, by member name. Standalone servers get no advice
+    `causes` holds what `CauseFinder` has found in the Events, by member name. Standalone servers get no advice
     here, because they have their own warning.
     """
     is_lost = ensemble.quorum.health is QuorumHealth.NO_QUORUM
@@ -268,5 +268,5 @@ def _format_command(voter: _DownVoter, ensemble: EnsembleView) -> str:
     if voter.cause not in (LossCause.STARTING, LossCause.UNRESPONSIVE, LossCause.CRASHED, LossCause.NO_LEADER):
         return kubectl("describe", "pod", pod.name, namespace=pod.namespace)
     previous = ["--previous"] if voter.cause is LossCause.CRASHED and pod.restarts else []
-    container = ensemble.ensemble.get_owner_group(pod).container
+    container = ensemble.ensemble.get_log_container(pod)
     return kubectl("logs", pod.name, "-c", container, "--tail=100", *previous, namespace=pod.namespace)

@@ -207,6 +207,14 @@ class ContainerExit(Struct, frozen=True):
         return f"{subject}exited with code {self.code}{reason and f' ({reason})'}"
 
 
+class InitContainer(Struct, frozen=True):
+    """An init container that has started, but has not succeeded."""
+
+    name: str
+    restarts: int = 0
+    running_since: float | None = None
+
+
 class Pod(Struct, frozen=True):
     namespace: str
     name: str
@@ -247,6 +255,22 @@ class Pod(Struct, frozen=True):
     """The node on which the scheduler is preempting other pods for this one."""
     hostname: str = ""
     """The spec.hostname, which replaces the pod's name as the host name of its containers."""
+    init_container: InitContainer | None = None
+    """The init container that the other containers wait for."""
+
+    @property
+    def has_log(self) -> bool:
+        """Whether a container has started. Until then, the kubelet replies 400 to a request for the log."""
+        return self.phase not in ("", "Pending", "Unknown") or self.restarts > 0 or self.init_container is not None
+
+    @property
+    def has_previous_log(self) -> bool:
+        restarts = self.init_container.restarts if self.init_container is not None else self.restarts
+        return restarts > 0 or self.reason.endswith("CrashLoopBackOff")
+
+    def get_log_container(self, server: str) -> str:
+        """Return the container whose log shows the member's state: the server, or the init container before it."""
+        return self.init_container.name if self.init_container is not None else server
 
     @property
     def is_unschedulable(self) -> bool:

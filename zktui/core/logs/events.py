@@ -48,9 +48,13 @@ def starts_event(text: str) -> bool:
 def infer_level(text: str) -> LogLevel:
     """Return the level by which a line is filtered. A line without a level counts as ERROR if it looks like one."""
     level = parse_log_line(text).level
-    if level is LogLevel.NONE and _UNLOGGED_ERROR_PATTERN.search(text, 0, 400) is not None:
+    if level is LogLevel.NONE and is_unlogged_error(text):
         return LogLevel.ERROR
     return level
+
+
+def is_unlogged_error(text: str) -> bool:
+    return _UNLOGGED_ERROR_PATTERN.search(text, 0, 400) is not None
 
 
 def infer_event_level(event: Sequence[LogLine]) -> LogLevel:

@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
+from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.server_address import host_matches_pod
 from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
 from zktui.util.structs import replace
@@ -86,6 +87,8 @@ class MemberDetail(Struct, frozen=True):
     """The sessions that this JVM has expired since it started, or since `srst`. ZooKeeper 3.6 and later."""
     local_sessions: int | None = None
     """The open sessions that exist only on this server, with `localSessionsEnabled`."""
+    leader_uptime: int | None = None
+    """The milliseconds for which this server has led. ZooKeeper 3.6 and later."""
 
 
 class MemberReport(Struct, frozen=True):
@@ -119,6 +122,8 @@ class MemberReport(Struct, frozen=True):
     """Whether the server runs standalone although its ensemble has other voters. Set by `quorum.assemble_members`."""
     has_ambiguous_connections: bool = False
     """Whether `connections` is None only because zktui opened or closed another connection during the poll."""
+    quote: LogQuote | None = None
+    """The log lines that `note` quotes, once it has been looked up why the member is down."""
 
     @property
     def has_serving_role(self) -> bool:
@@ -432,6 +437,9 @@ class Ensemble(Struct, frozen=True):
         owner_names = (owner.partition("/")[2] for owner in self.owner_names)
         return tuple(dict.fromkeys((self.name, *override_names, *owner_names)))
 
+    def get_log_container(self, pod: Pod) -> str:
+        return pod.get_log_container(self.get_owner_group(pod).container)
+
     def get_owner_group(self, pod: Pod) -> Ensemble:
         """Return the owner group of a pod, which has the pod's settings and client port. Defaults to the ensemble."""
         return next((group for group in self.owner_groups if group.owns(pod)), self)
@@ -534,6 +542,12 @@ class Member(Struct, frozen=True):
     @property
     def myid(self) -> int | None:
         return self.server.myid if self.server else None
+
+    @property
+    def is_down(self) -> bool:
+        """Whether the server is known not to serve, or its role is unknown and its pod is not Ready."""
+        role = self.role
+        return role in (ServerMode.UNREACHABLE, ServerMode.LOOKING) or not (role.is_serving or self.pod.ready)
 
     @property
     def is_unknown(self) -> bool:

@@ -5,43 +5,22 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
-
-from msgspec import Struct
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import DynamicClient, LogRange, LogSource, Rejection, Success
+from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.unstructured import Document
-from zktui.core.log_buffer import LogLine
-from zktui.logs.history import LogHistoryReader
 from zktui.logs.incident.from_events import EVENTS, NODE_EVENTS_NAMESPACE, convert_kube_events
-from zktui.logs.incident.from_logs import IncidentScanner
-from zktui.logs.incident.model import EXIT_KIND, IncidentEvent
+from zktui.logs.incident.from_members import MemberFindings, examine_member
+from zktui.logs.incident.log_scan import LogScan
+from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, IncidentSources
 from zktui.logs.incident.timeline import build_timeline, convert_run_steps
-from zktui.logs.sort_keys import stamp_sort_key
-from zktui.logs.stream import has_log
-from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.archive import list_runs
 from zktui.maintenance.report.log_markers import load_markers
 from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.util.text import summarize_names
 
-CHUNK_LINES = 5_000
-"""The number of lines that are scanned before yielding to the event loop, which a screen may be waiting for."""
 MAX_RUNS = 50
 """The number of past maintenance runs that are searched."""
-NO_PREVIOUS_LOG_TEXT = "previous terminated container"
-"""Part of the kubelet's error message for a container that has never been restarted."""
-
-
-class IncidentSources(Struct, frozen=True):
-    """The sources from which an incident timeline is read."""
-
-    logs: LogSource
-    objects: DynamicClient | None
-    state_dir: Path
-    """The directory that holds the journals of maintenance runs."""
-    server: str
-    """The API server's address, which is used to exclude the runs of other clusters."""
 
 
 @dataclass(slots=True)
@@ -54,6 +33,22 @@ class IncidentEvidence:
     """Whether a source is missing because of a missing permission."""
     timeline: tuple[IncidentEvent, ...] = ()
     """The events in chronological order."""
+    members: Sequence[MemberFindings] = ()
+    quiet_members: Sequence[str] = ()
+    """The running members whose server has logged nothing at the level INFO."""
+
+    @property
+    def notes(self) -> list[str]:
+        """Sentences on what the sources cannot show, although they were read in full."""
+        if not self.quiet_members:
+            return []
+        note = (
+            f"{summarize_names(self.quiet_members, 3)} logged no INFO lines. At the log level WARN or ERROR, a log "
+            "shows no elections or expired sessions. At ERROR, it also hides a lost leader and a slow disk."
+        )
+        if all(member.elected_at is None for member in self.members):
+            return [f"{note} No server reported when the last election was."]
+        return [note]
 
 
 async def collect_evidence(
@@ -65,9 +60,26 @@ async def collect_evidence(
         _read_logs(sources, view, since, evidence),
         _read_events(sources, view, since, until, evidence),
         _read_runs(sources, since, evidence),
+        _examine_members(sources, view, since, evidence),
     )
+    _add_unlogged_election(evidence)
     evidence.timeline = build_timeline(event for event in evidence.events if event.until >= since)
     return evidence
+
+
+async def _examine_members(
+    sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence
+) -> None:
+    lookups = [examine_member(sources, view.ensemble, member.pod, since) for member in view.members]
+    evidence.members = await asyncio.gather(*lookups)
+
+
+def _add_unlogged_election(evidence: IncidentEvidence) -> None:
+    for member in evidence.members:
+        is_logged = any(event.kind == "leads" and event.member == member.name for event in evidence.events)
+        election = member.to_election()
+        if election is not None and not is_logged:
+            evidence.events.append(election)
 
 
 def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
@@ -80,38 +92,23 @@ def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
 
 
 async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:
-    pods = [member.pod for member in view.members if has_log(member.pod)]
-    containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
-    restarted = [
-        (pod, name) for pod, name in containers if pod.restarts and (pod.get_start_time(name) or since) >= since
-    ]
-    scanner = IncidentScanner()
-    previous, current = LogHistoryReader(sources.logs), LogHistoryReader(sources.logs)
-    async for lines in previous.read(restarted, LogRange(since=format_log_stamp(since), previous=True)):
-        await _scan_lines(scanner, lines)
-    # During CrashLoopBackOff, the kubelet serves the same container's log as the previous and the current one.
-    scanned = {uid: stamp_sort_key(cursor.stamp) for uid, cursor in previous.cursors.items() if cursor.skip}
-    async for lines in current.read(containers, LogRange(since=format_log_stamp(since))):
-        await _scan_lines(scanner, [line for line in lines if stamp_sort_key(line.stamp) > scanned.get(line.uid, "")])
-    evidence.denied = evidence.denied or previous.denied or current.denied
-    evidence.missing += [f"the log of {name}: {reason}" for name, reason in current.errors.items()]
-    for name, reason in previous.errors.items():
-        # A pod's restarts include its sidecars', so the server's container may have no predecessor.
-        if reason != current.errors.get(name) and NO_PREVIOUS_LOG_TEXT not in reason:
-            evidence.missing.append(f"the previous log of {name}: {reason}")
-    evidence.events += scanner.list_events()
+    """Read each member's logs independently, so that one on a dead node does not hold up the others."""
+    pods = [member.pod for member in view.members if member.pod.has_log]
+    scans = [LogScan(sources.logs, pod, view.ensemble.get_log_container(pod)) for pod in pods]
+    await asyncio.gather(*(scan.run(since) for scan in scans))
+
+    for scan in scans:
+        evidence.events += scan.scanner.list_events()
+        evidence.missing += scan.missing
+        evidence.denied = evidence.denied or scan.denied
+    evidence.quiet_members = [scan.pod.name for scan in scans if scan.is_quiet]
+
     for pod in pods:
         if pod.created_at is not None and pod.created_at > since:
             location = f" on {pod.node}" if pod.node else ""
             message = f"Pod created{location}; earlier logs unavailable"
             event = IncidentEvent(pod.created_at, pod.created_at, "reborn", pod.name, message, source="pod")
             evidence.events.append(event)
-
-
-async def _scan_lines(scanner: IncidentScanner, lines: Sequence[LogLine]) -> None:
-    for start in range(0, len(lines), CHUNK_LINES):
-        scanner.feed(lines[start : start + CHUNK_LINES])
-        await asyncio.sleep(0)
 
 
 async def _read_events(

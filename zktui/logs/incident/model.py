@@ -1,9 +1,12 @@
-"""An event of the incident timeline, with its evidence."""
+"""The events of the incident timeline, and their sources."""
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from msgspec import Struct
 
+from zktui.core.interfaces import Clock, DynamicClient, LogSource, MemberClient
 from zktui.core.log_buffer import LogLine
 
 MAX_EVIDENCE_LINES = 50
@@ -57,4 +60,17 @@ class IncidentEvent(Struct, frozen=True):
     lines: tuple[LogLine, ...] = ()
     """The first log lines of the event, and the last one."""
     source: str = "log"
-    """The source: log, event, pod or maintenance."""
+    """The source: log, event, pod, server or maintenance."""
+
+
+class IncidentSources(Struct, frozen=True, kw_only=True):
+    """The sources from which an incident timeline is read."""
+
+    logs: LogSource
+    objects: DynamicClient | None
+    members: MemberClient
+    clock: Clock
+    state_dir: Path
+    """The directory that holds the journals of maintenance runs."""
+    server: str
+    """The API server's address, which is used to exclude the runs of other clusters."""

@@ -25,12 +25,14 @@ class QuorumLoss(Struct, frozen=True):
 
 def list_role_changes(events: Iterable[IncidentEvent]) -> list[tuple[float, str, str]]:
     """Return the time, kind and member of each role change in order. An event can combine several."""
-    return sorted(
-        (parse_timestamp(line.stamp) or event.timestamp, event.kind, event.member)
-        for event in events
-        if event.source == "log" and event.kind in ROLE_KINDS
-        for line in event.lines
-    )
+    changes: list[tuple[float, str, str]] = []
+    for event in events:
+        if event.source == "server":
+            changes.append((event.timestamp, event.kind, event.member))
+        elif event.source == "log" and event.kind in ROLE_KINDS:
+            times = [parse_timestamp(line.stamp) or event.timestamp for line in event.lines]
+            changes += [(timestamp, event.kind, event.member) for timestamp in times]
+    return sorted(changes)
 
 
 def find_quorum_losses(events: Iterable[IncidentEvent], voters: int) -> Iterator[QuorumLoss]:

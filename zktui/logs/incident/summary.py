@@ -45,7 +45,9 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
         rows.append(("Problems", Styled("; ".join([*descriptions[:MAX_PROBLEMS], *more]), TextStyle.WARNING)))
     if severe:
         rows.append(("Elections", _describe_elections(severe, elections)))
-        rows.append(("Quorum", _describe_quorum(losses, format_time)))
+        rows.append(("Quorum", _describe_quorum(losses, evidence, format_time)))
+    rows += _iter_quote_rows(evidence)
+    rows += _iter_note_rows(evidence, elections, format_time)
     if evidence.missing:
         rows.append(("Incomplete", Styled(f"Cannot read {summarize_names(evidence.missing, 1)}", TextStyle.BAD)))
     headline = _build_headline(
@@ -54,9 +56,28 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
         elections,
         _describe_cause(exits, list(problems)),
         has_events=bool(severe),
-        missing=evidence.missing,
+        evidence=evidence,
     )
     return (build_section("", Paragraph(headline), Fields(tuple(rows)) if rows else None),)
+
+
+def _iter_quote_rows(evidence: IncidentEvidence) -> Iterator[tuple[str, Text]]:
+    quoted = [(member.name, member.quote) for member in evidence.members if member.quote is not None]
+    for name, quote in quoted:
+        yield "Quote", f"{name}, {quote.label}:"
+        yield from (("", Styled(f"> {line}", TextStyle.WARNING)) for line in quote.lines)
+        if quote.advice:
+            yield "", f"{quote.advice}."
+
+
+def _iter_note_rows(
+    evidence: IncidentEvidence, elections: int, format_time: TimeFormatter
+) -> Iterator[tuple[str, Text]]:
+    if evidence.quiet_members and not elections:
+        for member in evidence.members:
+            if member.elected_at is not None:
+                yield "Leader", f"{member.name}, without an election since {format_time(member.elected_at)}"
+    yield from (("Note", note) for note in evidence.notes)
 
 
 def _group_problems(events: Sequence[IncidentEvent]) -> dict[str, list[str]]:
@@ -82,7 +103,7 @@ def _build_headline(
     cause: str,
     *,
     has_events: bool,
-    missing: Sequence[str],
+    evidence: IncidentEvidence,
 ) -> Styled:
     sentences = list(_iter_loss_sentences(view, losses))
     style = TextStyle.BAD if sentences else TextStyle.WARNING
@@ -90,13 +111,25 @@ def _build_headline(
         sentences.append(f"{format_count(elections, 'leader election')}.")
     if cause:
         sentences.append(cause)
+    sentences += _iter_state_sentences(evidence)
     if sentences:
         return Styled(" ".join(sentences), style)
     if has_events:
         return Styled("A member lost its connection to the leader.", style)
-    if missing:
+    if evidence.missing:
         return Styled("No incident found, but some sources could not be read.", style)
+    if evidence.quiet_members:
+        return Styled("The logs say too little to rule out an incident.", style)
     return Styled("No incident found.", TextStyle.GOOD)
+
+
+def _iter_state_sentences(evidence: IncidentEvidence) -> Iterator[str]:
+    down = [member.name for member in evidence.members if member.is_down and not member.is_silent]
+    silent = [member.name for member in evidence.members if member.is_silent]
+    for names, state in ((down, "down"), (silent, "unreachable")):
+        if names:
+            verb = "are" if len(names) > 1 else "is"
+            yield f"{summarize_names(names, 3)} {verb} {state} now."
 
 
 def _iter_loss_sentences(view: EnsembleView, losses: Sequence[QuorumLoss]) -> Iterator[str]:
@@ -121,10 +154,13 @@ def _describe_elections(events: Sequence[IncidentEvent], count: int) -> str:
         return "none found"
     leaders = [name for name, _ in groupby(member for _, kind, member in list_role_changes(events) if kind == "leads")]
     sequence = " → ".join([*(["…"] if len(leaders) > MAX_LEADERS else []), *leaders[-MAX_LEADERS:]])
-    return f"{count}, won by {sequence}"
+    is_lower_bound = any(event.source == "server" for event in events)
+    return f"{'at least ' if is_lower_bound else ''}{count}, won by {sequence}"
 
 
-def _describe_quorum(losses: Sequence[QuorumLoss], format_time: TimeFormatter) -> Text:
+def _describe_quorum(losses: Sequence[QuorumLoss], evidence: IncidentEvidence, format_time: TimeFormatter) -> Text:
+    if not losses and evidence.quiet_members:
+        return "unknown"
     if not losses:
         return "no loss found in the logs"
     loss = losses[-1] if losses[-1].ended_at is None else max(losses, key=lambda loss: _sum_seconds([loss]))

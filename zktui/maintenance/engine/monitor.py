@@ -224,5 +224,7 @@ class MonitorClients(Protocol):
 
 def create_monitor(clients: MonitorClients, ensemble: Ensemble) -> MemberMonitor:
     """Create a monitor that also looks up why a member is absent, provided that logs can be read."""
-    finder = CauseFinder(clients.logs, clients.objects, clients.cluster) if clients.logs is not None else None
+    finder = (
+        CauseFinder(clients.logs, clients.clock, clients.objects, clients.cluster) if clients.logs is not None else None
+    )
     return MemberMonitor(clients.cluster, clients.members, clients.clock, ensemble, finder)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Mapping
+from collections.abc import Sequence
 from textwrap import wrap
+from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.deltas import SourceKind
@@ -20,12 +21,15 @@ from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_context_names, get_short_names
 from zktui.tui.support.member_problems import FirstSeenTracker, KeySuggestion
 from zktui.tui.support.run_attention import describe_work
-from zktui.tui.support.text import Span, sanitize
+from zktui.tui.support.text import Span, elide_middle, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import PART_GAP, StatusBar, StatusLine, StatusPart, chain_parts
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
+
+if TYPE_CHECKING:
+    from zktui.core.diagnosis.absences import AbsenceCause
 
 MAX_ALERT_LINES = 8
 MAX_ADVICE_LINES = 3
@@ -167,6 +171,26 @@ def build_advice_lines(advice: QuorumAdvice, width: int, names: ShortNames) -> l
     return lines
 
 
+def build_quote_lines(
+    causes: Sequence[AbsenceCause], advice: QuorumAdvice | None, width: int, names: ShortNames
+) -> list[StatusLine]:
+    """Quote the log of one member that is down. One that has failed comes before one that only has no leader."""
+    quoted = [(entry.absence, entry.quote) for entry in causes if entry.quote is not None]
+    if advice is not None and advice.to_restore:
+        quoted = [(absence, quote) for absence, quote in quoted if absence.name in advice.down]
+    if not quoted:
+        return []
+
+    absence, quote = min(quoted, key=lambda pair: pair[0].is_electing)
+    spans = [Span(f"  {names.shorten(absence.name)}, {quote.label}:", Tone.DIM)]
+    spans += [Span(elide_middle(f"  > {line}", width)) for line in quote.short_lines]
+    # The advice on a lost quorum already takes much of a small screen.
+    if quote.advice and advice is None:
+        chunks = wrap(f"{quote.advice}.", max(MIN_WRAP_WIDTH, width - 2), break_on_hyphens=False)
+        spans += [Span(f"  {chunk}", Tone.STRONG) for chunk in chunks]
+    return [StatusLine((StatusPart((span,), truncatable=True),)) for span in spans]
+
+
 def build_run_parts(run: Run | None, unfinished_count: int = 0) -> tuple[StatusPart, ...]:
     """Build the part for a run that is in progress or unfinished, with the key that opens it."""
     if run is None or run.status.has_ended or run.status is RunStatus.READY:
@@ -216,12 +240,12 @@ class Banner(StatusBar):
         read_only: bool,
         tabbed: bool,
         unfinished_count: int = 0,
-        causes: Mapping[str, str] | None = None,
+        causes: Sequence[AbsenceCause] = (),
     ) -> None:
         """Update the banner from a view, with which `first_seen` must already have been updated.
 
         Pass None for `activity` where the main screen's keys do not work, so that no key is suggested. `causes`
-        holds the reasons why members are down, by name.
+        holds the reasons why members are down.
         """
         run = activity.run if activity is not None else None
         names = get_short_names(self)
@@ -248,10 +272,12 @@ class Banner(StatusBar):
             )
         if worst:
             (alert, since), width = worst, self.content_size.width
-            advice = find_advice(view, ensemble, first_seen, causes)
+            event_causes = {entry.absence.name: entry.cause for entry in causes if entry.quote is None}
+            advice = find_advice(view, ensemble, first_seen, event_causes)
             if advice is not None and advice.to_restore:  # the advice gives the reasons
                 verb = "are" if advice.down[1:] else "is"
                 alert = replace(alert, message=f"No quorum: {summarize_names(sorted(advice.down), 2)} {verb} down")
             lines += build_alert_lines(alert, since, show_keys=activity is not None, width=width)
             lines += build_advice_lines(advice, width, names) if advice is not None else ()
+            lines += build_quote_lines(causes, advice, width, names)
         self.show(*lines)

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncGenerator, Iterator
-from contextlib import aclosing
-from typing import ClassVar, cast
+from collections.abc import Iterator
+from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -15,7 +14,7 @@ from textual.screen import Screen
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView
 from zktui.core.crowding import SPREAD_ACTION
-from zktui.core.interfaces import ApiResource, DynamicClient, LogBatch, LogRange, LogSource, Rejection, Reply, Success
+from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
@@ -23,6 +22,7 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
+from zktui.tui.logs.previous import PreviousLogScreen
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
@@ -32,7 +32,6 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.util.redact import redact_secrets
 
 NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)
 RESOURCE_BY_TYPE = {
@@ -44,9 +43,6 @@ MAX_OWNER_DEPTH = 4
 """The number of owner references that are followed upward from a pod."""
 EVENTS_RESOURCE = ApiResource("/api/v1", "events")
 NODE_EVENTS_NAMESPACE = "default"
-TAIL_LINES = 500
-MAX_LINE_LENGTH = 2000
-READ_TIMEOUT = 15.0
 
 
 class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
@@ -55,8 +51,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("c", "cordon(True)", "Cordon"),
         Binding("c", "cordon(False)", "Uncordon"),
-        Binding("p,P", "toggle_previous_log(True)", "Previous log", key_display="p"),
-        Binding("p,P", "toggle_previous_log(False)", "Details", key_display="p"),
+        Binding("p,P", "previous_log", "Previous log", key_display="p"),
         Binding("x", "toggle_yaml", "YAML"),
         Binding("y", "copy", "Copy"),
         Binding("r", "reload", "Refresh"),
@@ -73,8 +68,6 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._resource_version = ""
         """The object's resource version in the newest view. A change triggers a new read."""
         self._show_yaml = False
-        self._show_log = False
-        """Whether the page shows the previous container's log instead of the object."""
         self._document: Document | None = None
         self._raw_node: Document | None = None
         """The unsanitized document of a node, whose managed fields show who changed what."""
@@ -102,10 +95,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
                 self.run_worker(self._load, name="details", exclusive=True)
 
     def action_reload(self) -> None:
-        if self._show_log:
-            self.run_worker(self._load_previous_log, name="previous log", exclusive=True, group="log")
-        else:
-            self.run_worker(self._load, name="details", exclusive=True)
+        self.run_worker(self._load, name="details", exclusive=True)
 
     async def _load(self) -> None:
         api, subject = self._session.objects, self._subject
@@ -141,40 +131,22 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self._raw_node = reply.value
         self._document = sanitize_document(reply.value)
         self.refresh_bindings()
-        if not self._show_log:
-            self._pane.set_title_spans(subject.name)
-            await self._update_page()
+        self._pane.set_title_spans(subject.name)
+        await self._update_page()
 
-    async def _load_previous_log(self) -> None:
+    def action_previous_log(self) -> None:
         assert isinstance(self._subject, Pod), "only a pod has a log"
-        members = ((e.ensemble, m.pod) for e in self._painter.view.ensembles for m in e.members)
-        ensemble, pod = next(((e, pod) for e, pod in members if pod.uid == self._subject.uid), (None, self._subject))
-        self._pane.set_title_spans(pod.name, Span(f" · previous log (last {TAIL_LINES} lines)", Tone.WAITING))
-        if ensemble is None:
-            rows = [build_row("The pod was deleted, so its logs are unavailable.")]
-        elif not pod.restarts and pod.reason != "CrashLoopBackOff":
-            rows = [build_row("No previous log: the container has not restarted.")]
-        else:
-            self._page.show([build_row(Span("Loading…", Tone.DIM))])
-            rows = await read_previous_log(self._session.logs, pod, ensemble.get_owner_group(pod).container)
-        self._page.show(rows)
-        self._page.scroll_end(animate=False)
 
-    async def action_toggle_previous_log(self, show: bool) -> None:
-        self._show_log = show
-        self.refresh_bindings()
-        if not show:
-            self.workers.cancel_group(self, "log")  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
-            self._pane.set_title_spans(self._subject.name)
-            await self._update_page()
-            self._page.scroll_home(animate=False)
-        self.action_reload()
+        def on_closed(closes_details: bool | None) -> None:
+            if closes_details:
+                self.dismiss()
+
+        get_app(self).push_screen(PreviousLogScreen(self._session, self._subject), on_closed)
 
     def _show_error(self, error: str) -> None:
         """Show the error in the title. Content that was read earlier stays and is labeled as old."""
         stale_note = " (data below is stale)" if self._description_rows else ""
-        if not self._show_log:
-            self._pane.set_title_spans(self._subject.name, Span(f"  {error}{stale_note}", Tone.WAITING))
+        self._pane.set_title_spans(self._subject.name, Span(f"  {error}{stale_note}", Tone.WAITING))
 
     async def _update_page(self) -> None:
         if self._show_yaml and self._document is not None:
@@ -184,10 +156,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self._page.show(self._description_rows)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "toggle_previous_log":
-            return isinstance(self._subject, Pod) and parameters != (self._show_log,)
-        if action == "toggle_yaml":
-            return not self._show_log
+        if action == "previous_log":
+            return isinstance(self._subject, Pod)
         if action != "cordon":
             return True
         node = self._document if not self._namespace else None
@@ -283,25 +253,3 @@ def _iter_crowding_rows(view: ClusterView, node: str) -> Iterator[PageRow]:
     for crowded in (other for ensemble in view.ensembles for other in ensemble.crowded_nodes if other.node == node):
         yield build_row([Span("▲ ", Tone.WAITING)], f"{crowded.describe()}. To {SPREAD_ACTION}:")
         yield build_row("  ", crowded.format_command(command_hints.get_connection_flags()))
-
-
-async def read_previous_log(logs: LogSource, pod: Pod, container: str) -> list[PageRow]:
-    """Return the end of the log as rows, followed by the reason if it is empty or incomplete."""
-    rows: list[PageRow] = []
-    error = ""
-    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=TAIL_LINES, previous=True)))
-    try:
-        async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
-            async for batch in stream:
-                rows += [_build_log_row(line.text) for line in batch.lines if not line.marker]
-                error = "" if batch.complete else batch.end_reason
-    except TimeoutError:
-        error = f"no response within {READ_TIMEOUT:g}s"
-    if error:
-        return [*rows, build_row(Span(f"Cannot read the previous log: {error}", Tone.WAITING))]
-    return rows or [build_row(Span("The previous container logged nothing.", Tone.DIM))]
-
-
-def _build_log_row(line: str) -> PageRow:
-    text = redact_secrets(line).expandtabs(4)
-    return build_row(text if len(text) <= MAX_LINE_LENGTH else f"{text[:MAX_LINE_LENGTH]}…")

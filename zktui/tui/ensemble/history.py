@@ -122,11 +122,10 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         self.run_worker(self._load, name="history", exclusive=True)
 
     async def _load(self) -> None:
-        from zktui.logs.incident.collect import IncidentSources, collect_evidence  # noqa: PLC0415  # slow to import
+        from zktui.logs.incident.collect import collect_evidence  # noqa: PLC0415  # slow to import
 
-        session, now = self._session, self._session.clock.timestamp()
-        sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
-        incident = await collect_evidence(sources, self._ensemble, now - HISTORY_SECONDS, now)
+        now = self._session.clock.timestamp()
+        incident = await collect_evidence(self._session.incident_sources, self._ensemble, now - HISTORY_SECONDS, now)
         events = [event for event in reversed(incident.timeline) if event.kind in INCIDENT_KINDS]
         rows = [
             build_row(
@@ -136,6 +135,7 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
         ]
         rows += [build_row("  ", Span(f"⚠ Incomplete: {error}", Tone.BLOCKED)) for error in incident.missing]
         self._event_rows = rows or [build_row("  ", "None in the available logs.")]
+        self._event_rows += [build_row("  ", Span(note, Tone.WAITING)) for note in incident.notes]
         self._paint(self._painter.view)
 
     def _paint(self, view: ClusterView) -> None:

@@ -83,7 +83,7 @@ class BackfillExportMixin(Pane):
 
     def action_load_previous(self) -> None:
         """Fetch the logs of the members' previous containers."""
-        pods = [pod for pod in self._list_visible_pods() if pod.restarts]
+        pods = [pod for pod in self._list_visible_pods() if pod.has_previous_log]
         if not pods:
             self.notify("No previous logs: the shown members have not restarted.", markup=False)
             return
@@ -129,9 +129,7 @@ class BackfillExportMixin(Pane):
             return
         self.backfill_status = f"{status}…"
         self._log_view.post_message(self._log_view.Changed())
-        containers = [
-            (pod, ensemble.ensemble.get_owner_group(pod).container) for pod in pods or self._list_visible_pods()
-        ]
+        containers = [(pod, ensemble.ensemble.get_log_container(pod)) for pod in pods or self._list_visible_pods()]
 
         async def fetch() -> None:
             history = LogHistoryReader(self._session.logs)

@@ -11,7 +11,7 @@ from textual.screen import Screen
 from zktui.core.cache.view import EnsembleView
 from zktui.core.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line
-from zktui.logs.incident.collect import IncidentSources, collect_evidence
+from zktui.logs.incident.collect import collect_evidence
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.summary import build_summary_document
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
@@ -32,7 +32,12 @@ from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_count, format_datetime
 
 DEFAULT_SINCE = "1h"
-SOURCE_LABELS = {"event": "Kubernetes Event", "pod": "pod status", "maintenance": "maintenance journal"}
+SOURCE_LABELS = {
+    "event": "Kubernetes Event",
+    "pod": "pod status",
+    "server": "server metric",
+    "maintenance": "maintenance journal",
+}
 
 
 class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
@@ -57,9 +62,6 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         super().__init__()
         self._session = session
         self._ensemble = ensemble
-        self._sources = IncidentSources(
-            session.logs, session.objects, session.settings.state_dir, session.context.server
-        )
         self._since = DEFAULT_SINCE
         self._events: dict[str, IncidentEvent] = {}
         self._grid = Grid(TIMELINE_TABLE.columns, empty_message="Loading…")
@@ -96,7 +98,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         since_text = f"{format_datetime(since)} {timezone.get_zone_abbreviation(since)}"
         self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}, loading…", Tone.WAITING))
         self._ensemble = self._session.store.get_view().get_ensemble(self._ensemble.key) or self._ensemble
-        evidence = await collect_evidence(self._sources, self._ensemble, since, now)
+        evidence = await collect_evidence(self._session.incident_sources, self._ensemble, since, now)
         self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}", Tone.DIM))
         self._summary.show(build_document_rows(build_summary_document(self._ensemble, evidence, format_datetime)))
         self._events = {str(index): event for index, event in enumerate(evidence.timeline)}

@@ -172,13 +172,18 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         if not self.is_mounted:
             return
         view = self._log_view
-        status = Content.assemble(*self._build_status_parts()) if self._ensemble_key is not None else Content("")
-        self.set_title(self._build_member_title(self.size.width - TITLE_MARGIN - status.cell_length) + status)
+        self.set_title(self._build_title())
         cursor_state = (view.selected_range is not None, bool(self._run_id_at_cursor))
         state = (view.follow, view.line_filter.is_restrictive, view.search_query is not None, *cursor_state)
         if state != self._binding_state:
             self._binding_state = state
             self.refresh_bindings()
+
+    def _build_title(self) -> Content:
+        status = Content("")
+        if self._ensemble_key is not None:
+            status = Content.assemble(*self._build_follow_parts(), *self._build_status_parts())
+        return self._build_member_title(self.size.width - TITLE_MARGIN - status.cell_length) + status
 
     def _build_member_title(self, width: int) -> Content:
         """List the members in their colors. Their names are shortened to leave room for the status that follows."""
@@ -193,7 +198,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             parts += [(f" {sanitize(names.shorten(name, limit))}", style), (notes.get(name, ""), Tone.BLOCKED.value)]
         return Content.assemble(*parts)
 
-    def _build_status_parts(self) -> list[str | tuple[str, str]]:
+    def _build_follow_parts(self) -> list[str | tuple[str, str]]:
         view = self._log_view
         parts: list[str | tuple[str, str]] = [" · "]
         if self._stale_since:
@@ -203,6 +208,11 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         else:
             parts.append(("paused", Tone.WAITING.value))
             parts += [f", {view.unseen_count:,} new below"] if view.unseen_count else []
+        return parts
+
+    def _build_status_parts(self) -> list[str | tuple[str, str]]:
+        view = self._log_view
+        parts: list[str | tuple[str, str]] = []
         if view.line_filter.query:
             parts += [" · ", (sanitize(f"/{view.line_filter.query.text}"), Tone.KEY.value)]
         if view.line_filter.level:

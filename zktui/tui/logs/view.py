@@ -14,6 +14,7 @@ from textual.binding import Binding, BindingType
 from textual.strip import Strip
 
 from zktui.core.log_buffer import LogLine
+from zktui.core.zookeeper.log_quote import strip_packages
 from zktui.logs.backfill import LateMerge
 from zktui.logs.buffer import LogBuffer, RowChange
 from zktui.logs.filter import LogFilter
@@ -342,7 +343,7 @@ class LogView(BaseLogView):
         width, indent, start = self.scrollable_content_region.width, self.renderer.indent, 0
         tones = self.get_tone_styles(self.is_cursor_row(row))
         for segment in strip:
-            if segment.style is not None and segment.style.reverse:
+            if _is_match(segment):
                 tail = max((width - indent) // 2, segment.cell_length + 2 * MATCH_CONTEXT)
                 head = max(indent, width - tail - 1)
                 resume = min(start - MATCH_CONTEXT, strip.cell_length - tail)
@@ -359,11 +360,15 @@ class LogView(BaseLogView):
         strip = self.get_row_strip(row)
         if self.scroll_offset.x or row >= len(self) or strip is None or strip.cell_length <= width:
             return None
-        *_, fold = strip
-        if not fold.text:
+        *segments, fold = strip
+        if not fold.text or any(map(_is_match, segments)):
             return None
-        ending = Segment(f"…{fold.text}", fold.style)
-        return Strip([*strip.crop(0, width - ending.cell_length), ending])
+
+        text = Strip([Segment(strip_packages(segment.text), segment.style) for segment in segments])
+        room = width - fold.cell_length
+        if text.cell_length > room:
+            text = Strip([*text.crop(0, room - 1), Segment("…", fold.style)])
+        return self.build_strip([*text, fold], self.is_cursor_row(row))
 
     def _get_wrapped_lines(self) -> list[tuple[int, Strip]]:
         """Return the visible screen lines, each with the row that it belongs to."""
@@ -434,3 +439,7 @@ class LogView(BaseLogView):
     def action_pan(self, step: int) -> None:
         if not self.wrap:
             self.scroll_to(x=self.scroll_offset.x + step, animate=False)
+
+
+def _is_match(segment: Segment) -> bool:
+    return segment.style is not None and bool(segment.style.reverse)

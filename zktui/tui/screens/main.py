@@ -30,11 +30,11 @@ from zktui.tui.ensemble.alerts import (
     describe_znodes_stale_since,
 )
 from zktui.tui.ensemble.banner import Banner
+from zktui.tui.ensemble.down_causes import DownCauses
 from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
 from zktui.tui.ensemble.history import MetricHistory
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
-from zktui.tui.ensemble.quorum_loss import QuorumLossCauses
 from zktui.tui.logs.backfill_export import RunRequested
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.operations.operation import OperationRunner
@@ -161,7 +161,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
         self._first_seen = FirstSeenTracker()
         self._metrics = MetricHistory()
-        self._loss_causes = QuorumLossCauses(session)
+        self._down_causes = DownCauses(session)
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
         self._tabs = PaneTabs(TABS, id="tabs")
@@ -208,7 +208,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self.call_after_refresh(self.guard_callback(self._finish_startup))
 
     async def on_unmount(self) -> None:
-        await self._loss_causes.close()
+        await self._down_causes.close()
 
     def _finish_startup(self) -> None:
         """Start the logs, the znodes and the scan for unfinished runs after the first frame.
@@ -306,7 +306,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
             unfinished_count=len(self._unfinished_runs),
-            causes=self._loss_causes.update(view, ensemble),
+            causes=self._down_causes.update(view, ensemble),
         )
 
     def _show_empty_state(self, state: EmptyState | None) -> None:

@@ -6,10 +6,13 @@ import json
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
+from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogLine
+from zktui.core.zookeeper.types import MemberDetail, ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path
@@ -32,6 +35,9 @@ async def world() -> FakeWorld:
         ),
     ]
     world.logs.history["uid-zk-0"] = [make_log_line(0, 16, "Exception when following the leader")]
+    for member in range(3):
+        start = replace(make_log_line(member, -9000, ""), text="[myid:1] - INFO  [main:Main@1] - Hello")
+        world.logs.history.setdefault(start.uid, []).insert(0, start)
     return world
 
 
@@ -64,3 +70,37 @@ async def test_json_output_lists_events_and_unreadable_logs(
         ("fsync", 5, 5),
         ("leader-lost", 1, 1),
     ]
+
+
+async def read_incident(world, tmp_path, capsys, leader_uptime=None):
+    async def read_metrics(*_):
+        return MemberDetail(leader_uptime=leader_uptime)
+
+    session = world.make_session(tmp_path)
+    session.members.read_metrics = read_metrics
+    assert await run_incident(session, IncidentRequest(output="json")) == 0
+    return json.loads(capsys.readouterr().out)
+
+
+@pytest.mark.parametrize(("uptime", "ages"), [(90_000, [90]), (7_200_000, []), (0, []), (None, [])])
+async def test_quiet_logs_get_a_note_and_the_election_from_leader_uptime(world, tmp_path, capsys, uptime, ages):
+    script_line = replace(make_log_line(0, 0, ""), text="zookeeper 14:00:00.12 INFO  ==> Starting ZooKeeper")
+    world.logs.history = {f"uid-zk-{member}": [script_line] for member in range(3)}
+    document = await read_incident(world, tmp_path, capsys, uptime)
+    events = [(event["kind"], event["pod"], event["time"]) for event in document["events"]]
+    assert events == [("leads", "zk-1", format_log_stamp(TIMESTAMP - age)) for age in ages]
+    assert len(document["notes"]) == 1
+
+
+async def test_logged_election_is_counted_once_and_an_idle_server_gets_no_note(world, tmp_path, capsys):
+    document = await read_incident(world, tmp_path, capsys, leader_uptime=599_000)
+    assert [event["source"] for event in document["events"] if event["kind"] == "leads"] == ["log"]
+    assert document["notes"] == []
+
+
+async def test_only_the_member_that_is_down_is_quoted(world, tmp_path, capsys):
+    world.upsert(SourceKind.PODS, world.make_pod(2, "node-3", reason="CrashLoopBackOff", ready=False, restarts=3))
+    world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE)
+    world.logs.history["uid-zk-2"] = [make_log_line(2, 0, "Cannot go on")]
+    document = await read_incident(world, tmp_path, capsys)
+    assert [(quote["pod"], quote["lines"]) for quote in document["quotes"]] == [("zk-2", ["Cannot go on"])]

@@ -19,6 +19,7 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
 from zktui.core.interfaces import Reply, Success
 from zktui.core.kube.overrides import parse_override_annotations
+from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberReport, Server, ServerMode, VoterView
 
 
@@ -244,15 +245,14 @@ async def test_invalid_annotation_is_reported_once(tmp_path: Path, capsys: pytes
     assert capsys.readouterr().out.count("! annotation zktui/client-port=21x: expected a port from 1 to 65535") == 1
 
 
-async def test_unreachable_member_is_diagnosed_from_its_log(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_unreachable_member_is_quoted_from_its_log(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     world = FakeWorld()
     world.set_ensemble()
     pod = world.store.get_view().pods[2]
     report = MemberReport(pod.key, world.clock.now(), ServerMode.UNREACHABLE, error="connection refused")
     world.store.apply((PollResult(world.key, (report,), world.clock.now()),))
-    world.logs.write(pod.key, "java.io.IOException: No snapshot found, but there are log entries. Something is broken!")
+    error = "java.io.IOException: No snapshot found, but there are log entries. Something is broken!"
+    world.logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "", error)]
     await run_status(world.make_session(tmp_path))
-    assert re.search(r"! zk-2: .*snapshot.trust.empty", capsys.readouterr().out)
-    assert [followed.name for followed, _ in world.logs.follow_calls] == ["zk-2"], (
-        "logs of serving members are not read"
-    )
+    assert re.search(rf"! zk-2, .*\n  > {error}\n.*snapshot.trust.empty", capsys.readouterr().out)
+    assert [key.name for key, _ in world.logs.read_calls] == ["zk-2"], "logs of serving members are not read"

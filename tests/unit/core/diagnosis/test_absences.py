@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from tests.ui.fakes import FakeLogs
+from tests.ui.fakes import FakeClock, FakeLogs
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.diagnosis import absences
@@ -25,7 +25,6 @@ from zktui.maintenance.service import MaintenanceService
 ENSEMBLE = make_ensemble()
 PENDING_POD = make_pod("zk-1", phase="Pending")
 QUOTA_MESSAGE = 'create Pod zk-1 in StatefulSet zk failed error: pods "zk-1" is forbidden: exceeded quota'
-CORRUPT_DATA_LOG = ("ERROR Unable to load database on disk", "java.io.IOException: bad magic number 7")
 
 
 class FakeEvents:
@@ -53,7 +52,7 @@ async def explain(pod: Pod | None, events: FakeEvents | None = None, logs: FakeL
     async def get_node(name: str):
         return Success(Node(name, name, ready=ready), 0.0)
 
-    finder = CauseFinder(logs or FakeLogs(), events or FakeEvents(), SimpleNamespace(get_node=get_node))
+    finder = CauseFinder(logs or FakeLogs(), FakeClock(), events or FakeEvents(), SimpleNamespace(get_node=get_node))
     explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
     return explained.cause if explained else ""
 
@@ -95,24 +94,27 @@ async def test_cause_is_one_short_printable_line() -> None:
     assert cause.isprintable() and len(cause) == absences.MAX_CAUSE_LENGTH
 
 
-@pytest.mark.parametrize(
-    ("current_log", "started", "is_quoted"),
-    [("Starting quorum peer", 1.0, True), ("", None, True), ("LOOKING", 1.0, False)],
-)
-async def test_previous_log_is_used_until_server_has_started(current_log: str, started, is_quoted: bool) -> None:
-    pod, logs = replace(make_pod("zk-1", started=started), restarts=2), FakeLogs()
-    logs.write(pod.key, current_log)
-    logs.end_stream(pod.key, "over")
-    logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "1", line) for line in CORRUPT_DATA_LOG]
-    expected = "Unable to load database on disk: java.io.IOException: bad magic number 7"
-    assert await explain(pod, logs=logs) == (expected if is_quoted else "")
-    assert all(options.previous for _, options in logs.read_calls)
+async def test_monitor_keeps_a_quote_while_only_its_numbers_change() -> None:
+    clock = FakeClock()
+    logs = FakeLogs()
+    pod = make_pod("zk-1", started=None)
+    monitor = CauseMonitor(CauseFinder(logs, clock), clock)
+    quotes = []
+    for text in ("no answer from port 4001", "no answer from port 4002", "disk is gone"):
+        logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "", text)]
+        for _ in range(20):
+            clock.advance(absences.LOOKUP_INTERVAL)
+            causes = monitor.update([Absence(ENSEMBLE, pod.name, pod)])
+            await asyncio.sleep(0)
+        quotes += causes[0].quote.lines
+    await monitor.close()
+    assert quotes == ["no answer from port 4001", "no answer from port 4001", "disk is gone"]
 
 
 async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
     events, missing = FakeEvents(), Absence(ENSEMBLE, "zk-1")
     events.is_forbidden = True
-    finder = CauseFinder(FakeLogs(), events)
+    finder = CauseFinder(FakeLogs(), FakeClock(), events)
     assert [await finder.explain(missing), await finder.explain(missing), events.requests] == [None, None, 1]
     monkeypatch.setattr(absences, "LOOKUP_TIMEOUT", 0.01)
     events.is_hung = True
@@ -133,7 +135,7 @@ def test_down_members_and_missing_pods_are_absences() -> None:
 
 async def test_monitor_is_rate_limited_and_drops_resolved_cause() -> None:
     clock, events = SimpleNamespace(now=lambda: now), FakeEvents(("uid-zk", 5, "FailedCreate", QUOTA_MESSAGE))
-    monitor, missing = CauseMonitor(CauseFinder(FakeLogs(), events), clock), [Absence(ENSEMBLE, "zk-1")]
+    monitor, missing = CauseMonitor(CauseFinder(FakeLogs(), FakeClock(), events), clock), [Absence(ENSEMBLE, "zk-1")]
     for tenth in range(200):
         now = tenth / 10
         causes = monitor.update(missing)

@@ -8,7 +8,7 @@ from tests.unit.logs.incident.test_incident import BASE_TIME, make_line, scan
 from zktui.cli.handlers.document import format_document
 from zktui.core.kube.objects import ContainerExit
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
+from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.quorum_loss import find_quorum_losses
@@ -87,7 +87,7 @@ async def test_each_exit_in_the_period_is_named_once(tmp_path):
     )
     pairs = zip(view.members, states, strict=True)
     view = replace(view, members=tuple(replace(m, pod=replace(m.pod, phase="Unknown", **s)) for m, s in pairs))
-    evidence = await collect_evidence(IncidentSources(None, None, tmp_path, ""), view, BASE_TIME, BASE_TIME + 60)
+    evidence = await collect_evidence(world.make_session(tmp_path).incident_sources, view, BASE_TIME, BASE_TIME + 60)
     assert [(event.kind, event.member) for event in evidence.timeline] == [("exited", "zk-0"), ("exited", "zk-2")]
     summary = format_document(build_summary_document(view, evidence, str))
     assert summary.count("zk-0 exited with code 137 (OOMKilled)") == 1

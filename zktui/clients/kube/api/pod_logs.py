@@ -28,8 +28,11 @@ from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
 
 READ_SIZE = 262_144
+SLOW_LINK_FACTOR = 4
+"""The kubelet gets this many times as long as the API server took for the pod, on top of `response_timeout`."""
 MAX_PENDING_BATCHES = 8
 """How many batches may queue up for a slow reader. Beyond that, reading stops and TCP applies backpressure."""
+_SILENT_NODE_MESSAGE = "its node does not respond"
 
 
 class LogIntervals(Struct, frozen=True):
@@ -41,6 +44,10 @@ class LogIntervals(Struct, frozen=True):
     max_backoff: float = 5.0
     retry_timeout: float = 120.0
     """The follower gives up after failing continuously for this long."""
+    response_timeout: float = 6.0
+    """A read of the existing log ends if the kubelet does not respond for this long, as on a dead node."""
+    stall_timeout: float = 60.0
+    """Once such a read has delivered lines, it ends only after this long without further ones."""
 
 
 class PodLogSource:
@@ -156,14 +163,20 @@ class _LogFollower:
                 end_reason = str(end)
                 complete, denied = isinstance(end, _LogCompleteError), isinstance(end, _LogDeniedError)
             except _TransientError as failure:
-                failing_for = self._transport.clock.now() - self._last_success_at
-                if failing_for > self._intervals.retry_timeout:
-                    end_reason = f"gave up after {failing_for:.0f}s: {failure}"
-                else:
+                end_reason = self._give_up_reason(failure)
+                if not end_reason:
                     self._back_off()
             except Exception as error:  # noqa: BLE001 - the reader would otherwise wait forever
                 end_reason = report_handled_error(error, f"the log of {self._pod.name}")
         self._queue.put((LogBatch((), self._lines.cursor, end_reason, complete, denied),))
+
+    def _give_up_reason(self, failure: _TransientError) -> str:
+        """Return why there will be no retry after this failure, or ""."""
+        failing_for = self._transport.clock.now() - self._last_success_at
+        return f"gave up after {failing_for:.0f}s: {failure}" if failing_for > self._intervals.retry_timeout else ""
+
+    def _open_stream(self, query: Query) -> ResponseStream | Rejection | NoResponse:
+        return self._transport.open_stream(self._path + "/log", query, self._intervals.idle_timeout)
 
     def _back_off(self) -> None:
         self._closed.wait(self._backoff * random.uniform(0.5, 1))  # noqa: S311 - jitter, not a secret
@@ -238,7 +251,7 @@ class _LogFollower:
             if cursor.skip:  # otherwise nothing has been read yet
                 query.pop("tailLines", None)
             query["sinceTime"] = to_since_time(cursor.stamp)
-        reply = self._transport.open_stream(self._path + "/log", query, self._intervals.idle_timeout)
+        reply = self._open_stream(query)
         if isinstance(reply, NoResponse):
             # The pod was just read, so the server is healthy. A log with no lines yet sends no response headers.
             self._last_success_at = self._transport.clock.now()
@@ -304,12 +317,47 @@ class _LogRangeReader(_LogFollower):
         super().__init__(transport, intervals, queue, pod, query, cursor)
         self._since = parse_timestamp(cursor.stamp) if cursor is not None else None
         """The requested time, until the log has been checked for rotation."""
+        self._has_lines = False
+        self._progress_at = transport.clock.now()
+        """When the read began, or last delivered new lines. A resumed stream's repeated lines are no progress."""
+        self._round_trip = 0.0
+
+    @property
+    def _timeout(self) -> float:
+        timeout = self._intervals.stall_timeout if self._has_lines else self._intervals.response_timeout
+        return timeout + SLOW_LINK_FACTOR * self._round_trip
+
+    def _give_up_reason(self, failure: _TransientError) -> str:
+        waited = self._transport.clock.now() - self._progress_at
+        # Another attempt would probably take as long to fail as the earlier ones did.
+        return str(failure) if waited > self._timeout / 2 else ""
+
+    def _check_container(self) -> str:
+        sent_at = self._transport.clock.now()
+        reason = super()._check_container()
+        self._round_trip = self._transport.clock.now() - sent_at
+        return reason
+
+    def _open_stream(self, query: Query) -> ResponseStream | Rejection | NoResponse:
+        sent_at = self._transport.clock.now()
+        reply = self._transport.open_stream(self._path + "/log", query, self._timeout)
+        if isinstance(reply, NoResponse) and self._transport.clock.now() - sent_at >= self._timeout:
+            return replace(reply, error=_SILENT_NODE_MESSAGE)  # The API server itself has just sent the pod.
+        return reply
+
+    def _read(self, stream: ResponseStream) -> bool:
+        if not super()._read(stream):
+            raise _TransientError(_SILENT_NODE_MESSAGE)
+        return True
 
     def _emit(self, lines: tuple[LogLine, ...]) -> None:
         # The check comes before the first lines, because the caller may stop reading at any of them.
         if first := next((line.stamp for line in lines if line.stamp), ""):
+            self._has_lines = True
             self._check_rotation(first)
         super()._emit(lines)
+        if first:
+            self._progress_at = self._transport.clock.now()
 
     def _handle_end(self, start_cursor: LogCursor | None) -> None:  # noqa: ARG002  # overrides
         self._emit(self._lines.finish())
@@ -336,7 +384,7 @@ class _LogRangeReader(_LogFollower):
     def _read_head(self) -> str:
         """Return the beginning of the log, regardless of the requested time. Raises `_TransientError`."""
         query = {key: value for key, value in self._query.items() if key != "tailLines"} | {"limitBytes": HEAD_BYTES}
-        reply = self._transport.open_stream(self._path + "/log", query, self._intervals.idle_timeout)
+        reply = self._open_stream(query)
         if not isinstance(reply, ResponseStream):
             raise _TransientError(reply.message if isinstance(reply, Rejection) else reply.error)
         head = b""

@@ -11,6 +11,7 @@ from zktui.clients.kube.codec.pod import (
     decode_pod_spec,
     decode_selector,
     find_condition,
+    find_unfinished_init_container,
     summarize_status,
 )
 from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
@@ -97,6 +98,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         override=parse_override_annotations(meta.annotations),
         nominated_node=status.nominated_node_name,
         hostname=item.spec.hostname,
+        init_container=find_unfinished_init_container(item),
     )
 
 

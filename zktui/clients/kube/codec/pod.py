@@ -12,8 +12,17 @@ from typing import Any
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.codec.scalars import parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
-from zktui.core.kube.objects import AffinityTerm, Container, HostPort, PodSpec, SpreadConstraint, Toleration
+from zktui.core.kube.objects import (
+    AffinityTerm,
+    Container,
+    HostPort,
+    InitContainer,
+    PodSpec,
+    SpreadConstraint,
+    Toleration,
+)
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
+from zktui.util.text import parse_timestamp
 
 DEFAULT_GRACE_SECONDS = 30
 """The API server's default for terminationGracePeriodSeconds, used if the object lacks the field."""
@@ -284,6 +293,27 @@ def _summarize_init_containers(pod: structs.Pod) -> tuple[str, str] | None:
         if (waiting := state.waiting) is not None and waiting.reason not in ("", "PodInitializing"):
             return f"Init:{waiting.reason}", waiting.message
         return f"Init:{index}/{len(pod.spec.init_containers or statuses)}", ""
+    return None
+
+
+def find_unfinished_init_container(pod: structs.Pod) -> InitContainer | None:
+    """Return the init container that holds up the pod, if it has run and so has a log."""
+    if not pod.status.init_container_statuses:
+        return None
+    sidecars = {c.name for c in pod.spec.init_containers or () if c.restart_policy == "Always"}
+    for status in pod.status.init_container_statuses:
+        state = status.state or structs.ContainerState()
+        if status.name in sidecars:
+            is_done = status.started or pod.status.phase != "Pending"
+        else:
+            is_done = state.terminated is not None and state.terminated.exit_code == 0
+        if is_done:
+            continue
+
+        if state.running is not None:
+            return InitContainer(status.name, status.restart_count, parse_timestamp(state.running.started_at))
+        has_exited = state.terminated or (status.last_state and status.last_state.terminated)
+        return InitContainer(status.name, status.restart_count) if has_exited else None
     return None
 
 

@@ -126,10 +126,18 @@ def parse_stats(body: bytes) -> ServerStatus:
 def parse_monitor(body: bytes) -> MemberDetail:
     """Return the metrics in a reply to `monitor`. The Prometheus metrics provider writes them as floats."""
     reply = parse_object(body)
-    numbers = map(reply.get, ("ephemerals_count", "stale_sessions_expired", "approximate_data_size", "local_sessions"))
-    counts = (_as_count(int(n) if isinstance(n, float) and n.is_integer() else n) for n in numbers)
-    ephemerals, expired, size, local = counts
-    return MemberDetail(ephemerals=ephemerals, data_bytes=size, expired_sessions=expired, local_sessions=local)
+
+    def get_count(key: str) -> int | None:
+        number = reply.get(key)
+        return _as_count(int(number) if isinstance(number, float) and number.is_integer() else number)
+
+    return MemberDetail(
+        ephemerals=get_count("ephemerals_count"),
+        data_bytes=get_count("approximate_data_size"),
+        expired_sessions=get_count("stale_sessions_expired"),
+        local_sessions=get_count("local_sessions"),
+        leader_uptime=get_count("leader_uptime"),
+    )
 
 
 def parse_client_port(body: bytes) -> int | None:

@@ -121,6 +121,7 @@ def parse_mntr(text: str) -> MntrReply | None:
         znodes=_parse_count(fields.get("zk_znode_count")),
         expired_sessions=_parse_count(fields.get("zk_stale_sessions_expired")),
         local_sessions=_parse_count(fields.get("zk_local_sessions")),
+        leader_uptime=_parse_count(fields.get("zk_leader_uptime")),
     )
     return MntrReply(mode, parse_version(fields["zk_version"]), detail)
 
@@ -133,7 +134,7 @@ _COMMON_MNTR_KEYS = (
     "quorum_size",
     "stale_sessions_expired",
 )
-_LEADER_MNTR_KEYS = ("synced_followers",)
+_LEADER_MNTR_KEYS = ("synced_followers", "leader_uptime")
 
 
 def has_all_mntr_keys(text: str) -> bool:

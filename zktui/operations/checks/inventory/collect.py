@@ -117,7 +117,7 @@ async def collect_inventory(
     hosts = _list_peer_hosts(config.value, {pod.name for pod in pods} - services)
     members = assemble_members(pods, reports.result(), config.value)
     down = [a for a in find_absences(ensemble, members, config.value) if a.pod in running]
-    members = add_notes(members, await CauseFinder(clients.logs).explain_all(down))
+    members = add_notes(members, await CauseFinder(clients.logs, clients.clock).explain_all(down))
     resources = objects.result()
     documents = {get_text(document, "metadata", "name"): document for document in resources["pods"].value or ()}
     on_progress("inspecting the containers")

@@ -90,8 +90,9 @@ def _convert_event(event: Document) -> Entry:
 
 
 async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Feed:
-    if old.is_denied or not pod.node or pod.phase == "Pending":
+    if old.is_denied or not pod.node or not pod.has_log:
         return old
+    container = pod.get_log_container(container)
     lines: list[LogLine] = []
     stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=READ_LINES)))
     try:

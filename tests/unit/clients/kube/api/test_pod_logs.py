@@ -21,6 +21,7 @@ from tests.unit.clients.kube.apiserver import (
 )
 from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
+from zktui.clients.kube.api.pod_logs import LogIntervals
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.log_buffer import LogCursor, LogLine
@@ -251,3 +252,47 @@ async def test_previous_log_fails_for_container_that_never_restarted(
     assert not last_batch.complete
     assert "previous terminated container" in last_batch.end_reason
     assert server.get_requests(POD_PATH + "/log")[0].query["previous"] == "true"
+
+
+async def refuse_connection(_request):
+    return make_error_response(500, "InternalError", "dial tcp: connect: no route to host")
+
+
+async def never_respond(_request):
+    await asyncio.sleep(DEADLINE)
+
+
+def with_short_timeouts(connection, **timeouts):
+    connection.logs._intervals = LogIntervals(initial_backoff=0.01, **timeouts)
+    return connection
+
+
+@pytest.mark.parametrize("kubelet", [refuse_connection, never_respond, stream_chunks()])
+async def test_read_from_a_dead_node_ends_with_a_reason(server, make_connection, kubelet):
+    server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
+    server.on("GET", POD_PATH + "/log", kubelet)
+    (batch,) = await read_log(with_short_timeouts(make_connection(), response_timeout=0.2), LogRange())
+    assert batch.end_reason
+    assert not batch.complete
+
+
+async def test_read_that_has_delivered_outlasts_the_response_timeout(server, make_connection):
+    first = make_log_line(1, 1, "a")
+
+    async def respond_late(request):
+        await asyncio.sleep(2)
+        return await stream_chunks(first + make_log_line(2, 5, "b"), then="end")(request)
+
+    server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
+    server.on("GET", POD_PATH + "/log", in_sequence(stream_chunks(first), respond_late))
+    batches = await read_log(with_short_timeouts(make_connection(), response_timeout=1), LogRange())
+    assert get_texts(batches) == ["a", "b"]
+    assert batches[-1].complete
+
+
+async def test_read_that_always_breaks_at_the_same_line_ends(server, make_connection):
+    server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
+    server.on("GET", POD_PATH + "/log", stream_chunks(make_log_line(1, 1, "a"), then="cut"))
+    batches = await read_log(with_short_timeouts(make_connection(), stall_timeout=0.2), LogRange())
+    assert get_texts(batches) == ["a"]
+    assert not batches[-1].complete

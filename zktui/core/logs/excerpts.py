@@ -1,0 +1,150 @@
+"""Reduces the events of one container's log to the lines that are worth quoting."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from msgspec import Struct
+
+from zktui.core.log_buffer import LogLine
+from zktui.core.logs.events import (
+    EventGrouper,
+    continues_trace,
+    is_frame,
+    is_unlogged_error,
+    starts_event,
+    starts_trace,
+)
+from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, parse_log_line, strip_colors
+from zktui.core.logs.polls import drop_polls
+from zktui.util.text import parse_timestamp
+
+MAX_TEXT_CHARS = 2_000
+"""A longer line is cut before patterns are matched against it."""
+_CAUSE_PREFIX = "Caused by: "
+_EXIT_ANNOUNCEMENTS = (
+    r"Exiting JVM with code",
+    r"Unexpected exception, exiting abnormally$",
+    r"(?i:exiting(?: normally| abnormally| now)?\W*$)",
+    r"Error: Could not create the Java Virtual Machine",
+    r"Error: A fatal exception has occurred",
+    r"Thread \S+ exits, error code",
+    r"As I'm leaving the listener thread",
+    r"ZooKeeper audit is \w+abled",
+    r"Usage: (?:ZooKeeperServerMain|QuorumPeerMain)",
+    r"Starting zookeeper \.\.\. FAILED TO START",
+    r"Command \[.*\] FAILED",
+    r"\++ exit\b",
+    r"\W*$",
+)
+_EXIT_PATTERN = re.compile("|".join(_EXIT_ANNOUNCEMENTS))
+"""Matches the lines that only announce or accompany an exit, and those without any word."""
+
+
+class Excerpt(Struct, frozen=True):
+    """One event without its stack frames."""
+
+    texts: tuple[str, ...]
+    """Its lines. Of a stack trace, only the message, the exception and the innermost cause remain."""
+    level: LogLevel
+    timestamp: float
+    """When it was written, or 0 if that is unknown."""
+    has_exception: bool
+    is_logged: bool
+    """Whether it came from a logger, rather than directly from a script or the JVM."""
+
+    @property
+    def is_error(self) -> bool:
+        return LEVEL_RANKS[self.level] >= LEVEL_RANKS[LogLevel.ERROR]
+
+    def matches(self, pattern: re.Pattern[str]) -> bool:
+        return any(map(pattern.search, self.texts))
+
+
+def list_excerpts(lines: Sequence[LogLine]) -> list[Excerpt]:
+    """Return an excerpt for each event, except for polls and announcements of the exit."""
+    excerpts: list[Excerpt] = []
+    for event in _iter_events(list(_drop_private_keys(drop_polls(lines)))):
+        excerpt = _build_excerpt(event)
+        # ZooKeeper prints a fatal message once more on standard error.
+        is_echo = not excerpt.is_logged and bool(excerpts) and excerpt.texts == excerpts[-1].texts[:1]
+        if excerpt.texts and not is_echo:
+            excerpts.append(excerpt)
+    return excerpts
+
+
+def _drop_private_keys(lines: Sequence[LogLine]) -> Iterator[LogLine]:
+    """Leave out the body of each PEM key, whose lines cannot be recognized one by one."""
+    is_in_key = False
+    for line in lines:
+        if not is_in_key:
+            yield line
+        if "PRIVATE KEY-----" in line.text:
+            is_in_key = "-----END" not in line.text
+
+
+def _iter_events(lines: Sequence[LogLine]) -> Iterator[list[LogLine]]:
+    grouper = EventGrouper()
+    event: list[LogLine] = []
+    for number, line in enumerate(lines):
+        is_head = grouper.find_head(number, line) == number
+        if event and (is_head or _is_separate_output(line.text, event)):
+            yield event
+            event = []
+        event.append(line)
+    if event:
+        yield event
+
+
+def _is_separate_output(text: str, event: Sequence[LogLine]) -> bool:
+    """Return whether a line without a header is a script's or the JVM's own, and only happens to follow the event."""
+    if continues_trace(text):
+        return False
+    if is_frame(event[-1].text):
+        return True
+    head = event[0].text
+    if head.startswith(("#", "Exception in thread")):
+        return False
+    if LEVEL_RANKS[parse_log_line(head).level] >= LEVEL_RANKS[LogLevel.WARN] and starts_event(head):
+        return False
+    return not starts_trace(text) or "OutOfMemoryError" in text
+
+
+def _build_excerpt(event: Sequence[LogLine]) -> Excerpt:
+    head = event[0]
+    parsed = parse_log_line(head.text)
+    is_logged = bool(parsed.level) and starts_event(head.text)
+    rest = [*parsed.trace.splitlines()[1:], *(strip_colors(line.text) for line in event[1:])]
+    texts = [text[:MAX_TEXT_CHARS] for text in (parsed.message, *rest) if not is_frame(text)]
+
+    if is_logged:
+        level = LogLevel.ERROR if any("OutOfMemoryError:" in text for text in texts[1:]) else parsed.level
+    else:
+        level = LogLevel.ERROR if any(map(is_unlogged_error, texts)) else LogLevel.NONE
+
+    exceptions = _select_exceptions(texts[1:])
+    if exceptions:
+        texts = [texts[0], *exceptions]
+    return Excerpt(
+        texts=tuple(text for text in texts if not _EXIT_PATTERN.match(text)),
+        level=level,
+        timestamp=parse_timestamp(head.stamp) or 0.0,
+        has_exception=bool(exceptions) or any(map(is_frame, rest)),
+        is_logged=is_logged,
+    )
+
+
+def _select_exceptions(texts: Sequence[str]) -> list[str]:
+    """Return the outermost exception and the innermost cause, where the lines have them."""
+    exceptions: list[str] = []
+    causes: list[str] = []
+    for text, following in pairwise([*texts, ""]):
+        is_continued = text.rstrip().endswith(":") and not following.startswith(_CAUSE_PREFIX)
+        whole = f"{text} {following}" if is_continued else text
+        if text.startswith(_CAUSE_PREFIX):
+            causes.append(whole)
+        elif starts_trace(text):
+            exceptions.append(whole)
+    return [*exceptions[:1], *causes[-1:]]

@@ -1,0 +1,105 @@
+"""Selects what to quote from the log of a member that is down: its last error, or else its last lines."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from zktui.core.logs.advice import find_advice
+from zktui.core.logs.excerpts import Excerpt
+from zktui.core.logs.parser import LogLevel
+from zktui.core.zookeeper.log_quote import LogQuote, QuoteKind
+from zktui.util.redact import redact_log_line
+from zktui.util.text import sanitize
+
+MAX_LINES = 3
+MAX_LINE_CHARS = 300
+MAX_CURRENT_AGE = 600.0
+"""An event that is this many seconds older than the failure may be unrelated to it."""
+MAX_WARNING_AGE = 120.0
+"""A warning is quoted only from the log's last seconds. A server that cannot join retries at least once a minute."""
+
+_RECOVERY_PATTERN = re.compile(
+    r"Starting quorum peer|Reading configuration from|state changed: \w+ - broadcast|Established session 0x"
+)
+"""Errors before a match belong to an earlier start, or did not stop the server."""
+_SIDE_EFFECT_PATTERN = re.compile(
+    r"ZooKeeperServer not running|[Cc]lose of session 0x|Unable to read additional data from client"
+    r"|Interrupted while waiting for message|Interrupting SendWorker|Send worker leaving|Connection broken for id"
+    r"|PeerState set to|Restarting Leader Election|GOODBYE|CancelledKeyException"
+)
+"""Matches the warnings that any election or outage causes, whatever its reason."""
+
+
+def list_since_recovery(excerpts: Sequence[Excerpt]) -> Sequence[Excerpt]:
+    """Return the excerpts since the server last started or served."""
+    starts = [index for index, excerpt in enumerate(excerpts) if excerpt.matches(_RECOVERY_PATTERN)]
+    return excerpts[max(starts, default=0) :]
+
+
+def select_quote(excerpts: Sequence[Excerpt]) -> LogQuote | None:
+    """Return the quote for a log that ends with these excerpts, or None if there is nothing to quote."""
+    current = [excerpt for excerpt in list_since_recovery(excerpts) if not excerpt.matches(_SIDE_EFFECT_PATTERN)]
+    if not current:
+        return None
+
+    warning = _find_last_warning(current)
+    error_index = max((index for index, excerpt in enumerate(current) if excerpt.is_error), default=None)
+    if error_index is not None:
+        error = current[error_index]
+        if warning is None or warning.timestamp - error.timestamp <= MAX_CURRENT_AGE:
+            return _build_quote(QuoteKind.ERROR, _select_error_texts(current, error_index), error)
+    if warning is not None:
+        return _build_quote(QuoteKind.WARNING, warning.texts, warning)
+
+    texts = [text for excerpt in current for text in excerpt.texts]
+    return _build_quote(QuoteKind.LINES, _drop_repeats(texts[::-1])[:MAX_LINES][::-1], current[-1])
+
+
+def _find_last_warning(excerpts: Sequence[Excerpt]) -> Excerpt | None:
+    """Return the last recent warning with an exception. A server reports an unreachable peer at that level."""
+    for excerpt in reversed(excerpts):
+        if not excerpt.is_logged or excerpts[-1].timestamp - excerpt.timestamp > MAX_WARNING_AGE:
+            break
+        if excerpt.level is LogLevel.WARN and excerpt.has_exception:
+            return excerpt
+    return None
+
+
+def _select_error_texts(excerpts: Sequence[Excerpt], index: int) -> list[str]:
+    error = excerpts[index]
+    texts = list(error.texts[:MAX_LINES])
+
+    # A script or the JVM may explain the error in later lines, or fail again after it.
+    later_output = [text for excerpt in excerpts[index + 1 :] if not excerpt.is_logged for text in excerpt.texts]
+    if later_output and not excerpts[-1].is_logged:
+        is_short = len(texts) + len(later_output) <= MAX_LINES
+        if is_short:
+            texts += later_output
+        elif len(texts) == 1:
+            texts += [later_output[0], later_output[-1]]
+        else:
+            texts = [texts[0], texts[-1], later_output[-1]]
+
+    # Without an exception, the error may only sum up the lines before it.
+    if not error.has_exception:
+        for earlier in reversed(excerpts[max(0, index - MAX_LINES) : index]):
+            is_related = earlier.is_error or earlier.has_exception or not earlier.is_logged
+            if not is_related or error.timestamp - earlier.timestamp > MAX_WARNING_AGE:
+                break
+            texts = _drop_repeats([*earlier.texts, *texts])[-MAX_LINES:]
+    return texts
+
+
+def _drop_repeats(texts: Sequence[str]) -> list[str]:
+    return list(dict.fromkeys(texts))
+
+
+def _build_quote(kind: QuoteKind, texts: Sequence[str], source: Excerpt) -> LogQuote:
+    lines = tuple(map(_make_safe, _drop_repeats(texts)[:MAX_LINES]))
+    return LogQuote(kind, lines, timestamp=source.timestamp, advice=find_advice("\n".join(lines)))
+
+
+def _make_safe(text: str) -> str:
+    line = sanitize(redact_log_line(" ".join(text.split())))
+    return line if len(line) <= MAX_LINE_CHARS else f"{line[: MAX_LINE_CHARS - 1]}…"

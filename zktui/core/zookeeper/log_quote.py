@@ -1,0 +1,60 @@
+"""A quote from a member's log, as every front end shows it."""
+
+from __future__ import annotations
+
+import enum
+import re
+
+from msgspec import Struct
+
+from zktui.util.text import format_datetime
+
+_PACKAGE_PATTERN = re.compile(r"(?<![\w.])(?:[a-z]\w*\.)+(?=[A-Z][\w$]*(?:Exception|Error)\b)")
+
+
+def strip_packages(text: str) -> str:
+    """Shorten the names of exceptions, such as `java.io.IOException` to `IOException`."""
+    return _PACKAGE_PATTERN.sub("", text)
+
+
+class QuoteKind(enum.StrEnum):
+    ERROR = "last error"
+    WARNING = "last warning"
+    LINES = "last lines"
+
+
+class LogQuote(Struct, frozen=True):
+    """A container's own words. They often show why it fails, but are not a diagnosis."""
+
+    kind: QuoteKind
+    lines: tuple[str, ...]
+    """At most three lines, which are printable and redacted."""
+    timestamp: float = 0.0
+    advice: str = ""
+    init_container: str = ""
+    """The name of the init container that wrote the lines, or "" for the server's container."""
+    is_previous: bool = False
+    """Whether the container has been restarted since."""
+    is_old: bool = False
+    """Whether the lines were written long before the failure, so that the label gives their time."""
+
+    @property
+    def label(self) -> str:
+        if self.init_container:
+            label = f"{self.kind} in the log of init container {self.init_container}"
+        elif self.is_previous:
+            label = f"{self.kind} in its previous log"
+        else:
+            label = f"{self.kind} in its log"
+        return f"{label} (from {format_datetime(self.timestamp)})" if self.is_old else label
+
+    @property
+    def short_lines(self) -> tuple[str, ...]:
+        """The lines without the packages of their exceptions, for a narrow screen."""
+        return tuple(map(strip_packages, self.lines))
+
+    def describe(self) -> str:
+        """Return the label, the quote and the advice as one line."""
+        quoted = " / ".join(f'"{line}"' for line in self.short_lines)
+        text = f"{self.label}: {quoted}"
+        return f"{text}. {self.advice}" if self.advice else text
