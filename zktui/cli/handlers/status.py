@@ -20,6 +20,7 @@ from zktui.core.discovery.detect import runs_keeper
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import DisruptionBudget, Node
+from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive, resolve_voter_view
 from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode
@@ -447,20 +448,10 @@ def format_quorum(view: EnsembleView) -> str:
 
 
 def _iter_quote_lines(members: Sequence[Member]) -> Iterator[str]:
-    first_names: dict[tuple[str, ...], str] = {}
-    for member in members:
-        quote = member.report.quote
-        if quote is None:
-            continue
-        name = sanitize(member.pod.name)
-        first_name = first_names.setdefault(quote.lines, name)
-        if first_name != name:
-            yield f"! {name}, {quote.label}: the same as for {first_name}."
-            continue
-        yield f"! {name}, {quote.label}:"
-        yield from (f"  > {line}" for line in quote.lines)
-        if quote.advice:
-            yield f"  {quote.advice}."
+    quoted = [(member.pod.name, member.report.quote) for member in members if member.report.quote is not None]
+    for heading, lines in iter_quote_blocks(quoted):
+        yield f"! {sanitize(heading)}"
+        yield from (f"  {line}" for line in lines)
 
 
 def format_notes(members: Sequence[Member]) -> list[str]:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from zktui.core.diagnosis.log_tail import read_last_lines
 from zktui.core.interfaces import LogRange, LogSource
 from zktui.core.kube.objects import ContainerExit, Pod
+from zktui.core.logs.events import is_trace_line
 from zktui.core.logs.excerpts import Excerpt, list_excerpts
 from zktui.core.logs.parser import LogLevel
 from zktui.core.logs.quote_selection import MAX_CURRENT_AGE, MAX_WARNING_AGE, list_since_recovery, select_quote
@@ -79,7 +80,12 @@ class QuoteReader:
 
     async def _read_excerpts(self, *, previous: bool) -> list[Excerpt]:
         log_range = LogRange(tail=TAIL_LINES, previous=previous)
-        return list_excerpts(await read_last_lines(self._logs, self._pod.key, self._container, log_range))
+        lines = await read_last_lines(self._logs, self._pod.key, self._container, log_range)
+        if len(lines) >= TAIL_LINES:
+            # The rest of an event whose message was cut off would look like an uncaught exception.
+            first_whole = next((index for index, line in enumerate(lines) if not is_trace_line(line.text)), 0)
+            del lines[:first_whole]
+        return list_excerpts(lines)
 
     def _is_stuck(
         self, quote: LogQuote, excerpts: Sequence[Excerpt], running_since: float, *, is_electing: bool

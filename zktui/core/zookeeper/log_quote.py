@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import enum
 import re
+from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
@@ -58,3 +59,18 @@ class LogQuote(Struct, frozen=True):
         quoted = " / ".join(f'"{line}"' for line in self.short_lines)
         text = f"{self.label}: {quoted}"
         return f"{text}. {self.advice}" if self.advice else text
+
+
+def iter_quote_blocks(quotes: Iterable[tuple[str, LogQuote]]) -> Iterator[tuple[str, list[str]]]:
+    """Yield a heading and the lines below it for each member's name and quote. Equal lines are not repeated."""
+    first_names: dict[tuple[str, ...], str] = {}
+    for name, quote in quotes:
+        heading = f"{name}, {quote.label}:"
+        first_name = first_names.setdefault(quote.lines, name)
+        if first_name != name:
+            yield f"{heading} the same as for {first_name}.", []
+            continue
+        lines = [f"> {line}" for line in quote.lines]
+        if quote.advice:
+            lines.append(f"{quote.advice}.")
+        yield heading, lines

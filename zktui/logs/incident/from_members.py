@@ -13,7 +13,7 @@ from zktui.core.zookeeper.types import Ensemble, Member, ServerMode
 from zktui.logs.incident.model import IncidentEvent, IncidentSources
 
 POLL_TIMEOUT = 3.0
-MEMBER_TIMEOUT = 7.0
+MEMBER_TIMEOUT = 6.0
 """The time limit in seconds for everything that is asked of one member."""
 
 

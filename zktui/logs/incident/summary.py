@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.incident.collect import IncidentEvidence
 from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, get_problem_label
@@ -28,7 +29,14 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     elections = sum(event.count for event in severe if event.kind == "leads")
     problems = _group_problems(severe)
     exits = [f"{e.member} {e.text[0].lower()}{e.text[1:]}" for e in severe if e.kind == EXIT_KIND]
+
+    # The gaps and the quotes come first, because a small screen shows only a few rows.
     rows: list[tuple[str, Text]] = []
+    if evidence.missing:
+        rows.append(("Incomplete", Styled(f"Cannot read {summarize_names(evidence.missing, 1)}", TextStyle.BAD)))
+    rows += _iter_quote_rows(evidence)
+    rows += _iter_note_rows(evidence, elections, format_time)
+
     if severe:
         start, end = severe[0].timestamp, max(event.until for event in severe)
         end = max([end, *(loss.ended_at for loss in losses if loss.ended_at is not None)])
@@ -46,10 +54,7 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     if severe:
         rows.append(("Elections", _describe_elections(severe, elections)))
         rows.append(("Quorum", _describe_quorum(losses, evidence, format_time)))
-    rows += _iter_quote_rows(evidence)
-    rows += _iter_note_rows(evidence, elections, format_time)
-    if evidence.missing:
-        rows.append(("Incomplete", Styled(f"Cannot read {summarize_names(evidence.missing, 1)}", TextStyle.BAD)))
+
     headline = _build_headline(
         view,
         losses,
@@ -63,11 +68,9 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
 
 def _iter_quote_rows(evidence: IncidentEvidence) -> Iterator[tuple[str, Text]]:
     quoted = [(member.name, member.quote) for member in evidence.members if member.quote is not None]
-    for name, quote in quoted:
-        yield "Quote", f"{name}, {quote.label}:"
-        yield from (("", Styled(f"> {line}", TextStyle.WARNING)) for line in quote.lines)
-        if quote.advice:
-            yield "", f"{quote.advice}."
+    for heading, lines in iter_quote_blocks(quoted):
+        yield "Quote", heading
+        yield from (("", Styled(line, TextStyle.WARNING)) for line in lines)
 
 
 def _iter_note_rows(

@@ -133,9 +133,9 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
             )
             for event in events
         ]
-        rows += [build_row("  ", Span(f"⚠ Incomplete: {error}", Tone.BLOCKED)) for error in incident.missing]
-        self._event_rows = rows or [build_row("  ", "None in the available logs.")]
-        self._event_rows += [build_row("  ", Span(note, Tone.WAITING)) for note in incident.notes]
+        gaps = [build_row("  ", Span(f"⚠ Cannot read {error}", Tone.BLOCKED)) for error in incident.missing]
+        notes = [build_row("  ", Span(note, Tone.WAITING)) for note in incident.notes]
+        self._event_rows = [*gaps, *(rows or [build_row("  ", "None in the available logs.")]), *notes]
         self._paint(self._painter.view)
 
     def _paint(self, view: ClusterView) -> None:

@@ -10,6 +10,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from zktui.core.log_buffer import LogLine
+from zktui.core.logs.events import is_frame
 from zktui.core.logs.parser import parse_log_line, strip_colors
 from zktui.logs.markers import split_marker
 from zktui.tui.logs.line_renderer import TimestampFormat
@@ -76,7 +77,12 @@ def _iter_rows(event: Sequence[LogLine]) -> Iterator[PageRow]:
         json_trace = parse_log_line(first.text).trace.splitlines()
         text = "\n".join([*(strip_colors(line.text) for line in event), *json_trace])
     for line in text[:MAX_CHARS].split("\n"):
-        yield build_row(" ", sanitize(line, TAB_WIDTH))
+        if is_frame(line):
+            # A frame is one long word, which would leave "at" alone on its line.
+            keyword, _, location = line.strip().partition(" ")
+            yield build_row(f"   {keyword} ", location)
+        else:
+            yield build_row(" ", sanitize(line, TAB_WIDTH))
     if len(text) > MAX_CHARS:
         rest = format_count(len(text) - MAX_CHARS, "more character")
         yield build_row(" ", Span(f"… and {rest}. To get them, press esc, and then w to save the log.", Tone.WAITING))

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from zktui.core.diagnosis.log_quotes import QuoteReader
+from tests.ui.fakes import FakeLogs
+from zktui.core.diagnosis.log_quotes import TAIL_LINES, QuoteReader
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import ContainerExit, InitContainer, Pod
 from zktui.core.log_buffer import LogLine
@@ -90,3 +91,10 @@ async def test_init_container_is_quoted_if_it_has_failed_or_hangs(running_since,
     quote = await read_quote(pod, ContainerLogs({1: "no answer"}, container="setup"))
     assert (quote is not None) is is_quoted
     assert quote is None or quote.init_container == "setup"
+
+
+async def test_exception_whose_message_is_before_the_tail_is_no_error():
+    texts = [*NO_PEER.split("\n"), *["INFO Working"] * (TAIL_LINES - 1)]
+    logs = FakeLogs()
+    logs.history[EXITED.uid] = [LogLine(EXITED.name, EXITED.uid, "", text) for text in texts]
+    assert (await read_quote(EXITED, logs)).lines == ("INFO Working",)

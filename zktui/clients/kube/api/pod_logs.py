@@ -7,6 +7,7 @@ A container that has not started is waited for. A broken stream is resumed silen
 from __future__ import annotations
 
 import random
+import re
 import threading
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
@@ -32,6 +33,7 @@ SLOW_LINK_FACTOR = 4
 """The kubelet gets this many times as long as the API server took for the pod, on top of `response_timeout`."""
 MAX_PENDING_BATCHES = 8
 """How many batches may queue up for a slow reader. Beyond that, reading stops and TCP applies backpressure."""
+_KUBELET_REQUEST_PATTERN = re.compile(r'^Get "[^"]*/containerLogs/[^"]*": ')
 _SILENT_NODE_MESSAGE = "its node does not respond"
 
 
@@ -276,7 +278,8 @@ class _LogFollower:
             return _LogDeniedError(f"permission denied: {reply.message}")
         if reply.code == 400:
             self._last_success_at = self._transport.clock.now()
-        return _TransientError(f"{reply.message} ({reply.code})")
+        message = _KUBELET_REQUEST_PATTERN.sub("the request to its node failed: ", reply.message)
+        return _TransientError(f"{message} ({reply.code})")
 
     def _read(self, stream: ResponseStream) -> bool:
         """Read the stream. Return True if the server closed it, and False if it went idle.
