@@ -127,6 +127,8 @@ def _build_excerpt(event: Sequence[LogLine]) -> Excerpt:
     exceptions = _select_exceptions(texts[1:])
     if exceptions:
         texts = [texts[0], *exceptions]
+    if texts:
+        texts[-1] = _add_origin(texts[-1], [parsed.message, *rest])
     return Excerpt(
         texts=tuple(text for text in texts if not _EXIT_PATTERN.match(text)),
         level=level,
@@ -134,6 +136,14 @@ def _build_excerpt(event: Sequence[LogLine]) -> Excerpt:
         has_exception=bool(exceptions) or any(map(is_frame, rest)),
         is_logged=is_logged,
     )
+
+
+def _add_origin(text: str, event_texts: Sequence[str]) -> str:
+    """Append the first frame to an exception without a message, which says little by itself."""
+    if not text.endswith(("Exception", "Error", ": null")):
+        return text
+    frames = [following for line, following in pairwise(event_texts) if line == text and is_frame(following)]
+    return f"{text} {frames[-1][:MAX_TEXT_CHARS]}" if frames else text
 
 
 def _select_exceptions(texts: Sequence[str]) -> list[str]:

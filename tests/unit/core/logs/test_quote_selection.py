@@ -43,6 +43,7 @@ CASES = {
     "jvm option": (["No such option -Xq", "Error: Could not create the Java Virtual Machine."], ["No such option -Xq"]),
     "jvm log": (["[0.1s][error][logging] No file", "[0.1s][error][logging] No output"], ["No file", "No output"]),
     "heap": ([INFO + "Loading", "java.lang.OutOfMemoryError: heap", FRAME], ["java.lang.OutOfMemoryError: heap"]),
+    "exception without a message": (["a.BException", FRAME, "\tat a.C.d(C)"], [f"a.BException {FRAME.strip()}"]),
     "recovered": ([ERROR + "Failed", INFO + "Starting quorum peer"], ["Starting quorum peer"]),
 }
 
