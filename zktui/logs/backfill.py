@@ -19,7 +19,7 @@ MAX_BACKFILL_LINES = 2_000_000
 """At most this many older lines are kept. The newest of them have priority."""
 HEADROOM_LINES = 200_000
 """The number of lines that can follow the backfilled ones before the oldest are dropped."""
-CHUNK_LINES = 5_000
+CHUNK_LINES = 1_000
 """The number of lines that are processed before yielding to the event loop."""
 MIN_MERGE_LINES = 256
 """Late lines are merged with at least this many of the newest lines."""

@@ -29,6 +29,8 @@ INITIAL_MERGE_TIMEOUT = 1.0
 """The first streams wait at most this many seconds for each other, so that their past lines are merged."""
 MAX_LIVE_AGE = 2.0
 """A line that is older than this many seconds when it is delivered is a past line, as after a broken connection."""
+MAX_LATE_LINES = 50_000
+"""A stream that has not caught up after this many late lines may never do so. Its further lines are appended."""
 END_MARKER_DELAY = 0.5
 """The seconds between a stream's end and its marker, because the watch often reports the reason a moment later."""
 RECONNECT_BACKOFF = (0.0, 1.0, 2.0, 4.0, 8.0, 15.0)
@@ -54,6 +56,8 @@ class _Stream:
     line_count: int = 0
     backlog_key: str = ""
     """The key of the last of its first `TAIL_LINES` lines, which may be past lines whatever the clocks say."""
+    late_total: int = 0
+    """The number of late lines since the last live one."""
     lowest_key: str = ""
     """Late lines get at least this key, so that they never pass the stream's lines that were appended."""
     done: bool = False
@@ -73,7 +77,10 @@ class _Stream:
         self.pending = []
         older_count = bisect_left(pending, delivered_key, key=_get_sort_key)
         past_count = bisect_right(pending, max(live_key, self.backlog_key), key=_get_sort_key)
-        late_count = min(older_count, past_count)
+        late_count = min(older_count, past_count, MAX_LATE_LINES - self.late_total)
+        has_caught_up = past_count < len(pending)
+        self.late_total = 0 if has_caught_up else self.late_total + late_count
+
         late = [(max(key, self.lowest_key), line) for key, line in pending[:late_count]]
         if any(not line.marker for _, line in pending[late_count:older_count]):
             self.lowest_key = delivered_key

@@ -106,6 +106,7 @@ async def test_late_lines_are_inserted_in_time_order() -> None:
         await pilot.press("pageup", "pageup")
         before = driver.read_messages()
         driver.view.insert(add_keys(make_log_line(n, "zk-2", f"third {n}") for n in range(40)))
+        await wait_until(lambda: len(driver.view) == 140)
         await pilot.pause()
         assert driver.read_messages() == before, "the scroll position is kept"
 

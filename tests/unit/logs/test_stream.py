@@ -243,3 +243,18 @@ async def test_stream_moves_from_the_init_container_to_the_server(harness: FeedH
     await wait_until(lambda: harness.texts == ["setup"])
     harness.watch(pod)
     await wait_until(lambda: harness.texts == ["setup", harness.ensemble.container])
+
+
+async def test_lines_of_a_stream_that_never_catches_up_are_appended(harness: FeedHarness, monkeypatch) -> None:
+    monkeypatch.setattr(stream, "INITIAL_MERGE_TIMEOUT", 0.0)
+    monkeypatch.setattr(stream, "MAX_LATE_LINES", 2)
+    world = harness.world
+    late = []
+    feed = LogFeed(world.logs, world.clock, harness.lines.extend, lambda _: "", on_late_lines=late.extend)
+    feed.set_pods(harness.ensemble, harness.pods)
+    world.logs.write(harness.pods[0].key, "newer", stamp="2026-09-21T14:00:09Z")
+    await wait_until(lambda: harness.texts == ["newer"])
+    world.logs.write(harness.pods[1].key, "a", "b", "c", stamp="2026-09-21T14:00:01Z")
+    await wait_until(lambda: harness.texts == ["newer", "c"])
+    assert [line.text for _, line in late] == ["a", "b"]
+    await feed.close()

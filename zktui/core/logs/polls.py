@@ -50,7 +50,8 @@ def is_bookkeeping(text: str) -> bool:
 
 def may_start_poll_trace(text: str) -> bool:
     """Return whether the line that follows this one decides if both are hidden."""
-    return _TRACE_HEAD_PATTERN.search(text) is not None
+    is_candidate = "xception" in text or "lose of session" in text  # many times faster than the pattern
+    return is_candidate and _TRACE_HEAD_PATTERN.search(text) is not None
 
 
 def _is_poll_exception(message: str, exception: str) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, ClassVar
@@ -33,6 +34,9 @@ SCAN_BATCH_SIZE = 10_000
 """The number of lines that a filter scans before it yields to the event loop. A batch takes about 10 ms."""
 REGEX_COST_FACTOR = 5
 """How many times slower a regular expression is than a search for words."""
+MERGE_PAUSE_FACTOR = 5
+"""A merge is followed by a pause this many times as long, so that a lagging stream cannot keep the event loop busy."""
+MAX_MERGE_PAUSE = 10.0
 HUE_COUNT = 8
 MIN_NAME_LIMIT = 12
 """Member names are shortened to a sixth of the view's width, but not below this many cells."""
@@ -167,7 +171,9 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
             async with self.merge_lock:
                 late = self._late_lines
                 self._late_lines = []
+                started_at = time.monotonic()
                 self._adopt_merge(await merge_late_lines(self.buffer, late))
+            await asyncio.sleep(min(MAX_MERGE_PAUSE, MERGE_PAUSE_FACTOR * (time.monotonic() - started_at)))
         self._merge_task = None
         self.record_success("merge")
 
