@@ -41,7 +41,7 @@ class LogRing:
         if capacity < 1:
             raise ValueError("a log ring keeps at least one line")
         self.capacity = capacity
-        self._lines = CompressedQueue()
+        self._packed_lines = CompressedQueue()
         """Each entry is a stamp and a text, separated by a newline, which no stamp contains."""
         self._origin_ids = make_uint32_queue()
         self._origins: list[tuple[str, str, bool]] = []
@@ -59,7 +59,7 @@ class LogRing:
             origin_id = ids_by_origin.get(origin)
             origin_ids.append(self._add_origin(origin) if origin_id is None else origin_id)
         self._origin_ids.extend(origin_ids)
-        self._lines.extend([f"{line.stamp}\n{line.text}" for line in lines])
+        self._packed_lines.extend([f"{line.stamp}\n{line.text}" for line in lines])
         self._total += len(lines)
         self.drop_before(self._total - self.capacity)
         return self.dropped - before
@@ -68,13 +68,13 @@ class LogRing:
         """Drop the lines before line `number`."""
         excess = number - self.dropped
         if excess > 0:
-            self._lines.drop(excess)
+            self._packed_lines.drop(excess)
             self._origin_ids.drop(excess)
 
     def copy_before(self, number: int) -> LogRing:
         """Return a new ring with the lines before line `number`, under the same numbers."""
         duplicate = LogRing(self.capacity)
-        duplicate._lines = self._lines.copy_first(number - self.first)
+        duplicate._packed_lines = self._packed_lines.copy_first(number - self.first)
         duplicate._origin_ids = self._origin_ids.copy_first(number - self.first)
         duplicate._origins = list(self._origins)
         duplicate._ids_by_origin = dict(self._ids_by_origin)
@@ -92,7 +92,7 @@ class LogRing:
         return self._ids_by_origin[origin]
 
     def clear(self) -> None:
-        self._lines.clear()
+        self._packed_lines.clear()
         self._origin_ids.clear()
         self._origins = []  # iterators from `iter_from` may still use the old list
         self._ids_by_origin.clear()
@@ -105,19 +105,19 @@ class LogRing:
 
     @property
     def dropped(self) -> int:
-        return self._total - len(self._lines)
+        return self._total - len(self._packed_lines)
 
     @property
     def first(self) -> int:
         return self.dropped
 
     def __len__(self) -> int:
-        return len(self._lines)
+        return len(self._packed_lines)
 
     def __getitem__(self, number: int) -> LogLine:
         """Return the line with this number. Raises IndexError if it was dropped or does not exist yet."""
         index = number - self.dropped
-        return _decode_line(self._lines[index], self._origin_ids[index], self._origins)
+        return _decode_line(self._packed_lines[index], self._origin_ids[index], self._origins)
 
     def iter_from(self, number: int, stop: int | None = None) -> Iterator[tuple[int, LogLine]]:
         """Iterate over the retained lines and their numbers, from `number` to `stop` (exclusive).
@@ -127,7 +127,7 @@ class LogRing:
         first = self.dropped
         start = max(number, first)
         end = self._total if stop is None else stop
-        entries = self._lines.slice(start - first, end - first)
+        entries = self._packed_lines.slice(start - first, end - first)
         origin_ids = self._origin_ids.slice(start - first, end - first)
         return zip(range(start, end), map(_decode_line, entries, origin_ids, repeat(self._origins)), strict=False)
 

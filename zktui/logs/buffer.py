@@ -35,7 +35,7 @@ class LogBuffer:
     def __init__(self, capacity: int) -> None:
         self.ring = LogRing(capacity)
         self.filter = LogFilter()
-        self._rows = SortedIntQueue()
+        self._shown = SortedIntQueue()
         """The numbers of the visible lines."""
         self._folded = SortedIntQueue()
         """The numbers of the stack frames that pass the filter, but have no row."""
@@ -48,12 +48,12 @@ class LogBuffer:
         self._scanned_from = 0
 
     def __len__(self) -> int:
-        return len(self._rows)
+        return len(self._shown)
 
     @property
     def filtered_count(self) -> int:
         """The number of lines that pass the filter, including the folded ones."""
-        return len(self._rows) + len(self._folded)
+        return len(self._shown) + len(self._folded)
 
     @property
     def unfiltered_count(self) -> int:
@@ -72,7 +72,7 @@ class LogBuffer:
 
     def get_line_number(self, row: int) -> int:
         """Return the permanent number of the line in a row. Raises IndexError if there is no such row."""
-        return self._rows[row]
+        return self._shown[row]
 
     def get_line(self, row: int) -> LogLine:
         """Return the line in a row. Raises IndexError if there is no such row."""
@@ -80,11 +80,11 @@ class LogBuffer:
 
     def find_row(self, number: int) -> int:
         """Return the row of this line, or of the next visible line, or the number of rows if there is neither."""
-        return self._rows.bisect(number)
+        return self._shown.bisect(number)
 
     def iter_lines(self, start: int, stop: int) -> Iterator[tuple[int, LogLine]]:
         """Iterate lazily over the lines that now pass the filter, folded or not, from `start` to `stop` (exclusive)."""
-        rows = self._rows.list_between(start, stop)
+        rows = self._shown.list_between(start, stop)
         folded = self._folded.list_between(start, stop)
         return _select_by_number(self.ring.iter_from(start, stop), merge(rows, folded) if folded else rows)
 
@@ -94,7 +94,7 @@ class LogBuffer:
         duplicate = LogBuffer(self.ring.capacity)
         duplicate.ring = self.ring.copy_before(stop)
         duplicate.filter = self.filter
-        duplicate._rows = self._rows.copy_below(stop)
+        duplicate._shown = self._shown.copy_below(stop)
         duplicate._folded = self._folded.copy_below(stop)
         duplicate._polls = self._polls.copy_below(stop)
         duplicate._head_offsets = self._head_offsets.copy_first(stop - self.ring.first)
@@ -127,13 +127,13 @@ class LogBuffer:
         if number not in self._folded:
             return False
         self._folded.discard(number)
-        self._rows.add(number)
+        self._shown.add(number)
         return True
 
     def fold(self, number: int) -> None:
         """Undo `unfold`."""
-        if number in self._rows and self.filter.folds(self.ring[number].text):
-            self._rows.discard(number)
+        if number in self._shown and self.filter.folds(self.ring[number].text):
+            self._shown.discard(number)
             self._folded.add(number)
 
     def _iter_rest_of_event(self, number: int) -> Iterator[int]:
@@ -168,10 +168,10 @@ class LogBuffer:
         else:
             selection = self._refilter_from(number)
 
-        self._rows.extend(selection.rows)
+        self._shown.extend(selection.rows)
         self._folded.extend(selection.folded)
         self._folded.drop_below(first)
-        dropped = self._rows.drop_below(first)
+        dropped = self._shown.drop_below(first)
         return RowChange(dropped, len(self) + dropped - rows_before)
 
     def _find_foldable(self, lines: Sequence[LogLine], number: int, head_offsets: Sequence[int]) -> list[int]:
@@ -207,7 +207,7 @@ class LogBuffer:
         """Treat a line of an earlier batch as a poll, now that its exception has arrived."""
         self._polls.add(number)
         if not self.filter.show_polls:
-            self._rows.discard(number)
+            self._shown.discard(number)
 
     def _refilter_from(self, number: int) -> _Selection:
         """Select the lines from `number` on, and from earlier if an event spans that line.
@@ -215,7 +215,7 @@ class LogBuffer:
         The rows in that range are removed, so the caller must append the result.
         """
         start = self._find_event_boundary(max(number, self.ring.first), self.ring.total)
-        self._rows.truncate(self._rows.bisect(start))
+        self._shown.truncate(self._shown.bisect(start))
         self._folded.truncate(self._folded.bisect(start))
         self._scanned_from = min(self._scanned_from, start)
         return self._filter_range(start, self.ring.total)
@@ -262,7 +262,7 @@ class LogBuffer:
     def set_filter(self, log_filter: LogFilter) -> None:
         """Replace the filter. To reveal the buffered lines that pass it, call `scan_older` while `is_scanning`."""
         self.filter = log_filter
-        self._rows = SortedIntQueue()
+        self._shown = SortedIntQueue()
         self._folded = SortedIntQueue()
         self._scanned_from = self.ring.total
 
@@ -274,7 +274,7 @@ class LogBuffer:
         stop = self._scanned_from
         start = self._find_event_boundary(max(self.ring.first, stop - count), stop)
         selection = self._filter_range(start, stop)
-        self._rows.prepend_numbers(selection.rows)
+        self._shown.prepend_numbers(selection.rows)
         self._folded.prepend_numbers(selection.folded)
         self._scanned_from = start
         return len(self) - rows_before

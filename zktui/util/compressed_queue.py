@@ -29,7 +29,7 @@ class CompressedQueue:
     def clear(self) -> None:
         self._tail: list[str] = []
         """The last block, and the only one that is not full."""
-        self._blocks: list[Block] = [self._tail]
+        self._block_list: list[Block] = [self._tail]
         self._dropped = 0
         """The number of strings that were dropped from the first block."""
         self._next_to_compress = 0
@@ -37,13 +37,13 @@ class CompressedQueue:
         """The most recently read block, and its decompressed strings."""
 
     def __len__(self) -> int:
-        return (len(self._blocks) - 1) * BLOCK_SIZE + len(self._tail) - self._dropped
+        return (len(self._block_list) - 1) * BLOCK_SIZE + len(self._tail) - self._dropped
 
     def __getitem__(self, index: int) -> str:
         if not 0 <= index < len(self):
             raise IndexError(index)
         block_index, offset = divmod(self._dropped + index, BLOCK_SIZE)
-        block = self._blocks[block_index]
+        block = self._block_list[block_index]
         if block is not self._last_read[0]:
             self._last_read = (block, _decompress(block))
         return self._last_read[1][offset]
@@ -54,15 +54,15 @@ class CompressedQueue:
         if start >= end:
             return iter(())
         first, offset = divmod(start, BLOCK_SIZE)
-        blocks = self._blocks[first : end // BLOCK_SIZE + 1]
+        blocks = self._block_list[first : end // BLOCK_SIZE + 1]
         return islice(chain.from_iterable(map(_decompress, blocks)), offset, offset + end - start)
 
     def copy_first(self, count: int) -> CompressedQueue:
         """Return a new queue with the first `count` strings. It shares the full blocks, which never change."""
         full_blocks, rest = divmod(self._dropped + count, BLOCK_SIZE)
         duplicate = CompressedQueue()
-        duplicate._tail = _decompress(self._blocks[full_blocks])[:rest]
-        duplicate._blocks = [*self._blocks[:full_blocks], duplicate._tail]
+        duplicate._tail = _decompress(self._block_list[full_blocks])[:rest]
+        duplicate._block_list = [*self._block_list[:full_blocks], duplicate._tail]
         duplicate._dropped = self._dropped
         duplicate._next_to_compress = min(self._next_to_compress, full_blocks)
         return duplicate
@@ -72,15 +72,15 @@ class CompressedQueue:
         self._tail.extend(strings[:free])
         for index in range(free, len(strings) + 1, BLOCK_SIZE):
             self._tail = list(strings[index : index + BLOCK_SIZE])
-            self._blocks.append(self._tail)
-        if self._next_to_compress < len(self._blocks) - UNCOMPRESSED_BLOCKS:
-            self._blocks[self._next_to_compress] = _compress(self._blocks[self._next_to_compress])
+            self._block_list.append(self._tail)
+        if self._next_to_compress < len(self._block_list) - UNCOMPRESSED_BLOCKS:
+            self._block_list[self._next_to_compress] = _compress(self._block_list[self._next_to_compress])
             self._next_to_compress += 1
 
     def drop(self, count: int) -> None:
         """Remove the first `count` strings."""
         full_blocks, self._dropped = divmod(self._dropped + min(count, len(self)), BLOCK_SIZE)
-        del self._blocks[:full_blocks]
+        del self._block_list[:full_blocks]
         self._next_to_compress = max(0, self._next_to_compress - full_blocks)
 
 
