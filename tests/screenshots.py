@@ -11,6 +11,7 @@ import socket
 import sys
 import tempfile
 from collections.abc import Callable
+from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,14 +22,17 @@ from PIL import Image
 from textual.pilot import Pilot
 
 from tests.deadline import CLUSTER_DEADLINE
+from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.terminal import KEY_GUARD_PERIOD
 from tests.scenarios.znode_client import ZnodeTestClient
+from tests.steady_client import SteadyClient
 from tests.ui.helpers import read_screen
 from zktui.cli.bootstrap import open_session
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings
 from zktui.core.interfaces import Success
+from zktui.demo import fault_client
 from zktui.tui.app import ZktuiApp
 
 OUTPUT_DIR = Path(__file__).resolve().parent.parent / "screenshots"
@@ -175,6 +179,8 @@ async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.wait_for_text("not run")
     await driver.press("r")
     await driver.wait_for_text("Checked ")
+    if "showing only problems" in read_screen(driver.pilot):
+        await driver.press("p")
     await driver.press("end")
     await driver.wait_for_text("maintenance.order", "quorum 3/3")
     driver.save_screenshot("checks")
@@ -227,9 +233,23 @@ async def capture_maintenance(driver: ScreenshotDriver, connection: ClusterConne
     # Filter the log, because the later lines of a busy demo would have scrolled this one away.
     await driver.wait_for_text("/state", "Peer state changed: following - broadcast")
     driver.save_screenshot("logs")
+
+
+async def capture_dashboard(driver: ScreenshotDriver, _: ClusterConnection, cluster: ScenarioCluster) -> None:
+    """Capture a minute in which one client floods a member, after an election."""
+    with closing(RawApiClient(cluster.kubeconfig)) as api:
+        hosts = [api.get(f"/api/v1/namespaces/default/pods/zk-{n}")["status"]["podIP"] for n in range(3)]
     await driver.press("H")
-    await driver.wait_for_text("lected")
-    driver.save_screenshot("history")
+    with ExitStack() as clients:
+        for number, (host, path) in enumerate(zip(hosts, ("/druid", "/hbase", "/pinot"), strict=True), 1):
+            clients.enter_context(SteadyClient(host, f"{path}/state", 70 * number))
+            clients.enter_context(SteadyClient(host, f"{path}/lock", 8 * number, writes=True))
+        await asyncio.sleep(18)
+        fault_client.call_fault_api(cluster.kubeconfig, {"break": "kill-member", "target": "leader"})
+        await asyncio.sleep(20)
+        clients.enter_context(SteadyClient(hosts[0], "/solr", 500))
+        await asyncio.sleep(18)
+        driver.save_screenshot("dashboard")
 
 
 async def capture_hold(driver: ScreenshotDriver, connection: ClusterConnection, node: str) -> None:
@@ -345,6 +365,8 @@ def main() -> int:
                 asyncio.run(run_app(cluster, path, partial(capture_hold, node=node), SMALL_SIZE, detach=True))
                 resume = partial(capture_unfinished_run, node=node)
                 asyncio.run(run_app(cluster, path, resume, SIZE, initial_texts=("INTERRUPTED",)))
+            if not selected or "dashboard" in selected:
+                asyncio.run(run_app(cluster, path, partial(capture_dashboard, cluster=cluster), SIZE))
             if not selected or "blocked" in selected:
                 ensemble = cluster.read_ensemble()
                 asyncio.run(run_app(cluster, path, partial(capture_blocked_run, ensemble=ensemble), SIZE))

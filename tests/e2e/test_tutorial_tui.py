@@ -182,7 +182,7 @@ def test_tutorial_maintenance_chapter(live_cluster: RealCluster, terminal: Termi
     terminal.press("Enter")
     terminal.wait_for_text("quorum 3/3", "allows 1")
     # Check only above the log pane, whose markers still contain the runs' messages.
-    wait_for("no cordon on screen", lambda: "cordoned" not in terminal.read_screen().partition("─ Logs")[0], DEADLINE)
+    wait_for("no cordon on screen", lambda: "cordoned" not in terminal.read_screen().partition("─ 2 Logs")[0], DEADLINE)
     assert list_cordoned_nodes(live_cluster) == set()
     assert "world" in run_zk_cli(live_cluster, "zk-2", "get", "/hello").splitlines()
     terminal.press("q")

@@ -123,7 +123,7 @@ def inject_and_clear_fault(terminal):
 def uncordon_forgotten_node(terminal):
     inject_fault(terminal, "▸ 2/2")
     command = re.compile(r"uncordon\s+(node-\d)")
-    node = command.search(press_and_wait(terminal, "n", command, "┏━ Nodes"))[1]
+    node = command.search(press_and_wait(terminal, "n", command, "┏━ n Nodes"))[1]
     move_cursor_to_row(terminal, rf"{node} .*⊘")
     press_and_wait(terminal, "Enter", "c uncordon")
     terminal.press("c")

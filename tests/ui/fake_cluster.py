@@ -23,6 +23,7 @@ from zktui.core.kube.objects import (
     Taint,
     VolumeClaim,
 )
+from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
 from zktui.core.zookeeper.types import (
     DataDirs,
     Ensemble,
@@ -68,8 +69,13 @@ class FakeMembers:
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         return MemberStorage(0.0)
 
-    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        return self._world.client_addresses.get(pod.name, {})
+    async def read_counters(self, ensemble, pod, timeout=4.0):
+        return Success(ServerMetrics(), self._world.clock.now())
+
+    async def read_connections(self, ensemble, pod, timeout=4.0):
+        addresses = self._world.client_addresses.get(pod.name, {})
+        connections = tuple(ClientConnection(int(session, 16), address) for session, address in addresses.items())
+        return Success(connections, self._world.clock.now())
 
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
         return Success(True, self._world.clock.now())

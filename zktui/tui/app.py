@@ -26,6 +26,7 @@ from zktui.core.interfaces import FaultInjector
 from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.session import Session
 from zktui.tui.ensemble.alarm import QuorumAlarm
+from zktui.tui.ensemble.top_line import TopLine
 from zktui.tui.operations.operation import OperationRun, OperationRunner
 from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice
 from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MainScreen
@@ -132,6 +133,11 @@ class ZktuiApp(OrderedKeysApp):
         self._main = MainScreen(self.session, self.painter, self.operation_runner, self._fault_injector)
         self.painter.subscribe(self._update_alarm)
         return cast("Screen[object]", self._main)
+
+    def create_top_line(self) -> TopLine:
+        """See `compose_top_line`."""
+        ensemble = self._main.ensemble if self._main is not None else None
+        return TopLine(self.session, self.painter, ensemble.key if ensemble is not None else None)
 
     def on_ready(self) -> None:
         self.app_resume_signal.subscribe(self, self._redraw_after_resume)  # pyright: ignore[reportUnknownMemberType]  # App[Unknown]
@@ -348,6 +354,8 @@ class ZktuiApp(OrderedKeysApp):
         for title, action in () if screen.is_modal else MAIN_VIEWS.items():
             if title not in commands and not (self.session.settings.served and action.startswith("app.contexts")):
                 yield ViewCommand(title, "", partial(self._run_on_main_screen, action))
+        if "Maintain" not in commands and not screen.is_modal:
+            yield SystemCommand("Maintain", "", partial(self._run_on_main_screen, "maintain"))
         if isinstance(screen, MainScreen):
             yield from screen.get_palette_commands()
         yield ViewCommand("Theme", "Change the color theme", self.action_change_theme)

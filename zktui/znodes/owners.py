@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Protocol
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserError, Reply, Success, Znode
 from zktui.core.kube.objects import Pod
+from zktui.core.load.client_pods import ClientPods, PodLocator
+from zktui.core.zookeeper.metrics import ClientConnection
 from zktui.core.zookeeper.types import Ensemble, Stat
 from zktui.znodes.formats.detect import decode_value
 from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence_number, sort_by_sequence
@@ -32,13 +34,9 @@ _QUEUE_NAME_PATTERN = re.compile(r"lock|latch|elect|leader|mutex|semaphore|barri
 class ClientLister(Protocol):
     """The part of `MemberClient` that this module needs."""
 
-    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]: ...
-
-
-class PodLocator(Protocol):
-    """The part of `KubeClient` that this module needs."""
-
-    async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]: ...
+    async def read_connections(
+        self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
+    ) -> Reply[tuple[ClientConnection, ...]]: ...
 
 
 class OwnerResolver:
@@ -49,11 +47,10 @@ class OwnerResolver:
 
     def __init__(self, members: ClientLister, cluster: PodLocator) -> None:
         self._members = members
-        self._cluster = cluster
+        self._pods = ClientPods(cluster)
         self._view: EnsembleView | None = None
         self._clients: dict[str, str] = {}
         self._fetched_at = -CACHE_TTL
-        self._pods: dict[str, tuple[float, str]] = {}
 
     def set_ensemble(self, view: EnsembleView | None) -> None:
         if view is None or self._view is None or view.key != self._view.key:
@@ -67,27 +64,19 @@ class OwnerResolver:
         if age > CACHE_TTL or (session not in self._clients and age > CACHE_TTL / 5):
             await self._refresh_clients()
         client = self._clients.get(session, "")
-        return await self._find_pod_name(client.rpartition(":")[0].strip("[]")) or client
+        pod = await self._pods.look_up(client)
+        return f"pod {pod}" if pod else client
 
     async def _refresh_clients(self) -> None:
         view, self._fetched_at = self._view, time.monotonic()
         if view is None:
             return
         pods = [member.pod for member in view.members if member.role.is_serving]
-        replies = await asyncio.gather(*(self._members.read_client_addresses(view.ensemble, pod) for pod in pods))
-        self._clients = {session: address for reply in replies for session, address in reply.items()}
-
-    async def _find_pod_name(self, address: str) -> str:
-        if not address:
-            return ""
-        cached_at, name = self._pods.get(address, (-4 * CACHE_TTL, ""))
-        if time.monotonic() - cached_at > 4 * CACHE_TTL:
-            reply = await self._cluster.list_pods_by_ip(address)
-            # Host-network pods share the node's address, so several matches are ambiguous.
-            pods = reply.value if isinstance(reply, Success) else ()
-            name = f"pod {pods[0].namespace}/{pods[0].name}" if len(pods) == 1 else ""
-            self._pods[address] = time.monotonic(), name
-        return name
+        replies = await asyncio.gather(*(self._members.read_connections(view.ensemble, pod) for pod in pods))
+        self._clients = {}
+        for reply in replies:
+            if isinstance(reply, Success):
+                self._clients |= {hex(client.session): client.address for client in reply.value}
 
 
 async def explain_znode(

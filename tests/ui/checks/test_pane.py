@@ -50,11 +50,13 @@ async def open_checks_pane(pilot: Pilot[None]) -> None:
 async def run_checks_in_pane(
     pilot: Pilot[None], world: FakeWorld, report: CheckReport = sample_reports.MIXED_REPORT
 ) -> None:
-    """Open the pane and run all checks, with `report` as their result."""
+    """Open the pane and run all checks, with `report` as their result. Then list all of them, from the top."""
     world.inspector.report = report
     await open_checks_pane(pilot)
     await pilot.press("r")
     await wait_until(pilot, lambda: bool(get_pane(pilot).results) and not get_pane(pilot).is_checking)
+    if "showing only problems" in read_screen(pilot):
+        await pilot.press("p", "home")
 
 
 async def select_row(pilot: Pilot[None], uid: str) -> None:
@@ -189,6 +191,20 @@ async def test_reason_is_shown_when_all_results_are_unknown(world: FakeWorld, se
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world, sample_reports.UNKNOWN_REPORT)
         assert "pods/exec" in read_status(pilot)
+
+
+async def test_first_run_opens_on_the_worst_problem_and_later_ones_keep_the_view(world, session):
+    world.inspector.report = sample_reports.MIXED_REPORT
+    async with ZktuiApp(session).run_test(size=NARROW) as pilot:
+        await open_checks_pane(pilot)
+        await pilot.press("end", "r")
+        await wait_until(pilot, lambda: "▸ ✗ fail" in read_screen(pilot))
+        assert get_pane(pilot).selected_check.code == "identity.myid"
+        assert "identity.hostname" not in list_row_uids(pilot)
+
+        await pilot.press("p", "r")
+        await wait_until(pilot, lambda: len(world.inspector.requests) == 2 and not get_pane(pilot).is_checking)
+        assert "identity.hostname" in list_row_uids(pilot)
 
 
 async def test_filter_and_hide_passing_checks(world: FakeWorld, session: Session) -> None:

@@ -11,17 +11,23 @@ import pytest
 from msgspec.structs import replace
 from textual import events
 
-from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld
+from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
 from zktui.cli.handlers.document import format_document
+from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import RunStatus, UnfinishedRun
-from zktui.maintenance.resume.document import UnfinishedState, build_unfinished_document, get_unfinished_state
+from zktui.maintenance.resume.document import (
+    UnfinishedState,
+    build_unfinished_document,
+    get_unfinished_state,
+    seems_active,
+)
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import unfinished
@@ -53,6 +59,9 @@ async def start_app(
         wizard = UnfinishedRunDriver(pilot, app)
         wizard.service, wizard.world = service, world
         await wizard.wait_until(lambda: service.scan_count > 0)
+        if runs and all(seems_active(run, TIMESTAMP) for run in runs):
+            await wizard.wait_until(lambda: "u show run" in read_screen(pilot))
+            await wizard.press("u")
         if runs:
             await wizard.wait_for_screen(UnfinishedScreen)
         yield wizard
@@ -69,7 +78,7 @@ async def test_unfinished_run_is_shown_at_startup_with_holder_and_state(tmp_path
 
 
 async def test_unfinished_run_is_shown_when_screen_resumes_during_scan(tmp_path: Path) -> None:
-    """The scan that starts when the screen resumes replaces the first scan."""
+    """The scan that starts when the screen resumes follows the first scan."""
 
     class FakeSlowMaintenanceService(FakeMaintenanceService):
         async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
@@ -86,9 +95,39 @@ async def test_unfinished_run_is_shown_when_screen_resumes_during_scan(tmp_path:
         await wait_until(pilot, lambda: service.scan_count > 0)
         before = service.scan_count
         get_main_screen(pilot).post_message(events.ScreenResume())
-        await wait_until(pilot, lambda: service.scan_count > before)
+        await pilot.pause()
         service.gate.set()
+        await wait_until(pilot, lambda: service.scan_count > before)
         await wait_until(pilot, lambda: isinstance(app.screen, UnfinishedScreen))
+
+
+@pytest.mark.parametrize("dies", [False, True])
+async def test_open_ui_follows_a_run_in_another_terminal(tmp_path, dies):
+    async with start_app(tmp_path, size=SMALL) as wizard:
+        world = wizard.world
+
+        async def pass_time(last_mode):
+            world.clock.advance(6)
+            world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, last_mode)
+            await wait_for_paint(wizard.pilot)
+
+        scans = wizard.service.scan_count
+        await pass_time(ServerMode.FOLLOWER)
+        assert wizard.service.scan_count == scans, "no Lease is read while nothing changes"
+
+        wizard.service.unfinished_runs = (run_states.UNFINISHED["renewing"](),)
+        world.upsert(SourceKind.NODES, make_node("node-3", unschedulable=True))
+        await wizard.wait_until(lambda: "Maintenance of node-3 by ann@desk" in read_screen(wizard.pilot))
+        await pass_time(ServerMode.UNREACHABLE)
+        await pass_time(ServerMode.UNREACHABLE)
+        assert "zk-2 is down for maintenance" in read_screen(wizard.pilot)
+        assert "unfinished" not in read_screen(wizard.pilot)
+
+        wizard.service.unfinished_runs = (run_states.make_unfinished_run(),) if dies else ()
+        await pass_time(ServerMode.UNREACHABLE)
+        alert = "evicted by an unfinished run" if dies else "zk-2 is unreachable"
+        await wizard.wait_until(lambda: alert in read_screen(wizard.pilot))
+        assert "Maintenance of" not in read_screen(wizard.pilot)
 
 
 async def test_unreadable_lease_is_not_reported_as_finished(tmp_path: Path) -> None:

@@ -68,7 +68,7 @@ async def test_first_screen_shows_members_nodes_quorum_and_budget(world: FakeWor
     assert "★ leader" in body
     assert body.count("● follower") == 2
     assert "c:00001f3a" in body
-    assert "current 3  desired 2  expected 3" in body
+    assert "writes/s" in body
     assert "Tolerates 1 failure" in body
     leader_line = next(line for line in body.splitlines() if "zk-1 ★" in line)
     assert leader_line.split("│")[-2].split()[:3] == ["node-2", "zk-1", "★"]
@@ -325,7 +325,7 @@ async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
         footer = read_screen(pilot).splitlines()[-1]
-        for expected in ("m maintain", "1 ensemble", "2 logs", "3 znodes", "/ filter", "? help", "q quit", "⏎ details"):
+        for expected in ("m maintain", "H dashboard", "1-5 n panes", "/ filter", "? help", "q quit", "⏎ details"):
             assert expected in footer
         assert "ensembles" not in footer  # there is only one ensemble
         await pilot.press("2")

@@ -53,7 +53,7 @@ async def test_selected_name_is_shown_in_full_and_can_be_copied(tmp_path, size):
 async def test_spare_width_goes_to_the_names(tmp_path):
     async with open_state("healthy", EKS, (160, 45), tmp_path) as pilot:
         header, row = read_screen(pilot).splitlines()[2:4]
-    assert row.count(f"{ENSEMBLE}-0") == 2 and "AGE ID" in header
+    assert row.count(f"{ENSEMBLE}-0") == 2 and "REQ/S LAT RST  AGE" in header
 
 
 async def test_key_for_editing_a_znode_is_shown_on_a_small_terminal(tmp_path):
@@ -83,9 +83,9 @@ async def test_k_is_offered_only_without_an_ensemble(tmp_path):
 
 async def test_focus_is_shown_by_a_heavy_frame_and_a_strong_cursor(tmp_path):
     async with open_state("healthy", GKE, LARGE, tmp_path) as pilot:
-        assert "┏━ Ensemble" in read_screen(pilot)
+        assert "┏━ 1 Ensemble" in read_screen(pilot)
         await pilot.press("n")
-        assert "┏━ Nodes" in read_screen(pilot) and read_screen(pilot).count("┏") == 1
+        assert "┏━ n Nodes" in read_screen(pilot) and read_screen(pilot).count("┏") == 1
         styles = (next(iter(pilot.app.focused.render_line(y))).style for y in (1, 2))
         assert compute_contrast_ratio(*(Color.from_rich_color(style.bgcolor) for style in styles)) > 2
 

@@ -8,7 +8,6 @@ import pytest
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.znodes.driver import open_znode_pane
-from zktui.clients.zookeeper.admin import adminserver, parsers
 from zktui.core.zookeeper.types import Stat
 from zktui.session import Session
 from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence_number, sort_by_sequence
@@ -54,17 +53,6 @@ def test_sequential_znodes_sort_by_sequence_number_regardless_of_prefix() -> Non
     assert sort_by_sequence(names) == [names[1], names[0], names[3], names[5], names[4]]
     assert parse_sequence_number("lock-0000000123") == 123
     assert parse_sequence_number("z--000000007") == (1 << 32) - 7, "the counter wraps to negative after 2147483647"
-
-
-def test_clients_are_parsed_from_cons_and_adminserver() -> None:
-    cons = (
-        " /10.2.0.7:51234[1](queued=0,recved=9,sent=9,sid=0x1000a3b4c5d0001,lop=PING,est=1,to=30000)\n"
-        " /[fd00:0:0:0:0:0:0:7]:51[1](queued=0,sid=0x2,to=4000)\n /10.2.0.9:1[0](queued=0,recved=1,sent=0)\n"
-    )
-    assert parsers.parse_clients(cons) == {"0x1000a3b4c5d0001": "10.2.0.7:51234", "0x2": "[fd00:0:0:0:0:0:0:7]:51"}
-    reply = {"connections": [{"remote_socket_address": "app.x/10.2.0.7:5", "session_id": -1}, {"session_id": 3}, 7]}
-    assert adminserver.parse_clients(json.dumps(reply).encode()) == {"0xffffffffffffffff": "10.2.0.7:5"}
-    assert adminserver.parse_clients(b"[") == {}
 
 
 async def test_lock_names_holder_and_waiters_in_order(

@@ -27,7 +27,7 @@ async def test_first_level_is_listed_automatically_with_child_counts(world: Fake
     async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, _):
         assert driver.read_rows() == ["▾ / (2)", "  ▸ brokers (2)", "    zookeeper"]
         assert world.znodes.listed_paths == ["/"], "collapsed znodes are not listed"
-        assert driver.get_title("tree") == "Znodes  / · via zk-0"
+        assert driver.get_title("tree") == "3 Znodes  / · via zk-0"
 
 
 async def test_right_expands_and_descends_and_left_collapses_and_ascends(world: FakeWorld, session: Session) -> None:

@@ -18,7 +18,7 @@ SECTIONS = {
     "Tables, trees and text": "Grid GridPane FilterBar NodeTable LogView ZnodeTree DataView Page _HelpPage",
     "Main screen": "MainScreen",
     "Details": "DetailsScreen",
-    "History": "HistoryScreen",
+    "Dashboard": "DashboardScreen",
     "Ensemble list": "EnsemblesScreen",
     "Context list": "ContextsScreen",
     "Log pane": "LogPane LogView LogEventScreen",

@@ -10,7 +10,7 @@ from functools import partial
 from typing import cast
 
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
-from zktui.clients.zookeeper.admin.parsers import parse_clients
+from zktui.clients.zookeeper.admin.load_parsers import parse_cons_connections
 from zktui.clients.zookeeper.connection.endpoints import SessionDialer
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.protocol import requests
@@ -216,9 +216,10 @@ def _list_clients(dialer: Dialer, members: Sequence[tuple[PodKey, int]]) -> dict
     addresses: dict[str, str] = {}
     for pod, port in members:
         try:
-            addresses |= parse_clients(send_word(dialer, pod, port, "cons", CONNECT_TIMEOUT))
+            text = send_word(dialer, pod, port, "cons", CONNECT_TIMEOUT)
         except (NoReplyError, OSError):
             continue
+        addresses |= {hex(client.session): client.address for client in parse_cons_connections(text) or ()}
     return addresses
 
 

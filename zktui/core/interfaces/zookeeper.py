@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from zktui.core.interfaces.replies import Reply
 from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
 from zktui.core.zookeeper.types import (
     DataDirs,
     Ensemble,
@@ -101,8 +102,17 @@ class MemberClient(Protocol):
         """Try the paths from the server's container to other voters, with at most two execs. Never raises."""
         ...
 
-    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        """Return a member's client addresses by session id (0x…). Empty if it does not report them. Never raises."""
+    async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
+        """Read all of `mntr` or `monitor`, which takes longer than `read_metrics`. Never raises.
+
+        A `Rejection` means that the server offers neither. Its message is a sentence that says what to enable.
+        """
+        ...
+
+    async def read_connections(
+        self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
+    ) -> Reply[tuple[ClientConnection, ...]]:
+        """List the member's connections that have a session. It fails as `read_counters` does."""
         ...
 
 

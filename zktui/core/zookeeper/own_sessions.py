@@ -61,6 +61,11 @@ def list_unconfirmed_sessions() -> list[AbandonedSession]:
     return list(_UNCONFIRMED.copy().values())
 
 
+def count_own_sessions() -> int:
+    """Return how many sessions zktui has opened, including those that have ended."""
+    return len(_SESSIONS)
+
+
 def is_own_session(session: int) -> bool:
     return session & _UINT64_MASK in _SESSIONS
 

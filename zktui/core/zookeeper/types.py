@@ -15,6 +15,7 @@ from msgspec import Struct
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
 from zktui.core.zookeeper.log_quote import LogQuote
+from zktui.core.zookeeper.metrics import RequestCount
 from zktui.core.zookeeper.server_address import host_matches_pod
 from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
 from zktui.util.structs import replace
@@ -124,6 +125,7 @@ class MemberReport(Struct, frozen=True):
     """Whether `connections` is None only because zktui opened or closed another connection during the poll."""
     quote: LogQuote | None = None
     """The log lines that `note` quotes, once it has been looked up why the member is down."""
+    requests: RequestCount | None = None
 
     @property
     def has_serving_role(self) -> bool:

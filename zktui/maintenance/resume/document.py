@@ -101,6 +101,10 @@ def summarize_run(run: UnfinishedRun) -> str:
     return f"Run {outcome}; {_describe_cordons(run.cordoned)}."
 
 
+def get_step_label(step: NodeStep) -> str:
+    return _NODE_STEPS[step].text
+
+
 def get_owner(run: UnfinishedRun) -> str:
     return parse_holder(run.holder).identity or "none"
 

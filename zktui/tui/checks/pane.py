@@ -16,7 +16,7 @@ from textual.message import Message
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.operations.checks.document import build_chapter_document, build_check_document, build_skipped_document
-from zktui.operations.checks.model import Chapter, Check, SkippedCheck
+from zktui.operations.checks.model import Chapter, Check, CheckResult, SkippedCheck
 from zktui.session import Session
 from zktui.tui.checks import rows
 from zktui.tui.support.app_access import get_app
@@ -129,7 +129,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         wide = not self.has_class("-narrow")
         checks = rows.list_all_checks(results)
         counts = rows.format_result_counts(checks, with_labels=wide)
-        self._list_pane.set_title_spans("Checks", *([Span("  "), *counts] if counts else []))
+        self._list_pane.set_title_spans(Span("4 ", Tone.KEY), "Checks", *([Span("  "), *counts] if counts else []))
         self._status_bar.show(self._build_status_line(now))
         self._paint_detail(now)
 
@@ -216,6 +216,8 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             return
         self._active_run = ActiveCheckRun(self._view.key, tuple(chapters), self._clock.now())
         self.run_worker(partial(self._inspect, self._view, self._active_run), name="checks", exclusive=True)
+        if len(chapters) == 1:
+            self._show_passed = True  # Otherwise the chapter may not be listed at all.
         self._paint()
         if len(chapters) == 1:
             self._select_chapter(*chapters)
@@ -228,8 +230,19 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             self._results[active_run.key] = rows.merge_report(previous, report, active_run.chapters, self._clock.now())
         finally:
             self._active_run = None
+        if not active_run.chapters and len(previous) < len(Chapter):
+            self._open_on_problems()
         self._paint()
         self.refresh_bindings()
+
+    def _open_on_problems(self) -> None:
+        """After the first run of all checks, hide those that pass, and select the worst of the others."""
+        problems = [check for check in rows.list_all_checks(self.results) if check.result is not CheckResult.PASS]
+        if problems:
+            self._show_passed = False
+            self._paint()
+            self._grid.scroll_home(animate=False, immediate=True)
+            self._grid.move_to(max(problems, key=lambda check: check.result.severity).code)
 
     def _select_chapter(self, chapter: Chapter) -> None:
         """Move the cursor to the chapter's heading, unless it is already in that chapter."""

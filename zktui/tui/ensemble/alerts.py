@@ -14,6 +14,7 @@ from zktui.core.zookeeper.standalone import describe_separate_data, describe_sep
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Run
 from zktui.tui.ensemble.alarm import list_voters_taken_down
+from zktui.tui.ensemble.other_runs import OtherRun
 from zktui.tui.support.member_problems import (
     CROWDED_NODE,
     SEPARATE_DATA,
@@ -52,10 +53,11 @@ class Alert(Struct, frozen=True):
 
 
 class RunActivity(Struct, frozen=True):
-    """The runs that may have taken members down: the run in progress here, and members moved by unfinished runs."""
+    """The runs that may have taken members down: the one in progress here, unfinished ones, and those of others."""
 
     run: Run | None = None
     in_unfinished_run: Collection[str] = ()
+    other_runs: Sequence[OtherRun] = ()
 
 
 def find_worst_alert(
@@ -221,11 +223,14 @@ def _find_problems(ensemble: EnsembleView, view: ClusterView, activity: RunActiv
         if run is not None and not run.status.has_ended
         else ()
     )
-    return find_member_problems(ensemble, view, in_maintenance, activity.in_unfinished_run)
+    in_other_run: set[str] = set()
+    for other in activity.other_runs:
+        in_other_run |= {name for namespace, name in other.members_down if namespace == ensemble.key.namespace}
+    return find_member_problems(ensemble, view, in_maintenance, activity.in_unfinished_run, in_other_run)
 
 
 def _choose_suggestion(problems: Sequence[MemberProblem]) -> KeySuggestion:
     """Suggest the run that has taken members down, or else the nodes if pods cannot run, or else the logs."""
     suggestions = {problem.suggestion for problem in problems}
-    preferred = (KeySuggestion.MAINTENANCE, KeySuggestion.UNFINISHED, KeySuggestion.NODES)
+    preferred = (KeySuggestion.MAINTENANCE, KeySuggestion.OTHER_RUN, KeySuggestion.UNFINISHED, KeySuggestion.NODES)
     return next((key for key in preferred if key in suggestions), KeySuggestion.LOGS)

@@ -16,6 +16,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import Run, RunStatus
 from zktui.tui.ensemble.alerts import Alert, RunActivity, find_advice, find_worst_alert, format_ensemble_name
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark
+from zktui.tui.ensemble.other_runs import OtherRun
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_part, build_tolerance_span
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_context_names, get_short_names
@@ -31,6 +32,7 @@ from zktui.util.text import summarize_names
 if TYPE_CHECKING:
     from zktui.core.diagnosis.absences import AbsenceCause
 
+MAX_OTHER_RUNS = 2
 MAX_ALERT_LINES = 8
 MAX_ADVICE_LINES = 3
 """The most lines for one sentence of the advice on a lost quorum."""
@@ -87,6 +89,10 @@ def build_location_parts(
     return tuple(parts)
 
 
+def build_zone_part(view: ClusterView) -> StatusPart:
+    return StatusPart((Span(timezone.get_zone_abbreviation(view.timestamp), Tone.DIM),), Drop.TIME_ZONE)
+
+
 def build_quorum_parts(quorum: QuorumStatus, names: ShortNames) -> tuple[StatusPart, ...]:
     sign, tone = get_health_mark(quorum)
     labels = {
@@ -104,14 +110,12 @@ def build_quorum_parts(quorum: QuorumStatus, names: ShortNames) -> tuple[StatusP
 
 
 def build_budget_parts(budget: DisruptionBudget, stale: bool, *, detailed: bool) -> tuple[StatusPart, ...]:
-    """Build the parts for one PDB. The tabbed layout shows its counts only here, so `detailed` drops them last."""
+    """Build the parts for one PDB. The tabbed layout has a line for them, so `detailed` drops the counts last."""
     allowed = build_allowed_part(budget, stale, Drop.BUDGET_NAME)
     counts = (Span(f"({budget.current_healthy} healthy, minimum {budget.desired_healthy})", Tone.DIM),)
     if detailed:
         return allowed, StatusPart(counts, Drop.LAST_RESORT)
-    assert allowed.fallback is not None
-    unnamed = replace(allowed.fallback, drop_priority=Drop.BUDGET)
-    return replace(allowed, fallback=unnamed), StatusPart(counts, Drop.BUDGET_COUNTS)
+    return allowed, StatusPart(counts, Drop.BUDGET_COUNTS)
 
 
 def build_budget_summary(view: ClusterView, ensemble: EnsembleView, *, detailed: bool) -> tuple[StatusPart, ...]:
@@ -218,6 +222,17 @@ def _build_run_part(span: Span, short_text: str, key: str) -> StatusPart:
     return StatusPart((span, Span(f" {key}", Tone.KEY)), Drop.LAST_RESORT, fallback=short)
 
 
+def build_other_run_line(run: OtherRun) -> StatusLine:
+    """Build the line for a run that is in progress in another terminal."""
+    sign = "‖" if run.is_paused else "▸"
+    place = f" of {run.node}" if run.node else ""
+    state = f": {run.state}" if run.state else ""
+    message = Span(f"{sign} Maintenance{place} by {run.owner}{state}", Tone.WAITING)
+    key, description = KeySuggestion.OTHER_RUN.value
+    key_part = StatusPart((Span(key, Tone.KEY), Span(f" {description}")))
+    return StatusLine((StatusPart((message,), truncatable=True),), (key_part,))
+
+
 class Banner(StatusBar):
     """Shows the location, the quorum and the PDBs at the top of a screen.
 
@@ -251,7 +266,7 @@ class Banner(StatusBar):
         names = get_short_names(self)
         location = build_location_parts(context, ensemble, read_only, get_context_names(self))
         location += build_run_parts(run, unfinished_count)
-        location += (StatusPart((Span(timezone.get_zone_abbreviation(view.timestamp), Tone.DIM),), Drop.TIME_ZONE),)
+        location += (build_zone_part(view),)
         if ensemble is None:
             self.show(StatusLine(location))
             return
@@ -262,6 +277,8 @@ class Banner(StatusBar):
             has_quorum = ensemble.quorum.health is QuorumHealth.QUORUM  # otherwise the alert explains the state
             tolerance = (StatusPart((build_tolerance_span(ensemble),)),) if has_quorum else ()
             lines.append(StatusLine(budgets, tolerance))
+        if activity is not None:
+            lines += [build_other_run_line(other) for other in activity.other_runs[:MAX_OTHER_RUNS]]
         worst = find_worst_alert(view, ensemble, activity or RunActivity(), first_seen)
         if len(view.ensembles) > 1:
             # Do not show the key twice: the alert below may suggest it too.
@@ -277,7 +294,9 @@ class Banner(StatusBar):
             if advice is not None and advice.to_restore:  # the advice gives the reasons
                 verb = "are" if advice.down[1:] else "is"
                 alert = replace(alert, message=f"No quorum: {summarize_names(sorted(advice.down), 2)} {verb} down")
-            lines += build_alert_lines(alert, since, show_keys=activity is not None, width=width)
+            # The line of another terminal's run already shows its key.
+            show_keys = activity is not None and alert.suggestion is not KeySuggestion.OTHER_RUN
+            lines += build_alert_lines(alert, since, show_keys=show_keys, width=width)
             lines += build_advice_lines(advice, width, names) if advice is not None else ()
             lines += build_quote_lines(causes, advice, width, names)
         self.show(*lines)

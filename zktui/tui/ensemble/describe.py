@@ -66,22 +66,22 @@ def describe_budget(budget: Document, events: Sequence[Document], members: Seque
         get_int(status, name) or 0
         for name in ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
     )
-    rows = [_build_heading("PodDisruptionBudget")]
-    rows += [_build_field(rule, str(spec[rule])) for rule in ("minAvailable", "maxUnavailable") if rule in spec]
+    rows = [build_heading("PodDisruptionBudget")]
+    rows += [build_field(rule, str(spec[rule])) for rule in ("minAvailable", "maxUnavailable") if rule in spec]
     rows.append(
-        _build_field(
+        build_field(
             "allows", Span(f"{allowed} disruption{'s' * (allowed != 1)}", Tone.SAFE if allowed else Tone.WAITING)
         )
     )
     if get_int(status, "observedGeneration") != get_int(budget, "metadata", "generation"):
-        rows.append(_build_field("", Span("Status is stale. Evictions are rejected until it updates.", Tone.WAITING)))
-    rows.append(_build_field("pods", f"{current} healthy, minimum {desired}, {expected} expected"))
-    rows.append(_build_field("unready pods", get_text(spec, "unhealthyPodEvictionPolicy") or "IfHealthyBudget"))
+        rows.append(build_field("", Span("Status is stale. Evictions are rejected until it updates.", Tone.WAITING)))
+    rows.append(build_field("pods", f"{current} healthy, minimum {desired}, {expected} expected"))
+    rows.append(build_field("unready pods", get_text(spec, "unhealthyPodEvictionPolicy") or "IfHealthyBudget"))
     rows.append(
-        _build_field("members", join_names(pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members))
+        build_field("members", join_names(pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members))
     )
     rows += [
-        _build_field("evicted", f"{name}, {_format_ago(str(at), now)}")
+        build_field("evicted", f"{name}, {_format_ago(str(at), now)}")
         for name, at in get_mapping(status, "disruptedPods").items()
     ]
     return [*rows, *_iter_condition_rows(budget, now), *_iter_event_rows(events, now)]
@@ -120,44 +120,42 @@ def _redact_value(value: object) -> object:
 def _iter_pod_rows(pod: Document, node: Document | None, owners: Sequence[str], now: float) -> Iterator[PageRow]:
     status = get_text(pod, "status", "phase")
     deleted_at = parse_timestamp(get_text(pod, "metadata", "deletionTimestamp"))
-    yield _build_heading("Pod")
+    yield build_heading("Pod")
     status_span = Span(status or "unknown", Tone.PLAIN if status == "Running" else Tone.WAITING)
-    yield _build_field(
-        "status", status_span, *([Span("  terminating", Tone.WAITING)] if deleted_at is not None else [])
-    )
+    yield build_field("status", status_span, *([Span("  terminating", Tone.WAITING)] if deleted_at is not None else []))
     reason = " ".join(filter(None, (get_text(pod, "status", "reason"), get_text(pod, "status", "message"))))
     if reason:
-        yield _build_field("", Span(reason, Tone.WAITING))
+        yield build_field("", Span(reason, Tone.WAITING))
     node_name = get_text(pod, "spec", "nodeName")
     topology = [get_text(node, "metadata", "labels", label) for label, _ in NODE_LABELS[:2]] if node is not None else []
-    yield _build_field("node", node_name or "not scheduled", Span(f"  {', '.join(filter(None, topology))}", Tone.DIM))
-    yield _build_field("IP", get_text(pod, "status", "podIP") or "none")
-    yield _build_field("owner", " ← ".join(owners) or "none (the pod is not recreated if deleted)")
-    yield _build_field("created", _format_ago(get_text(pod, "metadata", "creationTimestamp"), now))
+    yield build_field("node", node_name or "not scheduled", Span(f"  {', '.join(filter(None, topology))}", Tone.DIM))
+    yield build_field("IP", get_text(pod, "status", "podIP") or "none")
+    yield build_field("owner", " ← ".join(owners) or "none (the pod is not recreated if deleted)")
+    yield build_field("created", _format_ago(get_text(pod, "metadata", "creationTimestamp"), now))
 
 
 def _iter_node_rows(node: Document, now: float) -> Iterator[PageRow]:
-    yield _build_heading("Node")
+    yield build_heading("Node")
     if get_bool(node, "spec", "unschedulable"):
-        yield _build_field("cordoned", Span(describe_cordon(node, now), Tone.WAITING))
+        yield build_field("cordoned", Span(describe_cordon(node, now), Tone.WAITING))
     labels = get_mapping(node, "metadata", "labels")
     for label, name in NODE_LABELS:
         if value := get_text(labels, label):
-            yield _build_field(name, value)
+            yield build_field(name, value)
     for taint in get_objects(node, "spec", "taints"):
         value = f"={get_text(taint, 'value')}" if get_text(taint, "value") else ""
-        yield _build_field("taint", Span(f"{get_text(taint, 'key')}{value}:{get_text(taint, 'effect')}", Tone.WAITING))
+        yield build_field("taint", Span(f"{get_text(taint, 'key')}{value}:{get_text(taint, 'effect')}", Tone.WAITING))
     allocatable = get_mapping(node, "status", "allocatable")
-    yield _build_field(
+    yield build_field(
         "allocatable",
         ", ".join(f"{name} {get_text(allocatable, name)}" for name in ("cpu", "memory", "pods") if name in allocatable),
     )
     node_info = get_mapping(node, "status", "nodeInfo")
     version_fields = ("kubeletVersion", "containerRuntimeVersion", "osImage", "kernelVersion")
-    yield _build_field("versions", ", ".join(filter(None, (get_text(node_info, name) for name in version_fields))))
+    yield build_field("versions", ", ".join(filter(None, (get_text(node_info, name) for name in version_fields))))
     addresses = [get_text(address, "address") for address in get_objects(node, "status", "addresses")]
-    yield _build_field("addresses", ", ".join(dict.fromkeys(addresses)) or "none")
-    yield _build_field("created", _format_ago(get_text(node, "metadata", "creationTimestamp"), now))
+    yield build_field("addresses", ", ".join(dict.fromkeys(addresses)) or "none")
+    yield build_field("created", _format_ago(get_text(node, "metadata", "creationTimestamp"), now))
 
 
 def describe_cordon(node: Document, now: float) -> str:
@@ -174,15 +172,15 @@ def describe_cordon(node: Document, now: float) -> str:
 
 
 def _iter_node_pod_rows(pods: Sequence[Pod] | str) -> Iterator[PageRow]:
-    yield _build_heading("Pods")
+    yield build_heading("Pods")
     if isinstance(pods, str):
-        yield _build_field("", Span(f"Cannot list pods: {pods}", Tone.WAITING))
+        yield build_field("", Span(f"Cannot list pods: {pods}", Tone.WAITING))
         return
     if not pods:
-        yield _build_field("", "none")
+        yield build_field("", "none")
     for pod in sorted(pods, key=lambda pod: (pod.namespace, pod.name)):
         healthy = pod.ready or pod.status in ("Succeeded", "Completed")
-        yield _build_field(pod.namespace, pod.name, Span(f"  {pod.status}", Tone.DIM if healthy else Tone.WAITING))
+        yield build_field(pod.namespace, pod.name, Span(f"  {pod.status}", Tone.DIM if healthy else Tone.WAITING))
 
 
 # -- containers and volumes
@@ -197,23 +195,23 @@ def _iter_all_container_rows(pod: Document, now: float) -> Iterator[PageRow]:
     for kind in ("initContainers", "containers"):
         for spec in get_objects(pod, "spec", kind):
             name = get_text(spec, "name")
-            yield _build_heading(f"{'Init container' if kind == 'initContainers' else 'Container'} {name}")
+            yield build_heading(f"{'Init container' if kind == 'initContainers' else 'Container'} {name}")
             yield from _iter_container_rows(spec, statuses.get(name, {}), now)
 
 
 def _iter_container_rows(spec: Document, status: Document, now: float) -> Iterator[PageRow]:
-    yield _build_field("image", get_text(spec, "image"))
-    yield _build_field("state", *_format_container_state(get_mapping(status, "state"), now))
+    yield build_field("image", get_text(spec, "image"))
+    yield build_field("state", *_format_container_state(get_mapping(status, "state"), now))
     restarts = get_int(status, "restartCount") or 0
-    yield _build_field("restarts", Span(str(restarts), Tone.WAITING if restarts else Tone.PLAIN))
+    yield build_field("restarts", Span(str(restarts), Tone.WAITING if restarts else Tone.PLAIN))
     if last := get_mapping(status, "lastState", "terminated"):
-        yield _build_field("last exit", Span(_describe_exit(last, now), Tone.WAITING))
+        yield build_field("last exit", Span(_describe_exit(last, now), Tone.WAITING))
     for kind in ("requests", "limits"):
         quantities = get_mapping(spec, "resources", kind)
-        yield _build_field(kind, ", ".join(f"{name} {quantities[name]}" for name in sorted(quantities)) or "none")
+        yield build_field(kind, ", ".join(f"{name} {quantities[name]}" for name in sorted(quantities)) or "none")
     for field, name in PROBE_FIELDS:
         if probe := get_mapping(spec, field):
-            yield _build_field(name, _describe_probe(probe))
+            yield build_field(name, _describe_probe(probe))
 
 
 def _format_container_state(state: Document, now: float) -> Iterator[Span]:
@@ -254,19 +252,19 @@ def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
     volumes = get_objects(pod, "spec", "volumes")
     if not volumes:
         return
-    yield _build_heading("Volumes")
+    yield build_heading("Volumes")
     for volume in volumes:
         if claim := get_text(volume, "persistentVolumeClaim", "claimName"):
-            yield _build_field(get_text(volume, "name"), f"PVC {claim}")
+            yield build_field(get_text(volume, "name"), f"PVC {claim}")
             continue
         kind = next((key for key in volume if key != "name"), "")
         if kind == "emptyDir":
-            yield _build_field(get_text(volume, "name"), Span("emptyDir (deleted with the pod)", Tone.WAITING))
+            yield build_field(get_text(volume, "name"), Span("emptyDir (deleted with the pod)", Tone.WAITING))
         elif kind != "projected":
             source = (
                 get_text(volume, kind, "name") or get_text(volume, kind, "secretName") or get_text(volume, kind, "path")
             )
-            yield _build_field(get_text(volume, "name"), f"{kind} {source}".strip())
+            yield build_field(get_text(volume, "name"), f"{kind} {source}".strip())
 
 
 # -- conditions and Events
@@ -275,7 +273,7 @@ def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
 def _iter_condition_rows(document: Document, now: float) -> Iterator[PageRow]:
     conditions = get_objects(document, "status", "conditions")
     if conditions:
-        yield _build_heading("Conditions")
+        yield build_heading("Conditions")
     for condition in conditions:
         kind, status = get_text(condition, "type"), get_text(condition, "status")
         # Pressure and disruption conditions are bad when true. Readiness conditions are bad when not true.
@@ -288,20 +286,20 @@ def _iter_condition_rows(document: Document, now: float) -> Iterator[PageRow]:
         )
         spans = [Span(status, Tone.PLAIN if healthy else Tone.WAITING)]
         spans.append(Span(f"  for {_format_elapsed(get_text(condition, 'lastTransitionTime'), now)}", Tone.DIM))
-        yield _build_field(kind, *spans, Span(f"  {reason}" if reason else "", Tone.WAITING))
+        yield build_field(kind, *spans, Span(f"  {reason}" if reason else "", Tone.WAITING))
 
 
 def _iter_event_rows(events: Sequence[Document], now: float) -> Iterator[PageRow]:
-    yield _build_heading("Events")
+    yield build_heading("Events")
     if not events:
-        yield _build_field("", "none (Events usually expire after 1h)")
+        yield build_field("", "none (Events usually expire after 1h)")
     for event in sort_newest_first(events)[:MAX_EVENTS]:
         times = get_int(event, "series", "count") or get_int(event, "count") or 1
         is_warning = get_text(event, "type") == "Warning"
         message = Span(
             f"{get_text(event, 'reason')}: {get_text(event, 'message')}", Tone.WAITING if is_warning else Tone.PLAIN
         )
-        yield _build_field(
+        yield build_field(
             _format_elapsed(_get_event_time(event), now),
             message,
             Span(f"  (x{times})" if times > 1 else "", Tone.DIM),
@@ -323,11 +321,11 @@ def _get_event_time(event: Document) -> str:
 # -- formatting
 
 
-def _build_heading(title: str) -> PageRow:
+def build_heading(title: str) -> PageRow:
     return build_row(Span(title, Tone.STRONG))
 
 
-def _build_field(name: str, *body: Span | str) -> PageRow:
+def build_field(name: str, *body: Span | str) -> PageRow:
     return build_row(Span(f"  {name:<{_LABEL_WIDTH}} ", Tone.DIM), body)
 
 

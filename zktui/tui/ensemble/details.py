@@ -12,18 +12,23 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core import command_hints
-from zktui.core.cache.view import ClusterView
+from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.crowding import SPREAD_ACTION
 from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
+from zktui.core.load.model import NO_LOAD
+from zktui.core.load.monitor import LoadMonitor
+from zktui.core.zookeeper.metrics import ServerMetrics
+from zktui.core.zookeeper.types import Member
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
+from zktui.tui.ensemble.server_facts import describe_server
 from zktui.tui.logs.previous import PreviousLogScreen
-from zktui.tui.support.app_access import get_app
+from zktui.tui.support.app_access import compose_top_line, get_app
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -59,8 +64,20 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     ]
     DEFAULT_CSS = "DetailsScreen Page { padding-left: 1; }"
 
-    def __init__(self, session: Session, painter: Painter, subject: Pod | Node | DisruptionBudget) -> None:
+    def __init__(
+        self,
+        session: Session,
+        painter: Painter,
+        subject: Pod | Node | DisruptionBudget,
+        monitor: LoadMonitor,
+        *,
+        asks_cordon: bool = False,
+    ) -> None:
+        """With `asks_cordon`, a schedulable node's screen opens with the question whether to cordon it."""
         super().__init__()
+        self._monitor = monitor
+        self._asks_cordon = asks_cordon
+        self._metrics: Reply[ServerMetrics] | None = None
         self._session = session
         self._painter = painter
         self._subject = subject
@@ -76,6 +93,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._pane = Pane(self._page)
 
     def compose(self) -> ComposeResult:
+        yield from compose_top_line(self)
         yield self._pane
         yield KeyBar()
 
@@ -83,6 +101,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._pane.set_title_spans(self._subject.name, Span("  loading…", Tone.DIM))
         self._page.focus()
         self.add_cleanup(self._painter.subscribe(self._reload_if_changed))
+        self.add_cleanup(self._painter.subscribe(self.guard_callback(self._show_description)))
         self.action_reload()
 
     def _reload_if_changed(self, view: ClusterView) -> None:
@@ -92,10 +111,35 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         if version != self._resource_version:
             previous, self._resource_version = self._resource_version, version
             if previous:
-                self.run_worker(self._load, name="details", exclusive=True)
+                self.action_reload()
 
     def action_reload(self) -> None:
         self.run_worker(self._load, name="details", exclusive=True)
+        self.run_worker(self._read_metrics, name="metrics", exclusive=True, group="metrics")
+
+    def _find_member(self, view: ClusterView) -> tuple[EnsembleView, Member] | None:
+        for ensemble in view.ensembles:
+            for member in ensemble.members:
+                if member.pod.uid == self._subject.uid:
+                    return ensemble, member
+        return None
+
+    async def _read_metrics(self) -> None:
+        if (found := self._find_member(self._painter.view)) is not None:
+            ensemble, member = found
+            self._metrics = await self._session.members.read_counters(ensemble.ensemble, member.pod)
+            self._show_description(self._painter.view)
+
+    def _show_description(self, view: ClusterView) -> None:
+        if self._show_yaml and self._document is not None:
+            return
+        server_rows: list[PageRow] = []
+        if (found := self._find_member(view)) is not None:
+            ensemble, member = found
+            history = self._monitor.get_history(ensemble.key)
+            load = history.samples[-1].get_member(member.pod.name) if history is not None else NO_LOAD
+            server_rows += describe_server(view, ensemble, member, load, self._metrics)
+        self._page.show([*server_rows, *self._description_rows])
 
     async def _load(self) -> None:
         api, subject = self._session.objects, self._subject
@@ -133,6 +177,9 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self.refresh_bindings()
         self._pane.set_title_spans(subject.name)
         await self._update_page()
+        if self._asks_cordon and self.check_action("cordon", (True,)):
+            self.action_cordon(cordon=True)
+        self._asks_cordon = False
 
     def action_previous_log(self) -> None:
         assert isinstance(self._subject, Pod), "only a pod has a log"
@@ -153,7 +200,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             lines = (await asyncio.to_thread(_dump_yaml, self._document)).splitlines()
             self._page.show([build_row(line) for line in lines])
         else:
-            self._page.show(self._description_rows)
+            self._show_description(self._painter.view)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "previous_log":

@@ -1,7 +1,8 @@
-"""The pane that lists an ensemble's members with their live roles, readiness and lag."""
+"""The pane that lists an ensemble's members with their live roles, readiness, lag and load."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from textual import on
@@ -9,8 +10,19 @@ from textual.app import ComposeResult
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
+from zktui.core.load.history import LoadHistory
+from zktui.core.load.model import NO_LOAD, EnsembleLoad, MemberLoad
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
-from zktui.tui.ensemble.pdb import BudgetBar
+from zktui.tui.ensemble.load_format import (
+    NO_VALUE,
+    STALLED,
+    build_latency_span,
+    build_load_part,
+    format_milliseconds,
+    format_rate,
+)
+from zktui.tui.ensemble.pdb import build_tolerance_span, find_budget_problem
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
@@ -30,7 +42,7 @@ ROLE_MARKS = {
     ServerMode.UNREACHABLE: ("✗", Tone.BLOCKED),
     ServerMode.UNKNOWN: ("?", Tone.DIM),
 }
-NO_VALUE = "–"
+PANE_KEY = Span("1 ", Tone.KEY)
 RECENT_EXIT_SECONDS = 3600.0
 NO_MEMBERS_MESSAGE = "This ensemble has no pods."
 
@@ -48,16 +60,16 @@ def is_report_current(report: MemberReport, now: float) -> bool:
     return report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) or report.is_fresh(now)
 
 
-def _build_name_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_name_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     outdated = is_stale(view, SourceKind.PODS) or member.pod.is_terminating
     return build_cell(member.pod.name, Tone.STALE if outdated else Tone.STRONG)
 
 
-def _build_node_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_node_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     return build_cell(member.pod.node or NO_VALUE, Tone.STALE if is_stale(view, SourceKind.PODS) else Tone.PLAIN)
 
 
-def _build_ready_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_ready_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     pod = member.pod
     total = max(1, len(pod.spec.containers))
     tone = Tone.STALE if is_stale(view, SourceKind.PODS) else Tone.PLAIN if pod.ready else Tone.WAITING
@@ -69,29 +81,50 @@ def _build_ready_cell(member: Member, view: ClusterView) -> TableCell:
     return TableCell(tuple(spans))
 
 
-def _build_zxid_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_zxid_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     return _build_number_cell(member.report.zxid, _choose_report_tone(member, view))
 
 
-def _build_lag_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_lag_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     lag = NO_VALUE if member.lag is None or member.role is ServerMode.LEADER else str(member.lag)
     return build_cell(lag, Tone.WAITING if member.lag else _choose_report_tone(member, view), member.lag)
 
 
-def _build_connections_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_connections_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     return _build_number_cell(member.report.connections, _choose_report_tone(member, view))
 
 
-def _build_latency_cell(member: Member, view: ClusterView) -> TableCell:
-    average = member.report.latency[1] if member.report.latency else None
-    return build_cell(NO_VALUE if average is None else f"{average:.1f}", _choose_report_tone(member, view), average)
+def _build_requests_cell(member: Member, view: ClusterView, load: MemberLoad) -> TableCell:
+    return build_cell(format_rate(load.request_rate), _choose_report_tone(member, view), _round(load.request_rate))
 
 
-def _build_restarts_cell(member: Member, _view: ClusterView) -> TableCell:
+def _build_latency_cell(member: Member, view: ClusterView, load: MemberLoad) -> TableCell:
+    if load.is_stalled:
+        return build_cell(STALLED.text, STALLED.tone, math.inf)
+    if (average := _get_lifetime_latency(member.report, load)) is not None:
+        return build_cell(f"{format_milliseconds(average)}*", Tone.DIM, _round(average))
+    span = build_latency_span(load.latency)
+    return build_cell(span.text, span.tone or _choose_report_tone(member, view), load.latency)
+
+
+def _get_lifetime_latency(report: MemberReport, load: MemberLoad) -> float | None:
+    """Return the average in `srvr` if the server has no better figure, and has finished a request."""
+    if not load.missing_source or report.latency is None:
+        return None
+    _, average, maximum = report.latency
+    return average if maximum else None
+
+
+def _round(sort_value: float | None) -> int | None:
+    """Drop the noise from a sort value, because a row that differs is repainted."""
+    return None if sort_value is None else math.ceil(sort_value)
+
+
+def _build_restarts_cell(member: Member, _view: ClusterView, _load: MemberLoad) -> TableCell:
     return _build_number_cell(member.pod.restarts, Tone.WAITING if member.pod.restarts else Tone.DIM)
 
 
-def _build_age_cell(member: Member, view: ClusterView) -> TableCell:
+def _build_age_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     created_at = member.pod.created_at
     # Sort by the creation time, which is constant, because a row that differs is repainted.
     return build_cell(
@@ -107,18 +140,22 @@ def _choose_report_tone(member: Member, view: ClusterView) -> Tone:
     return Tone.PLAIN if is_report_current(member.report, view.at) else Tone.STALE
 
 
-MEMBERS_TABLE = TableLayout[Member, ClusterView](
+MEMBERS_TABLE = TableLayout[Member, ClusterView, MemberLoad](
     (Column("MEMBER", 6, COMPACT_WIDTH), _build_name_cell),
-    (Column("ROLE", 10, 13, protected=True), lambda member, view: TableCell((build_role_span(member, view.at),))),
+    (Column("ROLE", 10, 13, protected=True), lambda member, view, _: TableCell((build_role_span(member, view.at),))),
     (Column("NODE", 6, COMPACT_WIDTH), _build_node_cell),
-    (Column("READY", 15, 22), _build_ready_cell),
-    (Column("ZXID", 10, 17, "right", drop_priority=2), _build_zxid_cell),
+    (Column("READY", 12, 22), _build_ready_cell),
+    (Column("ZXID", 10, 17, "right", drop_priority=5), _build_zxid_cell),
     (Column("LAG", 3, 9, "right", drop_priority=1), _build_lag_cell),
-    (Column("CONNS", 5, 7, "right", drop_priority=3), _build_connections_cell),
-    (Column("LAT", 4, 7, "right", drop_priority=4), _build_latency_cell),
-    (Column("RST", 3, 5, "right", drop_priority=5), _build_restarts_cell),
-    (Column("AGE", 4, 7, "right", drop_priority=6), _build_age_cell),
-    (Column("ID", 2, 4, "right", drop_priority=7), lambda member, _: _build_number_cell(member.myid, Tone.DIM)),
+    (Column("CONNS", 5, 7, "right", drop_priority=4), _build_connections_cell),
+    (Column("REQ/S", 5, 7, "right", drop_priority=3), _build_requests_cell),
+    (Column("LAT", 4, 7, "right", drop_priority=2), _build_latency_cell),
+    (Column("RST", 3, 5, "right", drop_priority=6), _build_restarts_cell),
+    (Column("AGE", 4, 7, "right", drop_priority=7), _build_age_cell),
+    (
+        Column("ID", 2, 4, "right", drop_priority=8),
+        lambda member, _view, _load: _build_number_cell(member.myid, Tone.DIM),
+    ),
 )
 
 
@@ -128,7 +165,7 @@ def is_stale(view: ClusterView, kind: SourceKind) -> bool:
 
 
 def build_detail_line(
-    member: Member | None, view: ClusterView, *, config_known: bool, container: str = ""
+    member: Member | None, view: ClusterView, *, config_known: bool, container: str = "", load: MemberLoad = NO_LOAD
 ) -> StatusLine:
     """Build the line of details for the member at the cursor: its errors, and its last exit if that is recent.
 
@@ -154,6 +191,8 @@ def build_detail_line(
         parts.append(StatusPart((Span(f"terminating for {elapsed}", Tone.WAITING),)))
     if config_known and member.server is None and report.mode is not ServerMode.UNKNOWN:
         parts.append(StatusPart((Span("not in the running configuration", Tone.WAITING),)))
+    if _get_lifetime_latency(report, load) is not None:
+        parts.append(StatusPart((Span("* lifetime average", Tone.DIM),), 1))
     if member.server is not None:
         parts.append(StatusPart((Span(f"myid {member.server.myid}", Tone.DIM),), 1))
     if report.source and not report.is_fresh(view.at):
@@ -170,13 +209,13 @@ def build_detail_line(
 
 
 class EnsemblePane(GridPane):
-    """Shows the members by ordinal, the details of the member at the cursor, and the PDBs."""
+    """Shows the members by ordinal, the details of the member at the cursor, and the ensemble's load."""
 
     ERROR_SUBJECT = "The member list"
     SHOWS_FULL_NAME = False
     DEFAULT_CSS = """
     EnsemblePane > StatusBar { background: $background; }
-    EnsemblePane > BudgetBar { background: $surface; }
+    EnsemblePane > #summary { background: $surface; }
     EnsemblePane > ErrorNotice { max-height: 2; }
     """
 
@@ -194,35 +233,65 @@ class EnsemblePane(GridPane):
         self._view: ClusterView | None = None
         self._ensemble: EnsembleView | None = None
         self._detail = StatusBar(id="detail")
-        self._budgets = BudgetBar(id="budgets")
+        self._summary = StatusBar(id="summary")
+        self._load = EnsembleLoad(0.0, {})
+        self._load_part = StatusPart(())
 
     def compose_below(self) -> ComposeResult:
         yield self._detail
-        yield self._budgets
+        yield self._summary
 
-    def show(self, view: ClusterView, ensemble: EnsembleView | None, *, show_counts: bool = True) -> None:
-        """Update the pane. With `show_counts`, the PDB counts are shown here rather than in the banner."""
-        self._view, self._ensemble = view, ensemble
+    def show(
+        self, view: ClusterView, ensemble: EnsembleView | None, history: LoadHistory | None, *, tabbed: bool
+    ) -> None:
+        """Update the pane. In the `tabbed` layout, the banner shows how many failures the ensemble tolerates."""
+        self._view = view
+        self._ensemble = ensemble
+        if history is not None and history.samples[-1] is not self._load:
+            self._load = history.samples[-1]
+            self._load_part = build_load_part(history.samples)
+
         if is_stale(view, SourceKind.PODS):
             self.grid.set_empty_message(f"Cannot list pods: {view.sources[SourceKind.PODS].error}")
         else:
             self.grid.set_empty_message(NO_MEMBERS_MESSAGE)
         members = ensemble.members if ensemble else ()
-        self.grid.set_rows([self._table.build_row(member.pod.uid, member, view) for member in members])
+        rows = [self._table.build_row(member.pod.uid, member, view, self._get_load(member)) for member in members]
+        self.grid.set_rows(rows)
         self._update_title()
         self._update_detail()
-        self._budgets.paint(view, ensemble, show_counts=show_counts)
+        self._summary.show(*self._build_summary_lines(view, ensemble, tabbed=tabbed))
+
+    def _get_load(self, member: Member | None) -> MemberLoad:
+        if member is None or member.report.requests is None:
+            return NO_LOAD
+        return self._load.get_member(member.pod.name)
+
+    def _build_summary_lines(
+        self, view: ClusterView, ensemble: EnsembleView | None, *, tabbed: bool
+    ) -> list[StatusLine]:
+        if ensemble is None:
+            return []
+        tolerance: tuple[StatusPart, ...] = ()
+        if not tabbed and ensemble.quorum.health is QuorumHealth.QUORUM:  # Otherwise the banner explains the state.
+            tolerance = (StatusPart((build_tolerance_span(ensemble),)),)
+
+        lines = [StatusLine((self._load_part,), tolerance)]
+        problem = find_budget_problem(view, ensemble)
+        if problem is not None and (problem.tone is Tone.BLOCKED or not tabbed):
+            lines.append(StatusLine((StatusPart((problem,)),)))
+        return lines
 
     @property
     def lines_needed(self) -> int:
-        """The height at which all members and PDBs are visible, including the frame, header and detail line."""
-        return 4 + len(self.grid.rows) + len(self._budgets.lines) + 2 * self.has_errors
+        """The height at which all members are visible, with the frame, the header and the lines below them."""
+        return 4 + len(self.grid.rows) + len(self._summary.lines) + 2 * self.has_errors
 
     def _update_title(self) -> None:
         if self._ensemble is None:
-            self.set_title_spans("Ensemble")
+            self.set_title_spans(PANE_KEY, "Ensemble")
             return
-        spans = [Span("Ensemble "), Span(self._ensemble.ensemble.name)]
+        spans = [PANE_KEY, Span("Ensemble "), Span(self._ensemble.ensemble.name)]
         if self._ensemble.ensemble.statefulset.is_updating:
             spans.append(Span(" · rolling update", Tone.WAITING))
         # If no member is serving, that is why the configuration was not read, and the banner reports it.
@@ -240,7 +309,9 @@ class EnsemblePane(GridPane):
         config = self._ensemble.config if self._ensemble is not None else None
         config_known = config is not None and uid in config.server_ids
         container = self._ensemble.ensemble.get_owner_group(member.pod).container if self._ensemble and member else ""
-        self._detail.show(build_detail_line(member, self._view, config_known=config_known, container=container))
+        load = self._get_load(member)
+        line = build_detail_line(member, self._view, config_known=config_known, container=container, load=load)
+        self._detail.show(line)
 
     @on(Grid.CursorMoved)
     def _follow_cursor(self) -> None:

@@ -8,7 +8,8 @@ from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.deltas import SourceKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
-from zktui.tui.ensemble.members import NO_VALUE, is_stale
+from zktui.tui.ensemble.load_format import NO_VALUE
+from zktui.tui.ensemble.members import is_stale
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
@@ -99,7 +100,9 @@ class NodesPane(GridPane):
             self.grid.set_empty_message(f"Cannot list nodes: {error}")
         self.grid.set_rows(self._build_rows(view, ensemble))
         cordoned = sum(node.unschedulable for node in view.nodes)
-        self.set_title_spans("Nodes", Span(f" · {cordoned} cordoned" if cordoned else "", Tone.WAITING))
+        self.set_title_spans(
+            Span("n ", Tone.KEY), "Nodes", Span(f" · {cordoned} cordoned" if cordoned else "", Tone.WAITING)
+        )
 
     def _build_rows(self, view: ClusterView, ensemble: EnsembleView | None) -> list[TableRow]:
         members_by_node = group_members_by_node(ensemble)

@@ -1,4 +1,4 @@
-"""The always-visible lines that show an ensemble's PDBs and how many more voters it can lose."""
+"""Describes an ensemble's PDBs, and how many more voters it can lose."""
 
 from __future__ import annotations
 
@@ -9,22 +9,8 @@ from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.tui.support.text import Span, capitalize_first
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
-
-
-class BudgetBar(StatusBar):
-    """Shows a line for each PDB, and a line for any problem with them."""
-
-    def paint(self, view: ClusterView, ensemble: EnsembleView | None, *, show_counts: bool) -> None:
-        """Update the lines. Without `show_counts`, show only problems, because the banner has the counts."""
-        if show_counts or ensemble is None:
-            self.show(*build_budget_lines(view, ensemble))
-        else:
-            self.show(*(line for line in _build_pdb_lines(view, ensemble, ()) if _is_warning(line)))
-
-
-def _is_warning(line: StatusLine) -> bool:
-    return any(span.tone is Tone.BLOCKED for part in line.left for span in part.spans)
+from zktui.tui.widgets.status_line import StatusPart
+from zktui.util.text import join_names
 
 
 def budgets_unknown_reason(view: ClusterView) -> str:
@@ -37,59 +23,17 @@ def budgets_unknown_reason(view: ClusterView) -> str:
     return ""
 
 
-def build_budget_lines(view: ClusterView, ensemble: EnsembleView | None) -> tuple[StatusLine, ...]:
-    """Build the lines for the ensemble's PDBs and its fault tolerance. A failed read is not shown as "no PDB"."""
-    if ensemble is None:
-        return ()
-    tolerance = (StatusPart((build_tolerance_span(ensemble),)),)
-    if ensemble.quorum.health is not QuorumHealth.QUORUM:  # the banner explains it
-        return _build_pdb_lines(view, ensemble, ())
-    if not ensemble.budgets:  # the warning needs the whole line
-        return (*_build_pdb_lines(view, ensemble, ()), StatusLine(tolerance))
-    return _build_pdb_lines(view, ensemble, tolerance)
-
-
-def _build_pdb_lines(
-    view: ClusterView, ensemble: EnsembleView, right: tuple[StatusPart, ...]
-) -> tuple[StatusLine, ...]:
-    """Build a line for each PDB. The first line has `right` on its right side."""
-    stale = SourceKind.BUDGETS in view.list_stale_sources()
+def find_budget_problem(view: ClusterView, ensemble: EnsembleView) -> Span | None:
+    """Return what the banner's counts do not show. A failed read is not shown as "no PDB"."""
     if not ensemble.budgets and (reason := budgets_unknown_reason(view)):
-        return (StatusLine((StatusPart((Span(f"? PDB unknown: {reason}", Tone.WAITING),)),), right),)
+        return Span(f"? PDB unknown: {reason}", Tone.WAITING)
     if not ensemble.budgets:
-        message = "No PDB covers these members. A drain can break quorum."
-        return (StatusLine((StatusPart((Span("⚠ " + message, Tone.BLOCKED),)),), right),)
-    overlapping = any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members)
-    lines = [
-        StatusLine(_build_status_parts(budget, stale), right if i == 0 else ())
-        for i, budget in enumerate(ensemble.budgets)
-    ]
-    if overlapping:
-        message = "Multiple PDBs cover a member. Its eviction always fails."
-        lines.append(StatusLine((StatusPart((Span("✗ " + message, Tone.BLOCKED),)),)))
-    return tuple(lines)
-
-
-def _build_status_parts(budget: DisruptionBudget, stale: bool) -> tuple[StatusPart, ...]:
-    def build_count(label: str, number: int, priority: int = 0) -> StatusPart:
-        value = Span(f"{number:>{digits}}", Tone.STALE if stale else Tone.PLAIN)
-        return StatusPart((Span(f"{label} ", Tone.DIM), value), priority)
-
-    digits = len(str(budget.expected_pods))
-
-    rule = (
-        f"minAvailable {budget.min_available}" if budget.min_available else f"maxUnavailable {budget.max_unavailable}"
-    )
-    parts = [
-        build_allowed_part(budget, stale, 4),
-        build_count("current", budget.current_healthy, 1),
-        build_count("desired", budget.desired_healthy, 1),
-        build_count("expected", budget.expected_pods, 2),
-    ]
-    if not budget.is_current:
-        parts.append(StatusPart((Span("… status is stale", Tone.WAITING),)))
-    parts.append(StatusPart((Span(rule, Tone.DIM),), 5))
-    return tuple(parts)
+        return Span("⚠ No PDB covers these members. A drain can break quorum.", Tone.BLOCKED)
+    if any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members):
+        return Span("✗ Multiple PDBs cover a member. Its eviction always fails.", Tone.BLOCKED)
+    if outdated := [budget.name for budget in ensemble.budgets if not budget.is_current]:
+        return Span(f"… PDB {join_names(outdated)}: status is stale", Tone.WAITING)
+    return None
 
 
 def build_allowed_part(budget: DisruptionBudget, stale: bool, name_priority: int) -> StatusPart:

@@ -21,7 +21,7 @@ from zktui.logs.sort_keys import KeyedLine, stamp_sort_key
 from zktui.tui.logs.line_renderer import LineRenderer, TimestampFormat
 from zktui.tui.support.app_access import get_short_names
 from zktui.tui.support.text import measure_width, sanitize
-from zktui.tui.support.theme import Tone
+from zktui.tui.support.theme import DARK_MEMBER_COLORS, LIGHT_MEMBER_COLORS, Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.util.concurrency import spawn_task
@@ -37,9 +37,13 @@ REGEX_COST_FACTOR = 5
 MERGE_PAUSE_FACTOR = 5
 """A merge is followed by a pause this many times as long, so that a lagging stream cannot keep the event loop busy."""
 MAX_MERGE_PAUSE = 10.0
-HUE_COUNT = 8
+HUE_COUNT = len(DARK_MEMBER_COLORS)
 MIN_NAME_LIMIT = 12
 """Member names are shortened to a sixth of the view's width, but not below this many cells."""
+
+
+def _build_hue_rules(mode: str, colors: Sequence[str]) -> str:
+    return "".join(f"BaseLogView:{mode} > .log--hue-{i} {{ color: {color}; }}\n" for i, color in enumerate(colors))
 
 
 class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
@@ -49,23 +53,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     """
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {f"log--hue-{i}" for i in range(HUE_COUNT)}
-    # Eight hues that avoid green, yellow and red, which carry meaning.
-    DEFAULT_CSS = """
-    BaseLogView {
-        &:dark {
-            & > .log--hue-0 { color: #56C7E8; } & > .log--hue-1 { color: #C79BFF; }
-            & > .log--hue-2 { color: #FF9BC8; } & > .log--hue-3 { color: #7FA8FF; }
-            & > .log--hue-4 { color: #4FD8C4; } & > .log--hue-5 { color: #D8B48A; }
-            & > .log--hue-6 { color: #E58BE0; } & > .log--hue-7 { color: #A9BACB; }
-        }
-        &:light {
-            & > .log--hue-0 { color: #00708F; } & > .log--hue-1 { color: #6B2FB3; }
-            & > .log--hue-2 { color: #B0306F; } & > .log--hue-3 { color: #1F4FBF; }
-            & > .log--hue-4 { color: #00756A; } & > .log--hue-5 { color: #7A5520; }
-            & > .log--hue-6 { color: #952B90; } & > .log--hue-7 { color: #4A5A6B; }
-        }
-    }
-    """
+    DEFAULT_CSS = _build_hue_rules("dark", DARK_MEMBER_COLORS) + _build_hue_rules("light", LIGHT_MEMBER_COLORS)
 
     class Changed(Message, namespace="log_view"):
         """Posted when the follow mode, the filter, the members or the line counts change."""

@@ -81,8 +81,10 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     LogPane > LogView { height: 1fr; }
     """
 
-    def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
+    def __init__(self, session: Session, *, id: str | None = None, title_key: str = "") -> None:  # noqa: A002  # Textual's own name
+        """`title_key` is the key that focuses the pane, if there is one."""
         super().__init__(id=id)
+        self._title_key = title_key
         self._session = session
         self._log_view = LogView()
         self._member_bar = MemberBar()
@@ -189,10 +191,11 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         """List the members in their colors. Their names are shortened to leave room for the status that follows."""
         view, members = self._log_view, self._member_names
         notes = {name: f" ✗ unreachable since {since}" for name, since in self._unresponsive_since.items()}
-        available = width - len("Logs ") - sum(len(notes.get(name, "")) + 1 for name in members)
+        key = f"{self._title_key} ".lstrip()
+        available = width - len(f"{key}Logs ") - sum(len(notes.get(name, "")) + 1 for name in members)
         limit = max(MIN_LABEL_WIDTH, available // max(1, len(members)))
         names = get_short_names(self).extend((), members)
-        parts: list[str | tuple[str, str | Style]] = [("Logs ", Tone.STRONG.value)]
+        parts: list[str | tuple[str, str | Style]] = [(key, Tone.KEY.value), ("Logs ", Tone.STRONG.value)]
         for name in members:
             style = f"{Tone.DIM.value} strike" if name in view.line_filter.hidden_pods else view.get_pod_style(name)
             parts += [(f" {sanitize(names.shorten(name, limit))}", style), (notes.get(name, ""), Tone.BLOCKED.value)]

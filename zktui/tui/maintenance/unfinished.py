@@ -24,6 +24,7 @@ from zktui.maintenance.resume.document import (
     build_unfinished_document,
     get_owner,
     get_unfinished_state,
+    seems_active,
     summarize_run,
 )
 from zktui.session import Session
@@ -126,7 +127,9 @@ class UnfinishedScreen(WizardScreen[None]):
         self.query_one("#runs").display = len(self.runs) > 1
         run_count = len(self.runs)
         read_errors = "" if run_count else "; ".join(map(str, self.session.maintenance.read_failures))
-        title = "Unfinished runs" if read_errors else format_count(run_count, "unfinished run").capitalize()
+        are_active = bool(self.runs) and all(seems_active(run, now) for run in self.runs)
+        noun = "active run" if are_active else "unfinished run"
+        title = "Unfinished runs" if read_errors else format_count(run_count, noun).capitalize()
         self.set_title(Span(f" {title}", Tone.STRONG))
         run = self.selected_run
         error = self._takeover_error or read_errors

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import events
@@ -18,8 +19,8 @@ from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
+from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
-from zktui.maintenance.model.run import UnfinishedRun
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
 from zktui.tui.checks.pane import ChecksPane
@@ -32,9 +33,9 @@ from zktui.tui.ensemble.alerts import (
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.down_causes import DownCauses
 from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
-from zktui.tui.ensemble.history import MetricHistory
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
+from zktui.tui.ensemble.other_runs import RunScanner
 from zktui.tui.logs.backfill_export import RunRequested
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.operations.operation import OperationRunner
@@ -62,11 +63,13 @@ MIN_SPLIT_SIZE = (100, 30)
 TALL_HEIGHT = 50
 """The height from which the log pane gets twice as many lines as a znode pane that is in use."""
 WIDE_WIDTH = 160
-"""The width from which the members' table has all of its columns, and leaves more room for the names of the nodes."""
+"""The width from which the members' table has its main columns, and leaves more room for the names of the nodes."""
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
 MAIN_VIEWS = {
     **{name.capitalize(): f"focus_pane('{name}')" for name in ("ensemble", "nodes", "logs")},
+    "Dashboard": "dashboard",
+    "Incident": "incident",
     "PDB details": "budget",
     "Context, namespace": "app.contexts",
     "Namespace": "app.contexts(True)",
@@ -88,6 +91,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("exclamation_mark", "lesson('trigger')", "Trigger incident", show=False),
         Binding("m", "maintain", "Maintain"),
         Binding("u", "unfinished", "Unfinished run"),
+        Binding("u", "other_run", "Show run", show=False),
+        Binding("H", "dashboard", "Dashboard"),
         Binding("enter", "details", "Details"),
         Binding("d", "details", "Details", show=False),
         Binding("l", "member_logs", "Member's logs", show=False),
@@ -100,7 +105,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("5", "runs", "Runs", group=PANE_KEYS),
         Binding("r", "runs", "Runs", show=False),
         Binding("n", "focus_pane('nodes')", "Nodes", group=PANE_KEYS),
-        Binding("H", "history", "History", show=False),
         Binding("B", "budget", "PDB details", show=False),
         Binding("K", "look_elsewhere", "Context, namespace"),
         Binding("K", "app.contexts", "Context, namespace", show=False),
@@ -153,14 +157,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._selected_key: EnsembleKey | None = None
         self._empty_state: EmptyState | None = None
         self._active_pane = self._pane_before_checks = "ensemble"
-        self._unfinished_runs: tuple[UnfinishedRun, ...] = ()
+        self._run_scanner = RunScanner(session)
         self._first_frame_drawn = False
-        self._scan_started = False
-        """Whether a scan for unfinished runs has been started."""
+        self._may_scan = False
         self._first_scan_done = False
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
         self._first_seen = FirstSeenTracker()
-        self._metrics = MetricHistory()
+        self._load_monitor = LoadMonitor(session.members, session.clock)
         self._down_causes = DownCauses(session)
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
@@ -169,7 +172,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._top_row = Horizontal(id="top", classes="-shown")
         self._ensemble_pane = EnsemblePane(session.config.screen.columns)
         self._nodes_pane = NodesPane()
-        self._log_pane = LogPane(session, id="logs")
+        self._log_pane = LogPane(session, id="logs", title_key="2")
         self._znode_pane = ZnodePane(session, id="znodes")
         self._checks_pane = ChecksPane(session, id="checks")
         self._lessons: LessonPanel | None = None
@@ -209,6 +212,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     async def on_unmount(self) -> None:
         await self._down_causes.close()
+        await self._load_monitor.close()
 
     def _finish_startup(self) -> None:
         """Start the logs, the znodes and the scan for unfinished runs after the first frame.
@@ -248,19 +252,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         session = self._session
         with self.catch_errors("paint the banner"):
             self._paint_banner(view, ensemble)
-        # The scan imports the maintenance code, so it waits until the members have been polled.
-        if (
-            self._first_frame_drawn
-            and not self._scan_started
-            and view.ensembles
-            and all(map(_is_polled, view.ensembles))
-        ):
-            self._scan_started = True
-            self._start_unfinished_scan()
+        with self._ensemble_pane.catch_errors("measure the load"):
+            self._load_monitor.update(view, self._selected_key)
+        self._start_due_scan(view)
         self._show_empty_state(find_empty_state(view, session.context, session.settings))
         # Each pane has its own boundary, so that the others keep updating if one fails.
         with self._ensemble_pane.catch_errors("show"):
-            self._ensemble_pane.show(view, ensemble, show_counts=not self.has_class("-tabbed"))
+            history = self._load_monitor.get_history(self._selected_key)
+            self._ensemble_pane.show(view, ensemble, history, tabbed=self.has_class("-tabbed"))
         with self._nodes_pane.catch_errors("show"):
             self._nodes_pane.show(view, ensemble)
         self._fit_top_row(view)
@@ -293,19 +292,19 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         session = self._session
         engine = session.engine
         self._first_seen.update(view)
-        self._metrics.update(view)
         self._banner.paint(
             view,
             ensemble,
             session.context,
             RunActivity(
                 engine.run if engine is not None else None,
-                frozenset(name for run in self._unfinished_runs for name in run.members_down),
+                frozenset(name for run in self._run_scanner.unfinished for name in run.members_down),
+                self._run_scanner.active,
             ),
             self._first_seen,
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
-            unfinished_count=len(self._unfinished_runs),
+            unfinished_count=len(self._run_scanner.unfinished),
             causes=self._down_causes.update(view, ensemble),
         )
 
@@ -339,21 +338,23 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         else:
             members.styles.clear_rule("height")
 
-    # -- unfinished runs
+    # -- the runs of other processes
 
-    def _start_unfinished_scan(self) -> None:
-        self.run_worker(self._scan_unfinished_runs, name="main: unfinished runs", exclusive=True, group="unfinished")
+    def _start_due_scan(self, view: ClusterView) -> None:
+        # The scan imports the maintenance code, so the first one waits until the members have been polled.
+        if not self._may_scan:
+            self._may_scan = self._first_frame_drawn and bool(view.ensembles) and all(map(_is_polled, view.ensembles))
+        if self._may_scan and self._run_scanner.claim_scan(view):
+            self.run_worker(self._scan_unfinished_runs, name="main: unfinished runs", group="unfinished")
 
     async def _scan_unfinished_runs(self) -> None:
-        """Find the unfinished runs. Show the result of the first scan, unless another screen is open by then."""
-        runs = await self._session.maintenance.list_unfinished()
-        is_first_scan, self._first_scan_done = not self._first_scan_done, True
-        if runs != self._unfinished_runs:
-            self._unfinished_runs = runs
-            self.refresh_bindings()
-            self._paint(self._painter.view)
-        if is_first_scan and runs and self.is_current:
+        """Show the unfinished runs that the first scan finds, unless another screen is open by then."""
+        await self._run_scanner.scan()
+        self.refresh_bindings()
+        self._paint(self._painter.view)
+        if not self._first_scan_done and self._run_scanner.unfinished and self.is_current:
             self.action_unfinished()
+        self._first_scan_done = True
 
     def _warn_of_unfinished_drills(self) -> None:
         """Warn once, at startup, of interrupted storage drills, which may be why a StatefulSet is missing."""
@@ -368,8 +369,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         """Scan again after another screen closes, because a run may have been resumed or left there."""
         if not self._first_frame_drawn:
             event.refresh_styles = False  # the styles have just been applied
-        if self._scan_started:
-            self._start_unfinished_scan()
+        self._run_scanner.request_scan()
+        self._start_due_scan(self._painter.view)
 
     # -- layout
 
@@ -417,7 +418,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if action == "look_elsewhere":  # shows K in the footer, which otherwise has no room for it
             return self._empty_state is not None and not self._session.settings.served
         if action == "unfinished":
-            return bool(self._unfinished_runs)
+            return bool(self._run_scanner.unfinished)
+        if action == "other_run":
+            return bool(self._run_scanner.active)
         if action == "ensembles":
             return len(self._painter.view.ensembles) > 1
         if action == "zoom" and self._active_pane == "checks":
@@ -430,7 +433,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return self.focused in (self._ensemble_pane.grid, self._nodes_pane.grid)
         if action == "member_logs":
             return self.focused is self._ensemble_pane.grid
-        if action in ("focus_pane", "zoom", "maintain", "history"):
+        if action in ("focus_pane", "zoom", "maintain", "dashboard", "incident"):
             return self._empty_state is None
         return True
 
@@ -468,6 +471,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             name = f"Run checks: {int(chapter)} {chapter.title}"
             yield ViewCommand(name, f"{command} {int(chapter)}", self._make_check_command(chapter))
 
+        node = self._painter.view.get_node(self.selected_node)
+        if node is not None and not self._session.settings.read_only:
+            cordon = partial(self._open_details, node, asks_cordon=True)
+            yield SystemCommand(f"Cordon {node.name}", "The selected node. Its pods keep running", cordon)
+
         yield from iter_operation_commands(
             get_app(self), self._session, self._painter, self._operation_runner, self.ensemble
         )
@@ -498,7 +506,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def action_unfinished(self) -> None:
         from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # lazy import
 
-        get_app(self).push_screen(UnfinishedScreen(self._session, self._unfinished_runs))
+        get_app(self).push_screen(UnfinishedScreen(self._session, self._run_scanner.runs))
+
+    def action_other_run(self) -> None:
+        self.action_unfinished()
 
     def action_runs(self, run_id: str = "") -> None:
         from zktui.tui.reports.screen import RunsScreen  # noqa: PLC0415  # lazy import
@@ -558,16 +569,21 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         for budget in reversed(self.ensemble.budgets if self.ensemble is not None else ()):
             self._open_details(budget)
 
-    def _open_details(self, subject: Pod | Node | DisruptionBudget) -> None:
+    def _open_details(self, subject: Pod | Node | DisruptionBudget, *, asks_cordon: bool = False) -> None:
         from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # lazy import
 
-        get_app(self).push_screen(DetailsScreen(self._session, self._painter, subject))
+        screen = DetailsScreen(self._session, self._painter, subject, self._load_monitor, asks_cordon=asks_cordon)
+        get_app(self).push_screen(screen)
 
-    def action_history(self) -> None:
-        from zktui.tui.ensemble.history import HistoryScreen  # noqa: PLC0415  # lazy import
+    def action_dashboard(self) -> None:
+        from zktui.tui.dashboard.screen import DashboardScreen  # noqa: PLC0415  # loads plotext
 
-        if self.ensemble is not None:
-            get_app(self).push_screen(HistoryScreen(self._session, self._painter, self.ensemble, self._metrics))
+        if (history := self._load_monitor.get_history(self._selected_key)) is not None:
+            get_app(self).push_screen(DashboardScreen(self._session, self._painter, self._load_monitor, history))
+
+    def action_incident(self) -> None:
+        self.action_focus_pane("logs")
+        self._log_pane.action_incident()
 
     def action_lesson(self, command: str) -> None:
         if self._lessons is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from textual.app import App
+from textual.app import App, ComposeResult
 from textual.message_pump import MessagePump
 
 from zktui.util.short_names import ShortNames
@@ -24,3 +24,9 @@ def get_short_names(node: MessagePump) -> ShortNames:
 def get_context_names(node: MessagePump) -> ShortNames:
     """Return the contexts of the kubeconfig, which include the connected one."""
     return getattr(get_app(node), "context_names", NO_NAMES)
+
+
+def compose_top_line(node: MessagePump) -> ComposeResult:
+    """Yield the line with the context and the quorum, for a screen that covers the main screen."""
+    if (create := getattr(get_app(node), "create_top_line", None)) is not None:
+        yield create()

@@ -25,6 +25,7 @@ class KeySuggestion(enum.Enum):
 
     MAINTENANCE = ("m", "maintenance")
     UNFINISHED = ("u", "unfinished run")
+    OTHER_RUN = ("u", "show run")
     ENSEMBLES = ("e", "ensembles")
     NODES = ("n", "nodes")
     LOGS = ("2", "logs")
@@ -48,20 +49,20 @@ def find_member_problems(
     view: ClusterView,
     in_maintenance: Collection[str] = (),
     in_unfinished_run: Collection[str] = (),
+    in_other_run: Collection[str] = (),
 ) -> tuple[MemberProblem, ...]:
     """Return a problem for each member that is not serving and each voter that has no pod.
 
-    `in_maintenance` names the members that the current run has taken down, and `in_unfinished_run` those that an
-    unfinished run has moved.
+    `in_maintenance` names the members that the current run has taken down, `in_unfinished_run` those that an
+    unfinished run has moved, and `in_other_run` those of a run in another terminal.
     """
     problems: list[MemberProblem] = []
     for name, member in iter_member_slots(ensemble):
         if member is not None and member.report.mode.is_serving:
             continue
-        if name in in_maintenance:
-            problems.append(
-                MemberProblem(name, "is down for maintenance", "are down for maintenance", KeySuggestion.MAINTENANCE)
-            )
+        if name in in_maintenance or name in in_other_run:
+            suggestion = KeySuggestion.MAINTENANCE if name in in_maintenance else KeySuggestion.OTHER_RUN
+            problems.append(MemberProblem(name, "is down for maintenance", "are down for maintenance", suggestion))
         elif name in in_unfinished_run:
             singular = "was evicted by an unfinished run and has not rejoined"
             plural = "were evicted by an unfinished run and have not rejoined"

@@ -9,6 +9,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 from textual.widgets import TextArea
 
+from zktui.tui.support.app_access import compose_top_line
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
@@ -32,6 +33,7 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
     def compose(self) -> ComposeResult:
         pane = Pane(TextArea(self._text, compact=True))
         pane.set_title_spans(f"Edit {self._subject}")
+        yield from compose_top_line(self)
         yield pane
         yield KeyBar()
 

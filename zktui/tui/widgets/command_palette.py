@@ -1,4 +1,4 @@
-"""The command palette. It knows the words of k9s, and never puts a loosely matched change first."""
+"""The command palette. It knows the words of k9s and kubectl, and never puts a loosely matched change first."""
 
 from __future__ import annotations
 
@@ -13,13 +13,15 @@ from textual.widgets import Input
 from zktui.tui.support.app_access import get_app
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
-K9S_WORDS = {
+COMMAND_WORDS = {
     "Ensemble": ("po", "pod", "pods"),
     "Nodes": ("no", "node", "nodes"),
     "Namespace": ("ns", "namespace", "namespaces"),
     "Context, namespace": ("ctx", "context", "contexts"),
     "PDB details": ("pdb",),
     "Logs": ("log", "logs"),
+    "Dashboard": ("top", "history"),
+    "Maintain": ("drain",),
     "Quit": ("q", "q!"),
 }
 """The words that select a command, by its title."""
@@ -40,7 +42,7 @@ def rank_commands(commands: Iterable[SystemCommand], query: str) -> list[SystemC
         return sorted(commands, key=lambda command: (not isinstance(command, ViewCommand), command.title))
     scored: list[tuple[tuple[bool, bool, bool], float, SystemCommand]] = []
     for command in commands:
-        is_exact = words[0] in K9S_WORDS.get(command.title, ()) or words == command.title.lower().split()
+        is_exact = words[0] in COMMAND_WORDS.get(command.title, ()) or words == command.title.lower().split()
         is_named, score = _is_named(command.title, words), matcher.match(command.title)
         if is_exact or is_named or score:
             scored.append(((is_exact, is_named, isinstance(command, ViewCommand)), score, command))

@@ -106,7 +106,7 @@ class Page(LineView):
         self._rows: list[PageRow] = []
         self._lines: list[Content] = []
         self._row_starts: list[int] = []
-        self._width = 0
+        self._width: int = 0
         self._raw_title = ""
         self._names: ShortNames = NO_NAMES
         self._extra_names: tuple[Sequence[str], ...] = ()

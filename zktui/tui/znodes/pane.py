@@ -228,9 +228,9 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         else:
             user = f" as {route.credentials.login.user}" if route.credentials.login else ""
             spans.insert(0, Span(f" · via {member or route.address or route.member or 'any'}{user}", Tone.WAITING))
-        available = self._tree_pane.size.width - 12 - sum(measure_width(span.text) for span in spans)
+        available = self._tree_pane.size.width - 14 - sum(measure_width(span.text) for span in spans)
         cursor = elide_middle(sanitize(self._tree.cursor), max(20, available))
-        self._tree_pane.set_title_spans(Span("Znodes", Tone.STRONG), Span(f"  {cursor}"), *spans)
+        self._tree_pane.set_title_spans(Span("3 ", Tone.KEY), Span("Znodes", Tone.STRONG), Span(f"  {cursor}"), *spans)
         self.refresh_bindings()
 
     # -- messages from the tree

@@ -127,8 +127,10 @@ class LocalEnsemble:
         *,
         admin: bool = False,
         jvm_options: tuple[str, ...] = (),
+        config: str = "",
     ) -> None:
-        """Start the servers. `admin` enables AdminServer, and `jvm_options` override the default JVM flags."""
+        """Start the servers. `jvm_options` override the default JVM flags, and `config` has more lines of zoo.cfg."""
+        self._config = config
         self._jvm_options = jvm_options
         self._admin_enabled = admin
         self._distribution = distribution
@@ -149,7 +151,7 @@ class LocalEnsemble:
         (server_dir / "data" / "myid").write_text(f"{ordinal + 1}\n")
         server_lines = (f"server.{n + 1}={host}:2888:3888" for n, host in enumerate(self.hosts.values()))
         (server_dir / "zoo.cfg").write_text(
-            "tickTime=500\ninitLimit=20\nsyncLimit=10\nclientPort=2181\n"
+            f"{self._config}tickTime=500\ninitLimit=20\nsyncLimit=10\nclientPort=2181\n"
             f"admin.enableServer={str(self._admin_enabled).lower()}\nadmin.serverAddress={self.hosts[name]}\n"
             f"clientPortAddress={self.hosts[name]}\ndataDir={server_dir / 'data'}\nsnapCount=1000000\n"
             f"4lw.commands.whitelist={self._whitelist}\njute.maxbuffer=67108864\n" + "\n".join(server_lines) + "\n"

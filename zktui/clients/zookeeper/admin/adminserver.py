@@ -8,6 +8,7 @@ from __future__ import annotations
 import errno
 import re
 import socket
+import time
 from http.client import HTTPException, HTTPResponse
 
 from zktui.clients.zookeeper.admin.four_letter import describe_error
@@ -17,12 +18,15 @@ from zktui.clients.zookeeper.connection.counted_socket import is_connection_refu
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
-from zktui.core.kube.unstructured import get_mapping, get_objects, get_string, get_strings, parse_object
+from zktui.core.kube.unstructured import get_mapping, get_string, get_strings, parse_object
 from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, PeerAddress, Server, ServerMode, Zxid
+from zktui.util.text import format_size
 
 SOURCE = "AdminServer"
-_MAX_REPLY_BYTES = 1_048_576
+_MAX_REPLY_BYTES = 16 * 2**20
+"""`connections` has no paging, and takes about 500 bytes for each client."""
+_CHUNK_BYTES = 65536
 _ADDRESS_PATTERN = re.compile(r"([\w.-]+):(\d{1,5})", re.ASCII)
 
 
@@ -89,10 +93,23 @@ def _send_request(sock: socket.socket, command: str, timeout: float) -> bytes:
         sock.sendall(f"GET /commands/{command} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
         with HTTPResponse(sock) as response:  # The socket stays open for as long as the response is.
             response.begin()
-            body = response.read(_MAX_REPLY_BYTES)
+            body = _read_body(response, timeout)
     if response.status != 200:
         raise HTTPException(f"HTTP {response.status}")
     return body
+
+
+def _read_body(response: HTTPResponse, timeout: float) -> bytes:
+    """Read a body of limited size. The socket's timeout alone would let one that trickles in go on for ever."""
+    deadline = time.monotonic() + timeout
+    body = bytearray()
+    while chunk := response.read1(_CHUNK_BYTES):
+        body += chunk
+        if len(body) > _MAX_REPLY_BYTES:
+            raise OSError(f"the response is larger than {format_size(_MAX_REPLY_BYTES)}")
+        if response.length != 0 and time.monotonic() > deadline:
+            raise TimeoutError
+    return bytes(body)
 
 
 def parse_stats(body: bytes) -> ServerStatus:
@@ -120,6 +137,7 @@ def parse_stats(body: bytes) -> ServerStatus:
         outstanding=_as_count(stats.get("outstanding_requests")),
         znodes=_as_count(reply.get("node_count")),
         error=error,
+        received=_as_count(stats.get("packets_received")),
     )
 
 
@@ -157,19 +175,6 @@ def parse_voting_view(body: bytes) -> EnsembleConfig | str:
             return f"invalid server id {format_excerpt(myid)}"
         servers.append(Server(int(myid), _parse_host(server), addresses=_parse_addresses(server)))
     return EnsembleConfig(tuple(sorted(servers, key=lambda server: server.myid)), source=SOURCE)
-
-
-def parse_clients(body: bytes) -> dict[str, str]:
-    """Parse a reply to `connections` into a map from session id (0x…) to client address."""
-    reply = parse_object(body)
-    addresses: dict[str, str] = {}
-    for kind in ("connections", "secure_connections"):
-        for client in get_objects(reply, kind):
-            session, address = client.get("session_id"), client.get("remote_socket_address")
-            if isinstance(session, int) and isinstance(address, str):
-                # Java's format is an optional host name, a slash, and the address with its port.
-                addresses[f"0x{session & 0xFFFF_FFFF_FFFF_FFFF:x}"] = address.rpartition("/")[2]
-    return addresses
 
 
 def _parse_host(server: object) -> str:

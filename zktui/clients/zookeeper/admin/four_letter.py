@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
-from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
 from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused, is_reset
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Dialer, DialError
@@ -78,7 +78,7 @@ def send_word(
     """
 
     def send(stream: socket.socket | None, seconds: float) -> str:
-        with log_query(word, pod, port) as record:
+        with track_word(word, pod, port) as record:
             text = exchange(stream or dialer.dial(pod, port, seconds), word, seconds, is_enough)
             record.outcome = describe_word_reply(text)
         return text

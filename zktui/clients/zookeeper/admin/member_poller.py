@@ -27,13 +27,15 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_mntr,
     parse_srvr,
 )
-from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
 from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
 from zktui.clients.zookeeper.connection.predial import PooledConnection, PredialPool
 from zktui.core.interfaces import Clock, DialError
 from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.metrics import RequestCount
+from zktui.core.zookeeper.own_requests import count_own_requests
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberDetail, MemberReport, ServerMode
 from zktui.util.structs import replace
 
@@ -137,10 +139,9 @@ class MemberPoller:
 
     def read_metrics(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberDetail:
         """Return the metrics from `mntr`, or else from the AdminServer. Before 3.6, neither counts expiries."""
-        takes_words = not (endpoint.tls_only or endpoint.bound or endpoint.foreign_reason)
-        if takes_words and (mntr := self._query_mntr(endpoint.port, pod, timeout)) is not None:
+        if endpoint.takes_words and (mntr := self._query_mntr(endpoint.port, pod, timeout)) is not None:
             return mntr.detail
-        if endpoint.bound and not endpoint.admin_responded:  # `query_admin_fallback` may have found another server's.
+        if not endpoint.may_have_admin_server:
             return MemberDetail()
         try:
             reply, _ = adminserver.query(self._pool, self._clock, pod, endpoint, "monitor", timeout)
@@ -180,7 +181,7 @@ class MemberPoller:
 
     def _query_over_tls(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport:
         """Send `srvr` over TLS. Raises as `four_letter_tls.exchange` does."""
-        with log_query("srvr over TLS", pod, endpoint.port) as record:
+        with track_word("srvr over TLS", pod, endpoint.port) as record:
             sock = self._pool.dial(pod, endpoint.port, timeout)
             sent_at = self._clock.now()
             text = four_letter_tls.exchange(sock, "srvr", timeout)
@@ -262,7 +263,7 @@ class MemberPoller:
         fresh: bool = False,
     ) -> tuple[str, float]:
         """Return the reply to `srvr`, and the time at which the request was sent."""
-        with log_query("srvr", pod, port) as record:
+        with track_word("srvr", pod, port) as record:
             if stream is not None:
                 connection = PooledConnection(stream, predialed=False)
             else:
@@ -299,6 +300,9 @@ class MemberPoller:
         return replace(report, detail=mntr.detail) if mntr is not None else report
 
     def _build_report(self, pod: PodKey, sent_at: float, status: ServerStatus, source: str) -> MemberReport:
+        requests = None
+        if status.received is not None:
+            requests = RequestCount(self._clock.now(), status.received, count_own_requests(pod.uid))
         return MemberReport(
             pod=pod,
             at=sent_at,
@@ -312,6 +316,7 @@ class MemberPoller:
             source=source,
             error=status.error,
             duration=self._clock.now() - sent_at,
+            requests=requests,
         )
 
     def _query_mntr(self, port: int, pod: PodKey, timeout: float, *, repeat: bool = True) -> MntrReply | None:

@@ -59,6 +59,7 @@ class ServerStatus(Struct, frozen=True):
     outstanding: int | None = None
     znodes: int | None = None
     error: str = ""
+    received: int | None = None
 
 
 def parse_srvr(text: str) -> ServerStatus:
@@ -85,6 +86,7 @@ def parse_srvr(text: str) -> ServerStatus:
         outstanding=_parse_count(fields.get("Outstanding")),
         znodes=_parse_count(fields.get("Node count")),
         error=error,
+        received=_parse_count(fields.get("Received")),
     )
 
 
@@ -187,19 +189,6 @@ def parse_cons(text: str) -> dict[str, int]:
         if session is not None and timeout is not None:
             timeouts[session[1].lower()] = int(timeout[1])
     return timeouts
-
-
-_CLIENT_PATTERN = re.compile(r"^\s*/(\S+:\d+)\[")
-
-
-def parse_clients(text: str) -> dict[str, str]:
-    """Parse a reply to `cons` into a map from session id (0x…) to client address."""
-    addresses: dict[str, str] = {}
-    for line in text.splitlines():
-        session, client = _SESSION_PATTERN.search(line), _CLIENT_PATTERN.match(line)
-        if session is not None and client is not None:
-            addresses[session[1].lower()] = client[1]
-    return addresses
 
 
 def parse_dump(text: str) -> dict[str, int]:

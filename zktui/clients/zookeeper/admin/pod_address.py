@@ -16,7 +16,7 @@ from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
-from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
@@ -109,7 +109,7 @@ class PodAddressFallback:
         if endpoint.exec_failure is not None and time.monotonic() < endpoint.exec_due:
             raise endpoint.exec_failure.with_traceback(None)
         try:
-            with log_query(f"{word} by exec", pod.key, endpoint.port) as record:
+            with track_word(f"{word} by exec", pod.key, endpoint.port) as record:
                 reply = await self._run_client(ensemble, pod, endpoint, word, math.ceil(timeout))
                 record.outcome = describe_word_reply(reply.value)
                 return reply

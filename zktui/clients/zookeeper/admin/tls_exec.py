@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 
 from zktui.clients.zookeeper.admin.parsers import is_zookeeper
-from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
 from zktui.core.interfaces import Clock, NoResponse, PodExecutor, Success
@@ -62,7 +62,7 @@ class TlsExecClient:
         config_path = server.resolve_path(server.config_file)
         command = ("sh", "-c", OPENSSL_SCRIPT, "zktui", "srvr", address, config_path, str(server.pid))
         sent_at = self._clock.now()
-        with log_query("srvr over TLS by exec", pod.key, endpoint.port) as record:
+        with track_word("srvr over TLS by exec", pod.key, endpoint.port) as record:
             reply = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
             record.outcome = describe_word_reply(reply.value.stdout) if isinstance(reply, Success) else "failed"
         if isinstance(reply, NoResponse) and endpoint.tls_exec_timeouts < QUICK_RETRIES:

@@ -86,7 +86,24 @@ class Endpoint:
     is_ready: bool = True
     started_at: float | None = None
     """When the container started, in epoch seconds."""
+    disabled_words: set[str] = field(default_factory=set[str])
+    """The words that the server has refused. It reads its whitelist only once."""
     _admin_missed_at: float | None = None
+
+    @property
+    def takes_words(self) -> bool:
+        """Whether a plaintext four-letter word can reach the server through a port-forward."""
+        return not (self.tls_only or self.bound or self.foreign_reason)
+
+    @property
+    def may_have_admin_server(self) -> bool:
+        """Whether the AdminServer is worth asking. For a bound server, an unconfirmed one may be another server's."""
+        return self.admin_port is not None and (self.admin_responded or not self.bound)
+
+    @property
+    def has_missed_admin_server(self) -> bool:
+        """Whether the AdminServer has never replied, and its port was found closed or used by another program."""
+        return self._admin_missed_at is not None and not self.admin_responded
 
     @property
     def is_starting(self) -> bool:

@@ -47,6 +47,7 @@ from zktui.clients.zookeeper.protocol.types import (
 from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.znodes import WatchEventType, WatchListener
 from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.own_requests import record_own_requests
 from zktui.util import debug_log
 from zktui.util.debug_log import TimedRecord, zookeeper_log
 from zktui.util.text import format_duration
@@ -71,6 +72,7 @@ class DialerHandler(SequentialThreadingHandler):
         self._dial = dialer.dial
         self._pod, self._port, self._timeout = pod, port, timeout
         self.member_name = pod.name
+        self.member_uid = pod.uid
         self.sock: socket.socket | None = None
         self.connected_at = time.monotonic() + MAX_DIAL_SECONDS
         """When the connection was established, by `time.monotonic`. Until then, it is the deadline for dialing."""
@@ -219,6 +221,17 @@ class _ExtendedClient(KazooClient):
 
         cast("Any", self).add_listener(on_state_change)
 
+    def count_requests(self, pod_uid: str) -> None:
+        """Record every packet as zktui's own. Handshakes and pings do not pass through `_call`."""
+        connection = cast("Any", self)._connection
+        submit = connection._submit
+
+        def count_and_submit(request: object, timeout: float, xid: int | None = None) -> None:
+            record_own_requests(pod_uid, len(request.records) if isinstance(request, Batch) else 1)
+            submit(request, timeout, xid)
+
+        connection._submit = count_and_submit
+
     def disable_read_write_search(self) -> None:
         """Stay on a read-only member. kazoo would search for a writable one, and has no option to turn that off."""
         cast("Any", self)._connection._server_pinger = lambda: itertools.repeat(False)
@@ -250,6 +263,7 @@ def create_client(
         read_only=allow_read_only,
     )
     client.disable_read_write_search()
+    client.count_requests(handler.member_uid)
     return cast("KazooClientProtocol", client)
 
 

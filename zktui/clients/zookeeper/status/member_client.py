@@ -6,19 +6,19 @@ import asyncio
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, TypeVar
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
+from zktui.clients.zookeeper.admin.load_reader import CONNECTIONS, METRICS, LoadQuery, LoadReader
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import (
     NOT_SERVING_MESSAGE,
     ConfigParseError,
     disabled_reason,
-    parse_clients,
     parse_conf,
     parse_cons,
     parse_dump,
@@ -41,6 +41,7 @@ from zktui.clients.zookeeper.status.role_poller import MIN_REPLY_TIMEOUT, STATS_
 from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, PodExecutor, Rejection, Reply, Success
 from zktui.core.interfaces.zookeeper import SharingDialer
 from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
 from zktui.core.zookeeper.own_sessions import is_own_session
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
@@ -151,6 +152,7 @@ class PodMemberClient:
         self.session_dialer = SessionDialer(self.limiter, self._endpoints)
         """The dialer for other components' sessions. It rejects ports where a session would only fail and be logged."""
         self._poller = MemberPoller(self._dialer, clock)
+        self._load_reader = LoadReader(self.limiter, self._dialer, clock)
         self._leader_check = LeaderLivenessCheck(SessionDialer(self._dialer, self._endpoints), clock)
         self._leaders: dict[EnsembleKey, _LeaderEvidence] = {}
         self._missed_at: dict[str, float] = {}
@@ -506,28 +508,27 @@ class PodMemberClient:
 
         return {} if self._executor is None else await try_paths(self._executor, pod.key, ensemble.container, paths)
 
-    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        """Return the client address of each session.
+    async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
+        return await self._read_load(METRICS, ensemble, pod, timeout)
 
-        It comes from `cons`, or from the AdminServer if `cons` is disabled, as it is by default.
-        """
-        if not_running_reason(pod):
-            return {}
-        try:
-            async with asyncio.timeout(2 * (timeout + MAX_DIAL_WAIT) + _TIMEOUT_MARGIN):
-                return await self._run(ensemble, pod, partial(self._read_clients, ensemble, pod, timeout))
-        except (TimeoutError, RuntimeError):
-            return {}
+    async def read_connections(
+        self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
+    ) -> Reply[tuple[ClientConnection, ...]]:
+        return await self._read_load(CONNECTIONS, ensemble, pod, timeout)
 
-    def _read_clients(self, ensemble: Ensemble, pod: Pod, timeout: float) -> Mapping[str, str]:
-        if text := self._try_word(ensemble.client_port, pod.key, "cons", timeout):
-            return parse_clients(text)
+    async def _read_load(self, query: LoadQuery[T], ensemble: Ensemble, pod: Pod, timeout: float) -> Reply[T]:
+        sent_at = self._clock.now()
+        if reason := not_running_reason(pod):
+            return NoResponse(reason, sent_at, sent=False)
+        work = partial(self._load_reader.read, query, self._track(ensemble, pod), pod.key, timeout)
+        max_wait = 2 * (timeout + MAX_DIAL_WAIT)
         try:
-            endpoint = self._track(ensemble, pod)
-            reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "connections", timeout)
-        except adminserver.AdminServerError:
-            return {}
-        return adminserver.parse_clients(reply)
+            async with asyncio.timeout(max_wait):
+                return await self._run(ensemble, pod, work)
+        except TimeoutError:
+            return NoResponse(f"no response in {format_duration(max_wait)}", sent_at)
+        except RuntimeError as error:  # The pool is closed, because zktui is exiting.
+            return NoResponse(str(error), sent_at, sent=False)
 
     def _try_word(self, port: int, pod: PodKey, word: str, timeout: float) -> str:
         """Return the reply to a word, or "" if it failed, is disabled, or the server is not serving."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
@@ -11,6 +11,7 @@ from zktui.core.discovery.merge_groups import OwnerGroup, merge_configs
 from zktui.core.interfaces import FourLetterClient, MemberClient, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.leader_inference import infer_leader
+from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
 from zktui.core.zookeeper.types import (
     DataDirs,
     Ensemble,
@@ -73,8 +74,13 @@ class MultiOwnerClient:
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
         return await self._members.try_paths(ensemble.get_owner_group(pod), pod, paths)
 
-    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        return await self._members.read_client_addresses(ensemble.get_owner_group(pod), pod, timeout)
+    async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
+        return await self._members.read_counters(ensemble.get_owner_group(pod), pod, timeout)
+
+    async def read_connections(
+        self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
+    ) -> Reply[tuple[ClientConnection, ...]]:
+        return await self._members.read_connections(ensemble.get_owner_group(pod), pod, timeout)
 
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return await self._members.send_command(ensemble.get_owner_group(pod), pod, command, timeout)

@@ -1,41 +1,19 @@
-"""Tests for the history screen, the time zone toggle, shrinking columns and context switching."""
+"""Tests for the time zone toggle, shrinking columns and context switching."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.ui.helpers import read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import read_screen, wait_until
 from tests.ui.maintenance.test_wizard import start_wizard
-from tests.ui.pane_app import PaneApp, make_log_line, read_lines
+from tests.ui.pane_app import PaneApp, read_lines
 from zktui.config.settings import ScreenSettings, UserConfig
-from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.history import MetricSample, compute_peaks, render_sparkline
 from zktui.tui.support import timezone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
 
 WIDE = (120, 36)
-
-
-async def test_history_shows_elections_before_startup_and_gap_for_unreachable_member(world, session):
-    election_line = "2026-09-21 14:00:07,000 [myid:2] - INFO  [main:Leader@1] - LEADING - LEADER ELECTION TOOK - 9 MS"
-    world.logs.history["uid-zk-1"] = [make_log_line(7, "zk-1", election_line)]
-    async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        for last_mode in (ServerMode.UNREACHABLE, ServerMode.FOLLOWER):
-            await wait_for_paint(pilot)
-            world.clock.advance(5)
-            world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, last_mode)
-        await wait_for_paint(pilot)
-        await pilot.press("H")
-        await wait_until(pilot, lambda: "14:00:07  zk-1: Elected leader" in read_screen(pilot))
-        assert "·▃▃▃     9, max 9" in read_screen(pilot)
-        assert "·█·█    31, max 31" in read_screen(pilot)
-
-
-def test_sparkline_does_not_average_away_spike():
-    samples = [MetricSample(at, (70 if at == 25 else 0,)) for at in range(0, 60, 5)]
-    assert render_sparkline(compute_peaks(samples, 0, 59, 4, 20), 70) == "·▁█▁"
 
 
 async def test_shift_z_toggles_time_zone(world, session):

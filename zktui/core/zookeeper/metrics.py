@@ -1,0 +1,71 @@
+"""The counters that a server keeps of its work and of its clients."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+
+
+class RequestCount(Struct, frozen=True):
+    """A server's `Received`, which includes pings and four-letter words. An election resets it."""
+
+    at: float
+    """When it was read. The report of an idle member repeats an earlier count."""
+    received: int
+    own: int | None = 0
+    """How many requests zktui has sent to this pod, or None while many of them may be on their way."""
+
+
+class Timing(Struct, frozen=True):
+    """A number of finished operations, and the milliseconds that they took together."""
+
+    count: int = 0
+    total: int = 0
+
+    @property
+    def mean(self) -> float | None:
+        return self.total / self.count if self.count else None
+
+    def __add__(self, other: Timing) -> Timing:
+        return Timing(self.count + other.count, self.total + other.total)
+
+    def __sub__(self, other: Timing) -> Timing:
+        return Timing(self.count - other.count, self.total - other.total)
+
+
+class WorkCounters(Struct, frozen=True, kw_only=True):
+    """The work that a server has finished. ZooKeeper 3.6 and later count it."""
+
+    writes: Timing = Timing()
+    """The writes of this member's own clients, including new sessions and failed writes."""
+    reads: Timing = Timing()
+    """The reads and pings of this member's own clients."""
+    fsyncs: Timing = Timing()
+    path_reads: Mapping[str, int] = {}
+    """This member's reads, by top-level path."""
+    path_writes: Mapping[str, int] = {}
+    """The whole ensemble's writes, by top-level path."""
+
+
+class ServerMetrics(Struct, frozen=True, kw_only=True):
+    """A whole reply to `mntr`, or to the AdminServer's `monitor`. A field is None if it was not reported."""
+
+    work: WorkCounters | None = None
+    uptime: int | None = None
+    """The milliseconds since the server last joined a quorum."""
+    global_sessions: int | None = None
+    watches: int | None = None
+    data_bytes: int | None = None
+    open_files: int | None = None
+    max_files: int | None = None
+
+
+class ClientConnection(Struct, frozen=True):
+    """A session's connection to one member."""
+
+    session: int
+    address: str
+    """The client's IP address and port."""
+    received: int = 0
+    """The requests that the member has received on this connection, including pings."""

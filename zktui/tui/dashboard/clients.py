@@ -1,0 +1,151 @@
+"""The dashboard's list of the busiest clients."""
+
+from __future__ import annotations
+
+import math
+
+from zktui.core.load.client_pods import ClientPods
+from zktui.core.load.clients import MAX_AUTOMATIC_CONNECTIONS, ClientMeter, ClientReading, count_connections
+from zktui.core.load.history import LoadHistory
+from zktui.core.load.model import ClientLoad
+from zktui.core.load.monitor import FAST_INTERVAL, MAX_PAUSE, PAUSE_FACTOR, RETRY_INTERVAL, SAMPLE_INTERVAL
+from zktui.session import Session
+from zktui.tui.dashboard.lists import MAX_ROWS, ListPane, build_note, build_source_notes
+from zktui.tui.ensemble.load_format import format_rate
+from zktui.tui.support.text import Span
+from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.page import PageRow, build_table_rows
+from zktui.util.document import TableColumn
+from zktui.util.text import format_time
+
+COLUMNS = (
+    TableColumn("req/s", align_right=True),
+    TableColumn("client"),
+    TableColumn("member"),
+    TableColumn("session", drop_priority=1),
+)
+
+
+class ClientsPane(ListPane):
+    """Lists the sessions by request rate. It reads them only while it exists, and a long list only on request."""
+
+    ERROR_SUBJECT = "The client list"
+
+    def __init__(self, session: Session, history: LoadHistory) -> None:
+        super().__init__("Busiest clients", id="clients")
+        self._session = session
+        self._load_history = history
+        self._meter: ClientMeter | None = None
+        """None unless its last reading is recent enough to begin the next interval."""
+        self._pods = ClientPods(session.cluster)
+        self._reading = ClientReading(None, {}, {})
+        self._read_timestamp = 0.0
+        self._read_due = -math.inf
+        self._is_reading = False
+        self._is_looking_up = False
+        self._shown_state: tuple[object, ...] = ()
+
+    @property
+    def _is_automatic(self) -> bool:
+        count = count_connections(self._load_history)
+        return count is not None and count <= MAX_AUTOMATIC_CONNECTIONS
+
+    def update(self) -> None:
+        """Start what is due, and show what is known. Call it at least once a second."""
+        if not self._is_automatic:
+            self._meter = None
+        elif self._session.clock.now() >= self._read_due:
+            self._start_reading()
+        if not self._is_looking_up and any(map(self._pods.is_due, self._list_visible_addresses())):
+            self._is_looking_up = True
+            self.run_worker(self._look_up_pods, name="client pods")
+        self._paint()
+
+    def reload(self) -> None:
+        if not self._is_reading:
+            self._meter = None
+            self._start_reading()
+            self._paint()
+
+    def _start_reading(self) -> None:
+        if not self._is_reading:
+            self._is_reading = True
+            self.run_worker(self._read_clients, name="clients")
+
+    async def _read_clients(self) -> None:
+        clock = self._session.clock
+        self._read_due = clock.now() + RETRY_INTERVAL
+        try:
+            meter = self._meter
+            if meter is None:
+                meter = ClientMeter(self._session.members)
+                await meter.read(self._load_history)
+                await clock.sleep(FAST_INTERVAL)
+            started_at = clock.now()
+            self._reading = await meter.read(self._load_history)
+        finally:
+            self._is_reading = False
+
+        self._meter = meter
+        self._read_timestamp = clock.timestamp()
+        if self._reading.clients is not None or not self._reading.missing_sources:
+            pause = min(MAX_PAUSE, PAUSE_FACTOR * (clock.now() - started_at))
+            self._read_due = max(started_at + SAMPLE_INTERVAL, clock.now() + pause)
+        self._paint()
+        self.update()
+
+    def _list_clients(self) -> list[ClientLoad]:
+        return (self._reading.clients or [])[:MAX_ROWS]
+
+    def _list_visible_addresses(self) -> list[str]:
+        clients = self._list_clients()
+        lines_above = max(0, self.page.virtual_size.height - len(clients))
+        first = self.page.scroll_offset.y - lines_above
+        end = first + self.page.size.height
+        return [client.address for client in clients[max(0, first) : max(0, end)]]
+
+    async def _look_up_pods(self) -> None:
+        for address in self._list_visible_addresses():
+            await self._pods.look_up(address)
+            self._paint()
+        self._is_looking_up = False
+
+    def _paint(self) -> None:
+        clients = self._list_clients()
+        names = [self._pods.get_name(client.address) or client.address for client in clients]
+        status = self._describe_status()
+        state = (self._read_timestamp, names, status, self._pods.is_forbidden)
+        if state == self._shown_state:
+            return
+        self._shown_state = state
+
+        rows: list[PageRow] = build_source_notes(
+            self._load_history, self._reading.missing_sources, self._reading.errors
+        )
+        if status:
+            rows.append(build_note(status))
+        if self._pods.is_forbidden:
+            rows.append(build_note("For pod names, allow listing all pods."))
+        if clients:
+            cells = [
+                (format_rate(client.request_rate), name, client.member, Span(hex(client.session), Tone.DIM))
+                for client, name in zip(clients, names, strict=True)
+            ]
+            rows += build_table_rows(COLUMNS, cells)
+        self.page.show(rows)
+
+    def _describe_status(self) -> str:
+        reading = self._reading
+        if not self._load_history.list_serving():
+            return "No member is answering."
+        if self._is_automatic:
+            if reading.clients is None:
+                return "" if reading.missing_sources or reading.errors else "Measuring…"
+            return "" if reading.clients else "No client is connected."
+
+        if self._is_reading:
+            return "Measuring…"
+        if reading.clients is not None:
+            return f"As of {format_time(self._read_timestamp)}. Press r to measure again."
+        count = count_connections(self._load_history)
+        return "Press r to measure the clients." if count is None else f"Press r to measure {count:,} connections."
