@@ -486,13 +486,19 @@ def _format_members(members: Sequence[Member], view: ClusterView) -> str:
         TextColumn("ROLE", lambda member: member.report.mode.label),
         TextColumn("ID", lambda member: _format_optional(member.myid), align_right=True),
         TextColumn("NODE", format_node),
-        TextColumn("READY", lambda member: "yes" if member.pod.ready else member.pod.status),
+        TextColumn("READY", _format_readiness),
         TextColumn("ZXID", lambda member: _format_optional(member.report.zxid)),
         TextColumn("LAG", lambda member: _format_optional(member.lag), align_right=True),
         TextColumn("CONNS", lambda member: _format_optional(member.report.connections), align_right=True),
         TextColumn("RST", lambda member: str(member.pod.restarts), align_right=True),
         TextColumn("AGE", format_pod_age),
     )
+
+
+def _format_readiness(member: Member) -> str:
+    if member.pod.ready:
+        return "yes"
+    return "no" if member.pod.status == "Running" else member.pod.status
 
 
 def _format_optional(value: object | None) -> str:

@@ -82,6 +82,15 @@ async def test_stale_source_is_reported_with_reason(tmp_path: Path, capsys: pyte
     assert "PVCs and PVs" in err and err.count("the connection was cut") == 1
 
 
+async def test_running_pod_that_is_not_ready_is_shown_so(tmp_path, capsys):
+    world = FakeWorld()
+    world.set_ensemble()
+    world.upsert(SourceKind.PODS, world.make_pod(0, "node-1", ready=False))
+    _, out, _, _ = await capture_status(world, tmp_path, capsys)
+    assert "node-1   no " in out
+    assert "Running" not in out
+
+
 async def test_missing_pdb_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     world = FakeWorld()
     world.set_ensemble()
