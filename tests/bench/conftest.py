@@ -33,6 +33,7 @@ MODULE_ORDER = (
     "test_start",
     "test_busy_node",
     "test_idle",
+    "test_load",
     "test_probe",
     "test_latency",
     "test_slow_network",

@@ -46,16 +46,10 @@ def test_member_failure_latency(
         # Alternate the followers, because the kubelet doubles its back-off for each restart of one container.
         followers = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in find_row(ours.read_screen(), pod)]
         follower = followers[number % 2]
-        restart_count = _parse_restart_count(ours.read_screen(), follower)
+        shows_failure = make_failure_check(ours.read_screen(), follower)
         k9s_status = _parse_k9s_status(theirs.read_screen(), follower) if theirs is not None else ""
         start = time.monotonic()
         fault_client.call_fault_api(small_cluster.kubeconfig, {"break": "kill-member", "target": follower})
-
-        def shows_failure(screen: str, pod: str = follower, before: str = restart_count) -> bool:
-            # A first restart can finish between two polls. The restart count then shows it, as in k9s.
-            return bool(row := find_row(screen, pod)) and (
-                "● follower" not in row or _parse_restart_count(screen, pod) != before
-            )
 
         for version, program in programs.items():
             killed[version].append(program.wait("the killed follower", shows_failure, since=start) - start)
@@ -84,6 +78,18 @@ def test_member_failure_latency(
     baselines = {"k9s": killed["k9s"][1:] or str(other_tools.k9s), RELEASE: killed[RELEASE][1:]}
     page.add(SECTION, "Killed member shown", "s", killed["checkout"][1:], baselines)
     page.add(SECTION, "Frozen leader shown", "s", frozen["checkout"][1:], {RELEASE: frozen[RELEASE][1:]})
+
+
+def make_failure_check(healthy_screen: str, pod: str) -> Callable[[str], bool]:
+    """Return a test of whether a screen shows that this follower has failed since `healthy_screen`."""
+    restart_count = _parse_restart_count(healthy_screen, pod)
+
+    def shows_failure(screen: str) -> bool:
+        # A first restart can finish between two polls. The restart count then shows it, as in k9s.
+        row = find_row(screen, pod)
+        return bool(row) and ("● follower" not in row or _parse_restart_count(screen, pod) != restart_count)
+
+    return shows_failure
 
 
 def wait_for_stable_quorum(*programs: TerminalProgram) -> None:

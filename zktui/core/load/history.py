@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import enum
+import math
 from collections import defaultdict, deque
 from typing import NamedTuple
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.load.meter import MemberMeter
-from zktui.core.load.model import EnsembleLoad, MemberLoad, PathLoad
+from zktui.core.load.model import SLOW_MILLISECONDS, EnsembleLoad, MemberLoad, PathLoad
 from zktui.core.zookeeper.types import Member, ServerMode
 
 HISTORY_SECONDS = 3600.0
@@ -89,6 +90,15 @@ class LoadHistory:
                 write_rate = meter.measure_write_rate(now)
         return EnsembleLoad(now, loads, write_rate)
 
+    def is_steady(self, now: float) -> bool:
+        """Return whether no member is slow, and the rates are those of the last two samples."""
+        if len(self.samples) < 2:
+            return False
+        load = self.measure(now)
+        if any((member.latency or 0) >= SLOW_MILLISECONDS for member in load.members.values()):
+            return False
+        return _has_same_rates(load, self.samples[-1]) and _has_same_rates(load, self.samples[-2])
+
     def is_sample_due(self, now: float, interval: float) -> bool:
         """Return whether the last sample is old, or is false because a member or a stall has come or gone."""
         if not self.samples or now - self.samples[-1].at >= interval:
@@ -125,3 +135,9 @@ class LoadHistory:
 
         paths = [PathLoad(path, reads[path], writes.get(path, 0.0)) for path in reads.keys() | writes.keys()]
         return sorted(paths, key=lambda load: (-load.read_rate - load.write_rate, load.path))
+
+
+def _has_same_rates(load: EnsembleLoad, earlier: EnsembleLoad) -> bool:
+    pairs = [(member.request_rate, earlier.get_member(name).request_rate) for name, member in load.members.items()]
+    pairs.append((load.write_rate, earlier.write_rate))
+    return all(math.isclose(rate or 0, old or 0, rel_tol=0.2, abs_tol=1) for rate, old in pairs)

@@ -9,6 +9,8 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.metrics import Timing
 
+SLOW_MILLISECONDS = 100
+
 
 class MemberLoad(Struct, frozen=True, kw_only=True):
     """What one member did in its last interval."""

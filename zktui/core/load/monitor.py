@@ -9,11 +9,13 @@ from collections.abc import Coroutine
 from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces import Clock, MemberClient, Rejection
 from zktui.core.load.history import LoadHistory
-from zktui.core.load.meter import OLD_VERSION_ADVICE, MemberMeter
+from zktui.core.load.meter import MAX_AGE, OLD_VERSION_ADVICE, MemberMeter
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member
 from zktui.util.concurrency import spawn_task
 
 SAMPLE_INTERVAL = 5.0
+STEADY_INTERVAL = 9.0
+"""The interval while the rates stay the same and no member is slow."""
 FAST_INTERVAL = 2.0
 """The interval for the dashboard, for a first figure, and for a possible stall."""
 PAUSE_FACTOR = 2.0
@@ -57,7 +59,7 @@ class LoadMonitor:
             sample_interval = SAMPLE_INTERVAL
             if ensemble.key == displayed and self._is_of_interest(history, now):
                 self._start_due_reads(history, now)
-                sample_interval *= 2  # Each round of reads ends with a sample, unless it is very slow.
+                sample_interval = MAX_AGE  # Each round of reads ends with a sample, unless it is very slow.
             if history.is_sample_due(now, sample_interval):
                 history.record_sample(now)
 
@@ -77,10 +79,14 @@ class LoadMonitor:
         interval = self._choose_interval(history, now)
 
         # The usual polls repeat old statistics while the zxid stands still, as it does under reads and in a stall.
-        if now - self._polled_at >= interval / 2:
+        poll_interval = min(interval, SAMPLE_INTERVAL)
+        if now - self._polled_at >= poll_interval / 2:
             self._polled_at = now
             for member, meter in history.list_serving():
-                if now - meter.polled_at > max(_POLL_LEEWAY, 0.75 * interval) and member.pod.uid not in self._tasks:
+                if (
+                    now - meter.polled_at > max(_POLL_LEEWAY, 0.75 * poll_interval)
+                    and member.pod.uid not in self._tasks
+                ):
                     self._start_task(member.pod.uid, self._poll(history.ensemble.ensemble, member, meter))
 
         if now >= max(self._read_at + interval, self._paused_until) and _COUNTERS_TASK not in self._tasks:
@@ -95,7 +101,7 @@ class LoadMonitor:
             awaits_first_figure = interval is None and not (meter.missing_source or meter.error)
             if awaits_first_figure or meter.may_be_stalled:
                 return FAST_INTERVAL
-        return SAMPLE_INTERVAL
+        return STEADY_INTERVAL if history.is_steady(now) else SAMPLE_INTERVAL
 
     def _start_task(self, key: str, work: Coroutine[None, None, None]) -> None:
         self._tasks[key] = spawn_task(work, "measuring the load")

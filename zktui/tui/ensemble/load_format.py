@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 
-from zktui.core.load.model import EnsembleLoad
+from zktui.core.load.model import SLOW_MILLISECONDS, EnsembleLoad
 from zktui.core.load.monitor import SAMPLE_INTERVAL
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -13,7 +13,6 @@ from zktui.tui.widgets.status_line import StatusPart, chain_parts
 
 NO_VALUE = "–"
 STALLED = Span("stalled", Tone.BLOCKED)
-SLOW_MILLISECONDS = 100
 VERY_SLOW_MILLISECONDS = 1000
 MIN_SCALE = 10.0
 """The lowest top of a chart's scale, so that noise does not look like a peak."""

@@ -418,7 +418,8 @@ class Grid(LineView, inherit_bindings=False):
                     spans = [Span(self._names.shorten(span.text, placed.width), span.tone) for span in spans]
                 spans = fit_spans(spans, placed.width, self._names)
             parts += to_segments(spans, placed.width, tones, self.columns[placed.index].align)
-        return self.build_strip(parts, cursor)
+        # Textual filters each segment, and the rows of busy members change every second.
+        return self.build_strip(list(Segment.simplify(parts)), cursor)
 
     # -- keys and mouse
 

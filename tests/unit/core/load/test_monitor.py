@@ -90,6 +90,15 @@ async def test_rate_stays_current_while_the_usual_polls_repeat_old_statistics(ha
     assert (await harness.run(20, polls=False)).request_rate == 700
 
 
+@pytest.mark.parametrize(("write_time", "rounds"), [(3, 10), (400, 18)])
+async def test_steady_load_is_read_less_often_unless_it_is_slow(harness, write_time, rounds):
+    vars(harness.server).update(write_rate=20, write_time=write_time)
+    await harness.run(30)
+    harness.members.requests.clear()
+    await harness.run(90)
+    assert harness.members.requests == {"mntr": 3 * rounds}
+
+
 async def test_slow_link_is_left_free_for_two_thirds_of_the_time(harness):
     harness.server.write_rate = 5
     harness.members.read_seconds = 2
