@@ -30,6 +30,8 @@ def test_checks_pane_runs_filters_and_resizes_by_keys(
         terminal.press("4")
         terminal.wait_for_text("· not run  11 Maintenance", "Not run yet")
         terminal.press("r")
+        if "showing only problems" in terminal.wait_for_text("Checked ", deadline=CLUSTER_DEADLINE):
+            terminal.press("p", "Home")
         screen = terminal.wait_for_text(
             "Checked ", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
         )

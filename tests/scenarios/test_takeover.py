@@ -88,6 +88,8 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
         shorten_lease(api)
 
         bob = start_tui_as(cluster, "bob", folder)
+        if "Maintenance of" in bob.wait_for_text(re.compile("Maintenance of|LOCKED")):
+            bob.press("u")  # A run that may be alive does not open by itself.
         bob.wait_for_text(UnfinishedState.LOCKED.value, "ann@", "Lease expires in", run_id, "new disk", node)
         bob.wait_for_text(UnfinishedState.INTERRUPTED.value, deadline=CLUSTER_DEADLINE)
         bob.press("r")

@@ -46,6 +46,7 @@ class LoadedMembers(FakeMembers):
         self.zxid = 0xC_0000_1F3A
         self.requests = Counter()
         """The requests beyond the usual polls, by four-letter word."""
+        self.own_sessions = 0
         self.read_seconds = 0.0
 
     def advance(self, *, polls=True):
@@ -80,7 +81,7 @@ class LoadedMembers(FakeMembers):
             outstanding=server.outstanding,
             znodes=127,
             source="srvr",
-            requests=RequestCount(now, server.received, server.own),
+            requests=RequestCount(now, server.received, server.own, self.own_sessions),
         )
 
     async def poll(self, ensemble, pod, timeout=1.5, *, detail=True):

@@ -11,7 +11,6 @@ from typing import NamedTuple
 from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.load.model import MemberLoad
 from zktui.core.zookeeper.metrics import ServerMetrics, WorkCounters
-from zktui.core.zookeeper.own_sessions import count_own_sessions
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 
 RATE_SECONDS = 4.5
@@ -78,6 +77,8 @@ class MemberMeter:
         self._has_had_counters = False
         self._reset_at = -math.inf
         self._busy_until = -math.inf
+        self._sessions_before = 0
+        """zktui's sessions before the oldest poll. Those that it counted may still have been opening."""
         self.connections: int | None = None
         self.missing_source = ""
         """What to enable, if the server has no counters."""
@@ -101,13 +102,13 @@ class MemberMeter:
             outstanding=report.outstanding or 0,
             received=count.received,
             own_requests=count.own,
-            own_sessions=count_own_sessions(),
+            own_sessions=count.own_sessions,
         )
         if self._polls and not _continues(self._polls[-1], poll):
             self._reset(poll.at)
         self._polls.append(poll)
         while poll.at - self._polls[0].at > BUSY_SECONDS:
-            self._polls.popleft()
+            self._sessions_before = self._polls.popleft().own_sessions
 
         if not report.has_ambiguous_connections:
             self.connections = report.connections
@@ -167,7 +168,8 @@ class MemberMeter:
         if previous.outstanding and last.outstanding:
             return True
 
-        own_writes = 2 * (last.own_sessions - first.own_sessions)  # Opening a session is a write, and so is closing it.
+        # Opening a session is a write, and so is closing it.
+        own_writes = 2 * (last.own_sessions - self._sessions_before)
         if last.zxid > previous.zxid and last.zxid - first.zxid - own_writes >= _BUSY_WRITES:
             return True
 

@@ -15,6 +15,8 @@ class RequestCount(Struct, frozen=True):
     received: int
     own: int | None = 0
     """How many requests zktui has sent to this pod, or None while many of them may be on their way."""
+    own_sessions: int = 0
+    """How many sessions zktui had asked any server for by then."""
 
 
 class Timing(Struct, frozen=True):

@@ -62,8 +62,8 @@ def list_unconfirmed_sessions() -> list[AbandonedSession]:
 
 
 def count_own_sessions() -> int:
-    """Return how many sessions zktui has opened, including those that have ended."""
-    return len(_SESSIONS)
+    """Return how many sessions zktui has asked for, including those that have ended."""
+    return len(_SESSIONS) + len(_UNCONFIRMED)
 
 
 def is_own_session(session: int) -> bool:

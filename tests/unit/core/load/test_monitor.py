@@ -83,6 +83,14 @@ async def test_pings_and_own_requests_do_not_make_an_ensemble_busy(harness):
     assert not harness.members.requests
 
 
+async def test_own_sessions_at_startup_do_not_make_an_ensemble_busy(harness):
+    harness.members.own_sessions = 4
+    await harness.run(1)
+    harness.members.zxid += 7
+    await harness.run(30)
+    assert not harness.members.requests
+
+
 async def test_rate_stays_current_while_the_usual_polls_repeat_old_statistics(harness):
     harness.server.read_rate = 100
     await harness.run(10)

@@ -36,6 +36,7 @@ from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.metrics import RequestCount
 from zktui.core.zookeeper.own_requests import count_own_requests
+from zktui.core.zookeeper.own_sessions import count_own_sessions
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberDetail, MemberReport, ServerMode
 from zktui.util.structs import replace
 
@@ -302,7 +303,12 @@ class MemberPoller:
     def _build_report(self, pod: PodKey, sent_at: float, status: ServerStatus, source: str) -> MemberReport:
         requests = None
         if status.received is not None:
-            requests = RequestCount(self._clock.now(), status.received, count_own_requests(pod.uid))
+            requests = RequestCount(
+                at=self._clock.now(),
+                received=status.received,
+                own=count_own_requests(pod.uid),
+                own_sessions=count_own_sessions(),
+            )
         return MemberReport(
             pod=pod,
             at=sent_at,
