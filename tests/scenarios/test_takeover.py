@@ -60,6 +60,12 @@ def wait_for_pod_deletion(cluster: ScenarioCluster, user: str, pod: str) -> str:
     return wait_for(f"the journal to record {pod}'s deletion", find_run_with_deletion, interval=0.02)
 
 
+def open_held_run(terminal):
+    """Open the run's screen. It opens by itself only if the run no longer seems to be alive."""
+    if "Maintenance of" in terminal.wait_for_text(re.compile("Maintenance of|LOCKED")):
+        terminal.press("u")
+
+
 def assert_wrong_run_id_is_rejected(terminal: Terminal) -> None:
     """Assert that the prompt rejects another run ID, and then clear the field."""
     terminal.type(WRONG_RUN_ID)
@@ -88,8 +94,7 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
         shorten_lease(api)
 
         bob = start_tui_as(cluster, "bob", folder)
-        if "Maintenance of" in bob.wait_for_text(re.compile("Maintenance of|LOCKED")):
-            bob.press("u")  # A run that may be alive does not open by itself.
+        open_held_run(bob)
         bob.wait_for_text(UnfinishedState.LOCKED.value, "ann@", "Lease expires in", run_id, "new disk", node)
         bob.wait_for_text(UnfinishedState.INTERRUPTED.value, deadline=CLUSTER_DEADLINE)
         bob.press("r")
