@@ -1,4 +1,4 @@
-# `make demo` and `make test` install what they need into .venv. `make help` lists all targets.
+# `make demo` and `make test` install what they need. `make help` lists all targets.
 SHELL := /bin/bash
 # If this variable is set, each worker compiles every test file again on every run.
 unexport PYTHONDONTWRITEBYTECODE
@@ -14,30 +14,32 @@ ALL := not (e2e or tour or bench or packages)
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' zktui/__init__.py)
 RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -image.tar.gz)
 
-.PHONY: help demo test-tools test test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python need-java zookeeper
+.PHONY: help demo test-tools test test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python demo-tools zookeeper
 .DEFAULT_GOAL := help
+# Prerequisites run in order, so that one apt-get command installs all system packages before .venv is created.
+.NOTPARALLEL:
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
 
-demo: $(VENV)/.run need-java zookeeper ## start the demo cluster, and open zktui on it
+demo: demo-tools $(VENV)/.run zookeeper ## start the demo cluster, and open zktui on it
 	@$(PY) -m zktui demo $(ARGS)
 
-test-tools: ## install tmux, without which the tests that type keys are skipped (root, on Debian or Ubuntu)
-	@command -v tmux >/dev/null || { apt-get -qq update && apt-get -qq install --no-install-recommends -y tmux; }
+test-tools: need-python ## install the system packages that the tests need
+	@$(PYTHON) -m scripts.install_packages test
 
-test: $(VENV)/.dev need-java zookeeper ## unit, UI and snapshot tests, and a short set against real ZooKeeper servers
+test: test-tools $(VENV)/.dev zookeeper ## unit, UI and snapshot tests, and a short set against real ZooKeeper servers
 	@$(PYTEST) -m "$(FAST)" $(ARGS)
 
-test-all: $(VENV)/.dev need-java zookeeper ## also the slow tests, every scenario on the demo cluster, and new random seeds
+test-all: test-tools $(VENV)/.dev zookeeper ## also the slow tests, every scenario on the demo cluster, and new random seeds
 	@$(PYTEST) -m "$(ALL)" $(ARGS)
 
 # Two runs, because the slow tests use all of the CPU, and ZooKeeper servers that are starved of it time out.
-test-sample: $(VENV)/.dev need-java zookeeper ## the slow tests, and at least one of each other kind that `make test` leaves out
+test-sample: test-tools $(VENV)/.dev zookeeper ## the slow tests, and at least one of each other kind that `make test` leaves out
 	@$(PYTEST) -m slow $(ARGS)
 	@$(PYTEST) -m sample $(ARGS)
 
-coverage: $(VENV)/.dev need-java zookeeper ## line and branch coverage of `make test`, also as htmlcov/index.html
+coverage: test-tools $(VENV)/.dev zookeeper ## line and branch coverage of `make test`, also as htmlcov/index.html
 	@$(PY) -m coverage erase
 	@$(PY) -m coverage run -m pytest -n auto --dist loadfile -m "$(FAST)" $(ARGS)
 	@$(PY) -m coverage combine --quiet
@@ -47,16 +49,16 @@ coverage: $(VENV)/.dev need-java zookeeper ## line and branch coverage of `make 
 mutants: $(VENV)/.dev ## change the safety code in 300 places, one at a time, and list what no unit test catches (ARGS=--help)
 	@$(PY) -m tests.mutants $(ARGS)
 
-quick: $(VENV)/.dev need-java zookeeper ## two minutes of the tests that your change can affect (ARGS=HEAD~3: changes since that commit)
+quick: test-tools $(VENV)/.dev zookeeper ## two minutes of the tests that your change can affect (ARGS=HEAD~3: changes since that commit)
 	@$(PY) -m tests.quick $(ARGS)
 
-chaos: $(VENV)/.dev need-java zookeeper ## run commands and the UI under network faults, and print each result (SOAK=3600: soak the UI for an hour)
+chaos: test-tools $(VENV)/.dev zookeeper ## run commands and the UI under network faults, and print each result (SOAK=3600: soak the UI for an hour)
 	@$(PY) -m tests.chaos $(if $(SOAK),--soak $(SOAK)) $(ARGS)
 
-tour: $(VENV)/.dev need-java zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
+tour: test-tools $(VENV)/.dev zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
 	@$(PY) -m pytest $(ARGS) tests/tour
 
-unit: $(VENV)/.dev need-java zookeeper ## the unit tests of `make test`
+unit: demo-tools $(VENV)/.dev zookeeper ## the unit tests of `make test`
 	@$(PYTEST) -m "$(FAST)" $(ARGS) tests/unit
 
 pythons: need-python ## the portable unit tests on every other installed Python from 3.11 on (NEWEST=1: on one)
@@ -75,8 +77,8 @@ pythons: need-python ## the portable unit tests on every other installed Python 
 
 # Only for Python 3.13 does pyright check the fields in a change to a Struct (zktui/util/structs.py).
 lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
-	@$(VENV)/bin/ruff check zktui tests
-	@$(VENV)/bin/ruff format --check zktui tests
+	@$(VENV)/bin/ruff check zktui scripts tests
+	@$(VENV)/bin/ruff format --check zktui scripts tests
 	@$(VENV)/bin/lint-imports
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright --pythonversion 3.13
@@ -85,12 +87,12 @@ lint-workflows: ## check .github/workflows with actionlint (needs Go)
 	@go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yaml
 
 format: $(VENV)/.dev ## format the code with ruff
-	@$(VENV)/bin/ruff format zktui tests
-	@$(VENV)/bin/ruff check --fix zktui tests
+	@$(VENV)/bin/ruff format zktui scripts tests
+	@$(VENV)/bin/ruff check --fix zktui scripts tests
 
 E2E := $(PY) -m pytest -n 2 --dist loadgroup --no-loadscope-reorder
 # Exit code 75 means that this machine cannot run a part. The build prints why, and that part's tests are skipped.
-e2e: $(VENV)/.dev need-java zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: only those that need no kubelet)
+e2e: test-tools $(VENV)/.dev zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: only those that need no kubelet)
 ifeq ($(NODES),kwok)
 	@$(PY) -m tests.e2e build --nodes kwok
 	@ZKTUI_NODES=kwok ZKTUI_CLUSTER=kwok $(PY) -m pytest -m "e2e or kwok" $(ARGS)
@@ -100,7 +102,7 @@ else
 	@ZKTUI_CLUSTER=real $(E2E) -m "e2e or (scenario and not no_nodes)" $(ARGS)
 endif
 
-e2e-smoke: $(VENV)/.dev need-java zookeeper ## drain, resume, rollout, port-forward and exec on a real Kubernetes
+e2e-smoke: test-tools $(VENV)/.dev zookeeper ## drain, resume, rollout, port-forward and exec on a real Kubernetes
 	@set -e; ZKTUI_KUBERNETES=$${ZKTUI_KUBERNETES:-$$($(PY) -m tests.e2e.conda)}; export ZKTUI_KUBERNETES; \
 	$(PY) -m tests.e2e build || [ $$? = 75 ]; \
 	ZKTUI_CLUSTER=real $(PY) -m pytest -m e2e_smoke $(ARGS)
@@ -123,7 +125,7 @@ image: dist ## also build the container image zktui:VERSION with buildah, and sa
 	@buildah push --quiet zktui:$(VERSION) docker-archive:dist/zktui-$(VERSION)-image.tar:zktui:$(VERSION)
 	@gzip dist/zktui-$(VERSION)-image.tar
 
-try-dist: $(VENV)/.dev need-java zookeeper ## install the three files of `make image` outside the checkout, and use each on the demo
+try-dist: test-tools $(VENV)/.dev zookeeper ## install the three files of `make image` outside the checkout, and use each on the demo
 	@$(PY) -m pytest $(ARGS) tests/packages
 
 check-tag: ## fail unless TAG names the version of this checkout
@@ -135,10 +137,10 @@ release: check-tag ## attach the three files to the GitHub release of TAG, and c
 	else gh release create v$(VERSION) $(RELEASE_FILES) --verify-tag --title "zktui $(VERSION)" \
 		--notes "CHANGELOG.md has the upgrade steps and the changes."; fi
 
-screenshots: $(VENV)/.dev need-java zookeeper ## take the screenshots on the demo cluster
+screenshots: test-tools $(VENV)/.dev zookeeper ## take the screenshots on the demo cluster
 	@$(PY) -m tests.screenshots $(ARGS)
 
-bench: $(VENV)/.dev need-java zookeeper ## compare with kubectl, k9s and stern, and print every row (ARGS=--update: also refresh docs/benchmarks.md)
+bench: test-tools $(VENV)/.dev zookeeper ## compare with kubectl, k9s and stern, and print every row (ARGS=--update: also refresh docs/benchmarks.md)
 	@$(PY) -m pytest -s $(ARGS) tests/bench
 
 LOCK := $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-header --no-annotate
@@ -149,24 +151,22 @@ lock: $(VENV)/.dev ## regenerate the lock files from pyproject.toml (ARGS=--upgr
 
 clean: ## remove .venv and caches of this checkout
 	rm -rf $(VENV) .pytest_cache .ruff_cache .import_linter_cache .coverage htmlcov
-	find zktui tests -name __pycache__ -type d -prune -exec rm -rf {} +
+	find zktui scripts tests -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # --- set-up ---------------------------------------------------------------------------------------------------------
 
 need-python:
-	@test -n "$(PYTHON)" || { echo "zktui needs Python 3.11 or later. On Debian or Ubuntu: apt-get install python3 python3-venv"; exit 2; }
-	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || \
-		{ echo "This Python has no venv module. On Debian or Ubuntu: apt-get install python3-venv"; exit 2; }
+	@test -n "$(PYTHON)" || { echo "zktui needs Python 3.11 or later. On Debian or Ubuntu: apt-get install python3"; exit 2; }
 
-need-java:
-	@"$${JAVA_HOME:+$$JAVA_HOME/bin/}java" -version >/dev/null 2>&1 || \
-		{ echo "The demo's ZooKeeper servers need Java 11 or later. On Debian or Ubuntu: apt-get install default-jdk-headless"; exit 2; }
+demo-tools: need-python
+	@$(PYTHON) -m scripts.install_packages demo
 
 # Uses an installed ZooKeeper, or else downloads it once with Maven into the user's cache.
 zookeeper: $(VENV)/.run
 	@$(PY) -m zktui.demo --prepare
 
 $(VENV)/bin/python: | need-python
+	@$(PYTHON) -m scripts.install_packages venv
 	@echo "Creating $(VENV) with $(PYTHON) ..."
 	@$(PYTHON) -m venv $(VENV)
 

@@ -38,8 +38,10 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
+      - run: chmod o+x "$HOME"
       # Root may create user namespaces, which Ubuntu 24.04 denies to other users. In CI a skipped test fails the run.
-      - run: sudo --preserve-env env "PATH=$PATH" make test-tools test
+      - run: sudo --preserve-env env "PATH=$PATH" make test
 
   e2e-smoke:
     if: github.event_name == 'pull_request'
@@ -62,6 +64,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
+      - run: chmod o+x "$HOME"
       # The nodes need root for their namespaces, cgroups and network bridge.
       - run: sudo --preserve-env env "PATH=$PATH" make e2e-smoke
 
@@ -79,4 +83,6 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
-      - run: sudo --preserve-env env "PATH=$PATH" make test-tools image try-dist
+      # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
+      - run: chmod o+x "$HOME"
+      - run: sudo --preserve-env env "PATH=$PATH" make image try-dist

@@ -24,8 +24,10 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
+      - run: chmod o+x "$HOME"
       # Root may create user namespaces, which Ubuntu 24.04 denies to other users.
-      - run: sudo --preserve-env env "PATH=$PATH" make test-tools image try-dist
+      - run: sudo --preserve-env env "PATH=$PATH" make image try-dist
       - uses: actions/upload-artifact@v4
         with:
           name: dist

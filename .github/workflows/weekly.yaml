@@ -23,8 +23,10 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
+      - run: chmod o+x "$HOME"
       # Root may create user namespaces, which Ubuntu 24.04 denies to other users. In CI a skipped test fails the run.
-      - run: sudo --preserve-env env "PATH=$PATH" make test-tools test-all
+      - run: sudo --preserve-env env "PATH=$PATH" make test-all
 
   pythons:
     runs-on: ubuntu-24.04
@@ -60,5 +62,7 @@ jobs:
         with:
           go-version-file: tests/e2e/go/kubernetes/go.mod
           cache-dependency-path: tests/e2e/go/*/go.sum
+      # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
+      - run: chmod o+x "$HOME"
       # The nodes need root for their namespaces, cgroups and network bridge.
       - run: sudo --preserve-env env "PATH=$PATH" make e2e

@@ -47,6 +47,8 @@ def _main(argv: Sequence[str]) -> int:
         bare = not {*arguments}.intersection(registry.list_commands())  # help, --version or an unknown command
         parser = build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare)
         args = _decode_arguments(parser.parse_args(arguments))
+        if sys.platform == "win32":
+            raise UsageError("Windows is not supported.", "Install and run zktui in WSL: https://aka.ms/wsl")
         if (path := vars(args).get("debug_log")) is None:
             return _dispatch(args)
         from zktui.cli.debug_flag import describe_invocation, run_with_debug_log

@@ -21,6 +21,7 @@ from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.network import NoAddressError
 from zktui.demo.kubelet.zk_distribution import MissingSoftwareError
 from zktui.demo.name_schemes import DEFAULT_NAMES, NAME_SCHEMES
+from zktui.demo.requirements import check_requirements
 from zktui.demo.state_dir import NotWritableError, StateDirInUseError
 
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -207,12 +208,13 @@ def main(argv: Sequence[str] | None = None) -> int:
     """
     args = build_parser().parse_args(argv)
     try:
+        if args.fault:
+            return run_break_command(args)
+        check_requirements()
         if args.prepare:
             distribution = zk_distribution.find_distribution(echo)
             echo(f"ZooKeeper {distribution.version} on {distribution.java}")
             return 0
-        if args.fault:
-            return run_break_command(args)
         return asyncio.run(serve(args))
     except (
         MissingSoftwareError,

@@ -66,7 +66,10 @@ def add_flags(parser: Parser) -> None:
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli import bootstrap
+    from zktui.demo.requirements import find_platform_error
 
+    if platform_error := find_platform_error():
+        raise UsageError(platform_error)
     if args.lessons and settings.read_only:
         raise UsageError(settings.read_only_reason, "The lessons make changes, so they were not started.")
     if args.lessons and (args.serve or args.names or settings.plain or not 3 <= args.members < args.nodes):

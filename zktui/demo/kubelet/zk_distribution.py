@@ -74,6 +74,13 @@ def find_distribution(on_progress: ProgressCallback, environ: Mapping[str, str] 
     return replace(distribution, cds_flags=cds_flags)
 
 
+def needs_download(environ: Mapping[str, str]) -> bool:
+    """Return whether `find_distribution` would run Maven."""
+    if environ.get("ZOOKEEPER_HOME") or (get_cache_dir(environ) / "lib").is_dir():
+        return False
+    return not any(_find_installation(directory) for directory in SYSTEM_INSTALL_DIRS)
+
+
 def _locate_or_download(on_progress: ProgressCallback, environ: Mapping[str, str]) -> ZooKeeperDistribution:
     java = find_java(environ)
     home = environ.get("ZOOKEEPER_HOME")
