@@ -9,7 +9,6 @@ gateway may support only that.
 from __future__ import annotations
 
 import contextlib
-import select
 import selectors
 import socket
 import ssl
@@ -251,10 +250,8 @@ class _ForwardRelay:
                     self.to_remote += self.channels.encode_ping()
             else:
                 self.local_ended = True
-                # The caller may have closed only its write side, and still be waiting for a reply.
-                if _is_hung_up(self.local):
-                    self._flush_remote()
-                    self.finished = True
+                self._flush_remote()
+                self.finished = True
 
     def _flush_local(self) -> None:
         try:
@@ -280,10 +277,3 @@ class _ForwardRelay:
         for sock in (self.remote, self.local):
             with contextlib.suppress(OSError):
                 sock.close()
-
-
-def _is_hung_up(sock: socket.socket) -> bool:
-    """Return whether the other end of the pair is closed in both directions."""
-    poll = select.poll()
-    poll.register(sock, 0)
-    return any(events & select.POLLHUP for _, events in poll.poll(0))

@@ -68,19 +68,20 @@ def test_data_flows_in_both_directions(server: FakeApiServer, make_connection: C
     assert server.received[0].headers["Authorization"] == "Bearer secret"
 
 
-def test_reply_arrives_after_half_close(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+def test_local_end_of_file_closes_the_tunnel_of_a_silent_pod(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
     async def respond(request: web.Request) -> web.StreamResponse:
         ws = await accept_port_forward(request)
-        command = (await ws.receive_bytes())[1:]
-        await ws.send_bytes(b"\0reply to " + command)
-        await ws.close()
+        async for _ in ws:
+            pass
         return ws
 
     server.on("GET", PORT_FORWARD_PATH, respond)
     with dial_pod(make_connection()) as sock:
         sock.sendall(b"srvr")
         sock.shutdown(socket.SHUT_WR)
-        assert read_all(sock) == b"reply to srvr"
+        assert read_all(sock) == b""
 
 
 @pytest.mark.parametrize("data", [b"", b"half"])
