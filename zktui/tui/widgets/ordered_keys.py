@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import cached_property
 
@@ -12,6 +13,7 @@ from textual import events
 from textual.binding import Binding
 from textual.widgets import Input
 
+from zktui.tui.support.clipboard import copy_to_desktop
 from zktui.tui.support.textual_internals import HookedApp, type_into
 from zktui.tui.widgets.form import OneLineInput
 from zktui.tui.widgets.line_view import LineView
@@ -93,8 +95,16 @@ class OrderedKeysApp(HookedApp):
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copy the text, but leave the clipboard unchanged if the text is empty."""
-        if text:
-            super().copy_to_clipboard(text)
+        if not text:
+            return
+        super().copy_to_clipboard(text)
+        if not self.is_web and not self.is_headless:
+            self._clipboard_thread.submit(copy_to_desktop, text)
+
+    @cached_property
+    def _clipboard_thread(self) -> ThreadPoolExecutor:
+        """A single thread, so that the last copy is the one that stays."""
+        return ThreadPoolExecutor(max_workers=1, thread_name_prefix="zktui-clipboard")
 
 
 def build_key_event(key: str, text: str, pressed_at: float) -> events.Key:
