@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from zktui.util.errors import EXIT_USAGE
@@ -44,6 +44,15 @@ class Parser(argparse.ArgumentParser):
                 lines += ["", f"# {comment}"] if lines else [f"# {comment}"]
             lines.append(f"{prog} {arguments}".rstrip())
         return lines
+
+    def group_commands(self, subparsers: Subparsers[Any], groups: Mapping[str, Sequence[str]]) -> None:
+        """List the commands under headings, at the top of the help. argparse has no public way to do so."""
+        entries = subparsers._choices_actions  # pyright: ignore[reportPrivateUsage]
+        for heading, names in groups.items():
+            group = self.add_argument_group(heading)
+            group._group_actions.extend(entry for entry in entries if entry.dest in names)
+        self._action_groups.remove(self._positionals)
+        self._action_groups.sort(key=lambda group: group.title not in groups)
 
     def format_help(self) -> str:
         self._action_groups.sort(key=lambda group: group is self.global_options)  # after the command's own options

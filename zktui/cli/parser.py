@@ -34,7 +34,8 @@ EPILOG = "exit codes:\n" + "\n".join(f"  {code:<4} {meaning}" for code, meaning 
 _BOOL_FLAG_PATTERN = re.compile(
     r"(--(?:delete-emptydir-data|disable-eviction|force|ignore-daemonsets))=(.*)", re.DOTALL
 )
-_TRUE_VALUES, _FALSE_VALUES = ("1", "t", "T", "TRUE", "true", "True"), ("0", "f", "F", "FALSE", "false", "False")
+_TRUE_VALUES = ("1", "t", "T", "TRUE", "true", "True")
+_FALSE_VALUES = ("0", "f", "F", "FALSE", "false", "False")
 
 
 class _VersionAction(argparse.Action):
@@ -79,12 +80,16 @@ def build_parser(prog: str = "zktui", only: Sequence[str] | None = None, *, bare
         help="print version information and exit",
     )
     add_global_flags(parser, top_level=True)
+
     subparsers = parser.add_subparsers(dest="command", metavar="COMMAND", parser_class=Parser)
-    commands = {name: registry.load_command(name) for name in (registry.list_commands() if only is None else only)}
-    for name, command in sorted(commands.items(), key=lambda item: item[1].RANK):
+    names = registry.list_commands() if only is None else only
+    for name in names:
+        command = registry.load_command(name)
         subparser = add_command(subparsers, name, command.HELP, *command.EXAMPLES, details=getattr(command, "MORE", ""))
         if not bare:
             command.add_flags(subparser)
+    parser.group_commands(subparsers, registry.COMMAND_GROUPS)
+
     add_debug_log_flag(parser)
     return parser
 

@@ -1,19 +1,24 @@
-"""Finds and loads the commands. Each module in `cli/commands` is one command."""
+"""Lists and loads the commands. Each module in `cli/commands` is one command."""
 
 from __future__ import annotations
 
 import argparse
-import pkgutil
 from collections.abc import Callable, Sequence
 from importlib import import_module
-from pathlib import Path
+from itertools import chain
 from typing import TYPE_CHECKING, Protocol, cast
 
 if TYPE_CHECKING:
     from zktui.cli.arguments import Parser
     from zktui.config.settings import Settings
 
-_COMMANDS_DIRECTORY = str(Path(__file__).with_name("commands"))
+COMMAND_GROUPS = {
+    "maintain nodes": ("maintain", "where", "resume", "abort", "runs"),
+    "inspect an ensemble": ("status", "logs", "incident", "check", "znode", "probe"),
+    "deploy and update an ensemble": ("deploy", "rollout", "set-resources", "drill"),
+    "other commands": ("demo", "serve", "rbac", "completion", "man", "report-fault"),
+}
+"""All commands, under the headings and in the order of `zktui --help`."""
 
 
 class Command(Protocol):
@@ -25,15 +30,13 @@ class Command(Protocol):
     """Optional extra text for the command's own help."""
     EXAMPLES: Sequence[str]
     """Example arguments that follow the command's name."""
-    RANK: int
-    """The command's sort position in the list of commands."""
     add_flags: Callable[[Parser], None]
     run: Callable[[argparse.Namespace, Settings], int]
     """Runs the command and returns its exit code. Raises ZktuiError."""
 
 
 def list_commands() -> tuple[str, ...]:
-    return tuple(module.name.replace("_", "-") for module in pkgutil.iter_modules([_COMMANDS_DIRECTORY]))
+    return tuple(chain.from_iterable(COMMAND_GROUPS.values()))
 
 
 def load_command(name: str) -> Command:

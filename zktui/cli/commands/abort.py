@@ -11,7 +11,6 @@ from zktui.cli.commands import resume
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 100
 HELP = "discard an unfinished run; its nodes stay cordoned"
 EXAMPLES = ("  # Discard the unfinished run, and list the nodes that are still cordoned", "--yes  # Do not prompt")
 

@@ -10,7 +10,6 @@ from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, add_v
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 20
 HELP = "check the ensemble's health and configuration (exit 1: failed, 3: unknown)"
 EXAMPLES = ("", "--verbose", "storage logging", "sanity --ensemble zk/zk")
 

@@ -12,7 +12,6 @@ from zktui.util.errors import EXIT_OK
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 150
 HELP = "print a shell completion script"
 MORE = "The script completes commands, flags, contexts and namespaces."
 EXAMPLES = (

@@ -12,7 +12,6 @@ from zktui.util.errors import UsageError
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 130
 HELP = "start a demo cluster on this machine, with real ZooKeeper servers"
 EXAMPLES = (
     "",

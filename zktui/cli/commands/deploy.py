@@ -13,7 +13,6 @@ if TYPE_CHECKING:
     from zktui.cli.handlers.deploy import DeployRequest
     from zktui.config.settings import Settings
 
-RANK = 30
 HELP = "create or update an ensemble"
 MORE = "Shows a diff, applies it after confirmation, and waits for quorum."
 EXAMPLES = ("--diff  # Preview the changes", "--members 5 --size 20Gi  # Deploy five members with 20Gi volumes")

@@ -11,7 +11,6 @@ from zktui.cli.commands.rollout import add_acknowledge_flag
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 60
 HELP = "inject a failure and verify the recovery"
 EXAMPLES = (
     "process zk-0  # Kill the ZooKeeper process in zk-0",

@@ -10,7 +10,6 @@ from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 16
 HELP = "show an incident timeline from logs, Events and maintenance runs"
 MORE = "Lists leader changes, member failures and what preceded them, with the supporting log lines."
 EXAMPLES = (

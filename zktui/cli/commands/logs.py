@@ -10,7 +10,6 @@ from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 15
 HELP = "print the members' logs, merged by time"
 MORE = "Stack traces stay with their message. Lines caused by health checks are hidden by default."
 EXAMPLES = (

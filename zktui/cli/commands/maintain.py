@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
     from zktui.maintenance.model.options import Options, OptionSpec
 
-RANK = 70
 HELP = "drain nodes one at a time without losing quorum"
 MORE = "A member is evicted only when the pre-eviction checks pass, and must rejoin before the next eviction."
 EXAMPLES = (

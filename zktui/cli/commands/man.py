@@ -12,7 +12,6 @@ from zktui.util.errors import EXIT_OK
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 160
 HELP = "print the manual page"
 MORE = "Save it to a file, and read it with: man -l zktui.1"
 EXAMPLES = ("> zktui.1",)

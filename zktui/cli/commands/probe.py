@@ -10,7 +10,6 @@ from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 110
 HELP = "measure client interruptions, using one session per member"
 MORE = "Exits with 3 if any operation failed, or if none completed."
 EXAMPLES = ("  # Measure reads until Ctrl-C", "--for 5m --writes  # Measure reads and writes for five minutes")

@@ -12,7 +12,6 @@ from zktui.util.errors import EXIT_OK
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 140
 HELP = "print the RBAC roles that zktui needs"
 EXAMPLES = (
     "viewer | kubectl apply -f -  # Create the role for viewing",

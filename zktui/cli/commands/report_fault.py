@@ -14,7 +14,6 @@ from zktui.util.errors import EXIT_OK
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 190
 HELP = "print versions and recent crashes for a bug report"
 MORE = "Prints the error type and stack of each crash. Error messages are omitted, because they may contain your data."
 EXAMPLES = ("", "--last 10")

@@ -22,7 +22,6 @@ from zktui.util.errors import UsageError
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 90
 HELP = "resume an unfinished run"
 EXAMPLES = (
     "  # Continue from where the run stopped",

@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from zktui.cli.handlers.rollout_common import ChangeOptions
     from zktui.config.settings import Settings
 
-RANK = 40
 HELP = "manage rolling updates without losing quorum"
 EXAMPLES = (
     "status  # Watch the current rollout",

@@ -10,7 +10,6 @@ from zktui.cli.arguments import Parser, add_output_flag, add_verbose_flag
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 120
 HELP = "list past maintenance runs, or show a run's report"
 EXAMPLES = ("  # List the runs recorded on this machine", "last -o json  # Print the latest report as JSON")
 

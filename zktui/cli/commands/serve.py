@@ -11,7 +11,6 @@ from zktui.util.errors import UsageError
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 135
 HELP = "serve the UI to a browser, read-only by default"
 MORE = "Prints a link with a new access token at each start. Anyone with the link uses your cluster credentials."
 EXAMPLES = (

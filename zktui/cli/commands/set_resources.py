@@ -11,7 +11,6 @@ from zktui.cli.commands.rollout import add_change_flags, add_name_argument, run_
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 50
 HELP = "update CPU and memory requests and limits, one member at a time"
 EXAMPLES = ("--requests cpu=500m,memory=1Gi --limits memory=1Gi",)
 

@@ -10,7 +10,6 @@ from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-RANK = 80
 HELP = "list unfinished runs and cordoned nodes (exit code 3 if any)"
 EXAMPLES = ("", "-o json")
 

@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from zktui.cli.handlers.znode.context import CommandContext, ZnodeHandler
     from zktui.config.settings import Settings
 
-RANK = 25
 HELP = "read, search, compare and change znodes"
 MORE = "Connects through a port-forward, or directly with --connect HOST:PORT,…/chroot."
 EXAMPLES = ("ls /", "get /config", "find / --name orders", "rm -r /old --plan", "export / --file all.jsonl.gz")
