@@ -11,7 +11,6 @@ import socket
 import sys
 import tempfile
 from collections.abc import Callable
-from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -22,11 +21,8 @@ from PIL import Image
 from textual.pilot import Pilot
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.terminal import KEY_GUARD_PERIOD
-from tests.scenarios.znode_client import ZnodeTestClient
-from tests.steady_client import SteadyClient
 from tests.ui.helpers import read_screen
 from zktui.cli.bootstrap import open_session
 from zktui.clients.kube.connect import ClusterConnection, connect
@@ -40,21 +36,6 @@ SIZE = (120, 36)
 SMALL_SIZE = (80, 23)
 FONT = "DejaVu Sans Mono"
 PICKER_TITLE, CONFIRMATION_TITLE = "Select the nodes to drain", "Start maintenance?"
-
-KAFKA_ZNODES = {
-    "/brokers": b"",
-    "/brokers/ids": b"",
-    "/brokers/ids/0": b'{"listener_security_protocol_map":{"PLAINTEXT":"PLAINTEXT"},"endpoints":["PLAINTEXT://kafka-0.kafka:9092"],'
-    b'"jmx_port":-1,"features":{},"host":"kafka-0.kafka","timestamp":"1764000000000","port":9092,"version":5}',
-    "/brokers/ids/1": b'{"host":"kafka-1.kafka","port":9092,"version":5}',
-    "/brokers/ids/2": b'{"host":"kafka-2.kafka","port":9092,"version":5}',
-    "/brokers/topics": b"",
-    "/brokers/topics/orders": b'{"partitions":{"0":[0,1,2],"1":[1,2,0],"2":[2,0,1]},"version":3}',
-    "/config": b"",
-    "/config/topics": b"",
-    "/controller_epoch": b"7",
-    "/hello": b"world",
-}
 
 
 class ScreenshotDriver:
@@ -171,6 +152,7 @@ async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.wait_for_text("PLAINTEXT")
     await driver.press("1")
     await driver.wait_for_text("zk-pdb allows 1")
+    await asyncio.sleep(15)  # rates and latencies need several readings
     driver.save_screenshot("ensemble")
     await driver.press("3", "z")
     await driver.wait_for_text("jmx_port", "quorum 3/3")
@@ -237,19 +219,15 @@ async def capture_maintenance(driver: ScreenshotDriver, connection: ClusterConne
 
 async def capture_dashboard(driver: ScreenshotDriver, _: ClusterConnection, cluster: ScenarioCluster) -> None:
     """Capture a minute in which one client floods a member, after an election."""
-    with closing(RawApiClient(cluster.kubeconfig)) as api:
-        hosts = [api.get(f"/api/v1/namespaces/default/pods/zk-{n}")["status"]["podIP"] for n in range(3)]
     await driver.press("H")
-    with ExitStack() as clients:
-        for number, (host, path) in enumerate(zip(hosts, ("/druid", "/hbase", "/pinot"), strict=True), 1):
-            clients.enter_context(SteadyClient(host, f"{path}/state", 70 * number))
-            clients.enter_context(SteadyClient(host, f"{path}/lock", 8 * number, writes=True))
-        await asyncio.sleep(18)
-        fault_client.call_fault_api(cluster.kubeconfig, {"break": "kill-member", "target": "leader"})
-        await asyncio.sleep(20)
-        clients.enter_context(SteadyClient(hosts[0], "/solr", 500))
-        await asyncio.sleep(18)
-        driver.save_screenshot("dashboard")
+    await asyncio.sleep(18)
+    fault_client.call_fault_api(cluster.kubeconfig, {"break": "kill-member", "target": "leader"})
+    await asyncio.sleep(20)
+    fault_client.call_fault_api(cluster.kubeconfig, {"break": "flood", "target": "60"})
+    await asyncio.sleep(18)
+    await driver.wait_for_text("indexer")
+    driver.save_screenshot("dashboard")
+    fault_client.call_fault_api(cluster.kubeconfig, {"mend": True})
 
 
 async def capture_hold(driver: ScreenshotDriver, connection: ClusterConnection, node: str) -> None:
@@ -326,27 +304,15 @@ async def set_cordon(connection: ClusterConnection, name: str, *, cordoned: bool
     assert isinstance(await connection.cluster.cordon(node.value, cordoned), Success)
 
 
-def seed_znodes(cluster: ScenarioCluster) -> None:
-    """Create the znodes that Kafka would have."""
-    znodes = ZnodeTestClient(cluster.kubeconfig)
-    leader = cluster.find_member("leader")
-    try:
-        for path, data in KAFKA_ZNODES.items():
-            znodes.create(leader, path, data)
-    finally:
-        znodes.close()
-
-
 def main() -> int:
     selected = set(sys.argv[1:])
     # Keep the real hostname out of the screenshots.
     fake_hostname = mock.patch.object(socket, "gethostname", return_value="desk")
     with tempfile.TemporaryDirectory(prefix="zktui-shots-") as folder, fake_hostname:
         path = Path(folder)
-        cluster = ScenarioCluster(path)
+        cluster = ScenarioCluster(path, 4, 3, "--clients")
         try:
             cluster.wait_for_quorum()
-            seed_znodes(cluster)
             os.environ.update(LOGNAME="ann", HOME=folder, KUBECONFIG=str(cluster.kubeconfig))
             if not selected or "browse" in selected:
                 asyncio.run(run_app(cluster, path, capture_panes, SIZE))

@@ -20,7 +20,7 @@ from zktui.demo.fault_client import FaultApiError, call_fault_api
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.network import NoAddressError
 from zktui.demo.kubelet.zk_distribution import MissingSoftwareError
-from zktui.demo.name_schemes import DEFAULT_NAMES, NAME_SCHEMES
+from zktui.demo.name_schemes import DEFAULT_NAMES, FOUR_ZONE_NAMES, NAME_SCHEMES
 from zktui.demo.requirements import check_requirements
 from zktui.demo.state_dir import NotWritableError, StateDirInUseError
 
@@ -56,6 +56,7 @@ def build_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--sleeping", type=_make_range_parser(0, 50_000), default=0, metavar="N", help="add N simulated pods"
     )
+    parser.add_argument("--clients", action="store_true", help="add sample znodes, and client pods that use them")
     parser.add_argument("--names", choices=NAME_SCHEMES, help="name nodes, members and the context as EKS or GKE does")
     parser.add_argument(
         "--contain",
@@ -153,11 +154,12 @@ async def serve(args: argparse.Namespace) -> int:
 
 async def _run(args: argparse.Namespace) -> None:
     started_at = asyncio.get_running_loop().time()
+    default_names = FOUR_ZONE_NAMES if args.clients else DEFAULT_NAMES
     cluster = DemoCluster(
         nodes=args.nodes,
         members=args.members,
         fake_pods=args.sleeping,
-        names=NAME_SCHEMES.get(args.names, DEFAULT_NAMES),
+        names=NAME_SCHEMES.get(args.names, default_names),
         isolation=args.contain,
         keep_dir=args.keep,
         heartbeat_seconds=args.heartbeat,
@@ -168,15 +170,22 @@ async def _run(args: argparse.Namespace) -> None:
         for path in args.write_kubeconfig:
             cluster.write_kubeconfig(path)
             report_state(args, StartupState.KUBECONFIG, f"kubectl --kubeconfig {path} get pods -o wide", path=str(path))
+
         try:
             await cluster.wait_ready()
-            serving, elapsed = min(args.members, args.nodes), asyncio.get_running_loop().time() - started_at
-            report_state(
-                args, StartupState.READY, f"{serving}/{args.members} members up after {elapsed:.1f}s.{exit_hint}"
-            )
         except TimeoutError:
-            message = f"Some members are not Ready yet. Check their events and logs.{exit_hint}"
-            report_state(args, StartupState.LATE, message)
+            state = StartupState.LATE
+            message = "Some members are not Ready yet. Check their events and logs."
+        else:
+            state = StartupState.READY
+            serving = min(args.members, args.nodes)
+            elapsed = asyncio.get_running_loop().time() - started_at
+            message = f"{serving}/{args.members} members up after {elapsed:.1f}s."
+
+        # The clients start last, or they would all connect to the first member that is Ready.
+        if args.clients:
+            await cluster.clients.start_clients()
+        report_state(args, state, message + exit_hint)
         await asyncio.Event().wait()
 
 

@@ -50,6 +50,7 @@ from zktui.demo.storage.field_manager import LAST_APPLIED_ANNOTATION, FieldManag
 from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import JsonObject, is_ready
+from zktui.demo.workloads.controller import ClientController
 
 CLIENT_SIDE_APPLY_MANAGER = "kubectl-client-side-apply"
 """The field manager of a client-side `kubectl apply`. A server-side apply by kubectl takes over its fields."""
@@ -141,6 +142,7 @@ class DemoCluster:
         self._network: ClusterNetwork | None = None
         self._kubelet: Kubelet | None = None
         self._server: ApiServer | None = None
+        self._clients: ClientController | None = None
         self._faults: FaultManager | None = None
         self._kubeconfigs: list[tuple[Path, str]] = []
         """The path and text of each kubeconfig that was written."""
@@ -162,6 +164,12 @@ class DemoCluster:
         """The fault injector. It is available only while the cluster runs."""
         assert self._faults is not None, "the cluster is not running"
         return self._faults
+
+    @property
+    def clients(self) -> ClientController:
+        """The controller of the client pods. It is available only while the cluster runs."""
+        assert self._clients is not None, "the cluster is not running"
+        return self._clients
 
     async def __aenter__(self) -> DemoCluster:
         loop = asyncio.get_running_loop()
@@ -213,9 +221,13 @@ class DemoCluster:
             NodeHeartbeatController(self.store, events, self._kubelet.stopped_nodes, self._heartbeat_seconds)
         )
         controllers.append(PersistentVolumeController(self.store, events, root))
+        self._clients = ClientController(
+            self.store, events, service=f"{self._names.ensemble}-cs", stopped_nodes=self._kubelet.stopped_nodes
+        )
+        controllers.append(self._clients)
         self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
         node_faults = NodeFaults(self.store, events, self._kubelet, self._network, KUBELET_VERSION, self._names)
-        self._faults = FaultManager(self.store, self._kubelet, self._server, node_faults)
+        self._faults = FaultManager(self.store, self._kubelet, self._server, nodes=node_faults, clients=self._clients)
         self._server.control_handler = make_fault_handler(self._faults)
         await self._server.start()
         self._on_progress(f"Kubernetes API on {self._server.url}, {self._node_count} nodes")
@@ -263,6 +275,8 @@ class DemoCluster:
             kubeconfig_file.remove(path, text)
         if self._faults is not None:
             await self._faults.close()
+        if self._clients is not None:
+            await self._clients.close()
         if self._server is not None:
             await self._server.stop()
         for task in self._controller_tasks:

@@ -1,4 +1,4 @@
-"""Fault injection for the demo cluster's nodes, members and API server, and recovery from each fault."""
+"""Fault injection for the demo cluster's nodes, members, clients and API server, and recovery from each fault."""
 
 from __future__ import annotations
 
@@ -16,11 +16,12 @@ from zktui.demo.node_faults import NodeFaults
 from zktui.demo.storage.errors import ApiError, new_bad_request
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import JsonObject, get_map, get_name
+from zktui.demo.workloads.controller import ClientController
 
 LEADER = "leader"
-DEFAULT_API_FAULT_SECONDS = 20.0
-"""The duration of an API server fault if none is given."""
-MAX_API_FAULT_SECONDS = 600.0
+DEFAULT_FAULT_SECONDS = 20.0
+"""The duration of a timed fault if none is given."""
+MAX_FAULT_SECONDS = 600.0
 
 
 @dataclass(frozen=True)
@@ -42,6 +43,7 @@ FAULTS = (
     FaultSpec("freeze-member", "member", "Freeze a member's process; its connections stay open but do not respond"),
     FaultSpec("thaw-member", "member", "Resume a frozen member"),
     FaultSpec("kill-member", "member", "Kill a member's process; the kubelet restarts it"),
+    FaultSpec("flood", "seconds", "Start a client that floods the ensemble with requests"),
     FaultSpec("fail-api", "seconds", "Make the API server return 500 for every request"),
     FaultSpec("stall-api", "seconds", "Make the API server accept requests without responding"),
     FaultSpec(
@@ -53,8 +55,14 @@ FAULTS = (
 class FaultManager:
     """Injects faults and tracks the active ones. `heal_all` reverts them."""
 
-    def __init__(self, store: ObjectStore, kubelet: Kubelet, server: ApiServer, nodes: NodeFaults) -> None:
-        self._store, self._kubelet, self._server, self._nodes = store, kubelet, server, nodes
+    def __init__(
+        self, store: ObjectStore, kubelet: Kubelet, server: ApiServer, nodes: NodeFaults, clients: ClientController
+    ) -> None:
+        self._store = store
+        self._kubelet = kubelet
+        self._server = server
+        self._nodes = nodes
+        self._clients = clients
         self._partitions: dict[str, tuple[asyncio.Task[None], JsonObject]] = {}
         """The task and the pod object of each partition, by pod name. The pod may be deleted before it is healed."""
         self._frozen: set[str] = set()
@@ -70,6 +78,7 @@ class FaultManager:
                 **self._nodes.build_status(),
                 "cut": sorted(self._partitions),
                 "frozen": sorted(self._frozen),
+                "flooding": self._clients.flooding_client,
                 "api": self._server.active_fault,
             },
         }
@@ -86,10 +95,14 @@ class FaultManager:
         fault = next((spec for spec in FAULTS if spec.name == name), None)
         if fault is None:
             raise new_bad_request(f"unknown fault {name}. Choose from: {', '.join(spec.name for spec in FAULTS)}")
+
+        if name == "flood":
+            return self._flood(_parse_seconds(target))
         if fault.target == "seconds":
             return self._inject_api_fault(name, _parse_seconds(target))
         if fault.target == "node":
             return self._inject_node_fault(name, target)
+
         pod = await self._find_leader() if target == LEADER else target
         actions: dict[str, Callable[[str], Awaitable[str] | str]] = {
             "cut-member": self._partition,
@@ -109,6 +122,7 @@ class FaultManager:
         for pod in list(self._frozen):
             with contextlib.suppress(ApiError):  # the pod or its container may be gone
                 self._thaw(pod)
+        self._clients.stop_flood()
         self._server.clear_fault()
 
     async def close(self) -> None:
@@ -193,11 +207,15 @@ class FaultManager:
         self._kubelet.set_dns_isolated(pod_obj, isolated=False)
         return f"{pod} is reconnected"
 
+    def _flood(self, seconds: float) -> str:
+        self._clients.start_flood(seconds)
+        return f"{self._clients.flooding_client} floods the ensemble for {seconds:g}s"
+
     # -- the API server ----------------------------------------------------------------------------------
 
     def _inject_api_fault(self, name: str, seconds: float) -> str:
         if name == "restart-api":
-            self._restart_task = asyncio.create_task(self._server.restart(min(seconds, MAX_API_FAULT_SECONDS)))
+            self._restart_task = asyncio.create_task(self._server.restart(min(seconds, MAX_FAULT_SECONDS)))
             return f"the API server is down for {seconds:g}s"
         self._server.inject_fault("fail" if name == "fail-api" else "stall", seconds)
         return f"the API server {'fails' if name == 'fail-api' else 'stalls'} for {seconds:g}s"
@@ -205,9 +223,9 @@ class FaultManager:
 
 def _parse_seconds(text: str) -> float:
     try:
-        seconds = float(text or DEFAULT_API_FAULT_SECONDS)
+        seconds = float(text or DEFAULT_FAULT_SECONDS)
     except ValueError:
         raise new_bad_request(f"{text} is not a number of seconds") from None
-    if not 0 < seconds <= MAX_API_FAULT_SECONDS:
-        raise new_bad_request(f"{text} is not between 0 and {MAX_API_FAULT_SECONDS:g} seconds")
+    if not 0 < seconds <= MAX_FAULT_SECONDS:
+        raise new_bad_request(f"{text} is not between 0 and {MAX_FAULT_SECONDS:g} seconds")
     return seconds

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 DEMO_NAME = "zktui-demo"
 """The name of the cluster and the user in every demo kubeconfig."""
@@ -35,6 +35,8 @@ def _format_gke_node_name(number: int) -> str:
 
 
 DEFAULT_NAMES = NameScheme(DEMO_NAME, "node-{}".format, "rehearsal", ("rehearsal-a", "rehearsal-b", "rehearsal-c"))
+FOUR_ZONE_NAMES = replace(DEFAULT_NAMES, zones=(*DEFAULT_NAMES.zones, "rehearsal-d"))
+"""The default with client pods. The spare node has its own zone, so that no drain puts a quorum into one zone."""
 NAME_SCHEMES = {
     "eks": NameScheme(
         f"arn:aws:eks:eu-west-1:000000000000:cluster/{DEMO_NAME}",

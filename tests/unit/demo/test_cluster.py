@@ -242,3 +242,24 @@ async def test_name_scheme_applies_to_nodes_fake_pods_replacements_and_the_conte
         for body in ({"break": "replace-node", "target": first}, {"mend": True}):
             await asyncio.to_thread(call_fault_api, kubeconfig, body)
         assert {node["metadata"]["name"] for node in cluster.store.list("nodes")[0]} == {second, third}
+
+
+@pytest.mark.parametrize(
+    ("flags", "has_clients"),
+    [
+        ("", True),
+        ("--no-clients", False),
+        ("--serve", False),
+        ("--members 0", False),
+        ("--serve --clients", True),
+        ("--members 0 --clients", True),
+    ],
+)
+def test_only_an_interactive_demo_with_members_has_clients_by_default(monkeypatch, flags, has_clients):
+    forwarded = []
+    monkeypatch.setattr(terminal, "find_terminal_error", str)
+    monkeypatch.setattr(bootstrap, "serve_demo", forwarded.extend)
+    monkeypatch.setattr(bootstrap, "run_demo", lambda _settings, options: forwarded.extend(options))
+    main.main(["demo", *flags.split()])
+    assert "--nodes" in forwarded
+    assert ("--clients" in forwarded) is has_clients

@@ -33,6 +33,7 @@ from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import find_condition, get_list
+from zktui.demo.workloads.controller import ClientController
 from zktui.util.errors import ZktuiError
 
 # -- network partitions --
@@ -178,7 +179,10 @@ async def faults(store: ObjectStore, server: ApiServer) -> FaultManager:
     store.create("namespaces", {"metadata": {"name": LEASE_NAMESPACE}})
     kubelet: Any = FakeKubelet()
     no_network: Any = None  # only replace-node needs one: see test_node_faults.py
-    manager = FaultManager(store, kubelet, server, NodeFaults(store, EventRecorder(store), kubelet, no_network, "v1"))
+    events = EventRecorder(store)
+    nodes = NodeFaults(store, events, kubelet, no_network, "v1")
+    clients = ClientController(store, events, service="zk-cs", stopped_nodes=())
+    manager = FaultManager(store, kubelet, server, nodes, clients)
     server.control_handler = make_fault_handler(manager)
     return manager
 

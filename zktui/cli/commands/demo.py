@@ -39,6 +39,11 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument(
         "--names", choices=("eks", "gke"), help="use long node, member and context names, as on EKS or GKE"
     )
+    parser.add_argument(
+        "--clients",
+        action=argparse.BooleanOptionalAction,
+        help="add sample znodes, and client pods that use them (default: yes, except with --serve or --members 0)",
+    )
     parser.add_argument("--sleeping", type=parse_non_negative_int, default=0, metavar="N", help="add N simulated pods")
     parser.add_argument(
         "--break",
@@ -69,20 +74,42 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
 
     if platform_error := find_platform_error():
         raise UsageError(platform_error)
-    if args.lessons and settings.read_only:
-        raise UsageError(settings.read_only_reason, "The lessons make changes, so they were not started.")
-    if args.lessons and (args.serve or args.names or settings.plain or not 3 <= args.members < args.nodes):
-        reason = "The lessons need the full-screen interface, the default names, three members and a spare node."
-        raise UsageError(reason, "Run zktui demo --lessons without other flags.")
-    options = ["--nodes", str(args.nodes), "--members", str(args.members)]
-    options += ["--sleeping", str(args.sleeping), *(["--names", args.names] if args.names else [])]
+    if args.lessons:
+        _check_lessons(args, settings)
+
     kubeconfig_flags = ["--write-kubeconfig", args.write_kubeconfig] if args.write_kubeconfig else []
     if args.fault:
         return bootstrap.serve_demo(["--break", args.fault, *kubeconfig_flags])
-    options += ["--contain", args.contain, *kubeconfig_flags]
-    if args.keep:
-        options += ["--keep", args.keep]
+
+    options = [*_build_cluster_options(args), *kubeconfig_flags]
     if args.serve:
         return bootstrap.serve_demo(["--serve", *options])
     terminal.require_terminal("To run only the cluster: zktui demo --serve")
     return bootstrap.run_demo(settings, options)
+
+
+def _check_lessons(args: argparse.Namespace, settings: Settings) -> None:
+    if settings.read_only:
+        raise UsageError(settings.read_only_reason, "The lessons make changes, so they were not started.")
+    if args.serve or args.names or settings.plain or not 3 <= args.members < args.nodes:
+        reason = "The lessons need the full-screen interface, the default names, three members and a spare node."
+        raise UsageError(reason, "Run zktui demo --lessons without other flags.")
+
+
+def _build_cluster_options(args: argparse.Namespace) -> list[str]:
+    options = ["--nodes", str(args.nodes), "--members", str(args.members)]
+    options += ["--sleeping", str(args.sleeping), "--contain", args.contain]
+    if args.names:
+        options += ["--names", args.names]
+    if args.keep:
+        options += ["--keep", args.keep]
+    if _has_clients(args):
+        options.append("--clients")
+    return options
+
+
+def _has_clients(args: argparse.Namespace) -> bool:
+    if args.clients is not None:
+        return args.clients
+    # Scripts rely on an empty cluster with either option.
+    return not args.serve and args.members > 0
