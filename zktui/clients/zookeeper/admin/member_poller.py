@@ -135,6 +135,8 @@ class MemberPoller:
             return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
         report = self._build_detailed_report(port, pod, sent_at, timeout or DEFAULT_TIMEOUT, text, detail)
         is_looking = report.mode is ServerMode.LOOKING
+        if report.zxid is not None:
+            endpoint.record_serving()
         leader_report = self._check_leader(endpoint, pod, timeout or DEFAULT_TIMEOUT) if is_looking else None
         endpoint.non_serving_leader = leader_report is not None
         return PollOutcome(leader_report or report, reached=True)

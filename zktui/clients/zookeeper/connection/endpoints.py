@@ -88,6 +88,8 @@ class Endpoint:
     disabled_words: set[str] = field(default_factory=set[str])
     """The words that the server has refused. It reads its whitelist only once."""
     _admin_missed_at: float | None = None
+    _given_up_admin_port: int | None = None
+    _has_served: bool = False
 
     @property
     def takes_words(self) -> bool:
@@ -135,6 +137,16 @@ class Endpoint:
         self.needs_client_cert, self.tls_failures, self.tls_due = False, 0, 0.0
         return True
 
+    def record_serving(self) -> None:
+        """Record that the server serves, and forget that its AdminServer was missed during the start.
+
+        On a busy node, the AdminServer opens seconds after the client port, but always before the first election.
+        """
+        if not self._has_served:
+            self._has_served = True
+            self._admin_missed_at = None
+            self.admin_port = self.admin_port or self._given_up_admin_port
+
     def record_admin_miss(self, now: float) -> None:
         """Record that the AdminServer's port is closed or used by another program.
 
@@ -143,6 +155,7 @@ class Endpoint:
         if self.tls_only:
             return
         if self._admin_missed_at is not None and now - self._admin_missed_at >= _ADMIN_STARTUP_GRACE:
+            self._given_up_admin_port = self.admin_port or self._given_up_admin_port
             self.admin_port = None
         self._admin_missed_at = now if self._admin_missed_at is None else self._admin_missed_at
 

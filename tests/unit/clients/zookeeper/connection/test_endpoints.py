@@ -30,7 +30,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
 )
 from tests.unit.clients.zookeeper.status.test_member_client import make_disabled_reply, reply_with
-from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
@@ -359,3 +359,13 @@ async def test_server_id_is_read_from_log_without_quorum(make_server: ServerFact
         for _ in range(2):
             assert (await harness.read_config()).server_ids == {"uid-zk-0": 1, "uid-zk-1": 2, "uid-zk-2": 3}
         assert sorted(logs.followed) == list(NAMES)
+
+
+def test_admin_server_that_was_missed_during_the_start_gets_one_more_chance():
+    endpoint = Endpoint(2181, admin_port=9000)
+    for port_after_serving in (9000, None):
+        endpoint.record_admin_miss(0.0)
+        endpoint.record_admin_miss(3.0)
+        assert endpoint.admin_port is None
+        endpoint.record_serving()
+        assert endpoint.admin_port == port_after_serving
