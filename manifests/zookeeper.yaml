@@ -186,7 +186,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kubernetes-zookeeper
-          image: zookeeper:3.9
+          image: docker.io/library/zookeeper:3.9
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,4 +1,4 @@
-"""The container image as a pod: the Job and the service account of the drain guide, with other arguments."""
+"""The container image as a pod: the Job and the service account of the drain guide, in a `restricted` namespace."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ from tests.unit.docs.pages import list_code_blocks
 
 GUIDE = REPO_ROOT / "docs" / "guides" / "drain-a-node.md"
 JOB_USER_ID = 10001
+POD_SECURITY_LABEL = "pod-security.kubernetes.io/enforce"
 
 
 def read_guide_block(text):
@@ -57,7 +58,9 @@ def job_objects(live_cluster, tmp_path_factory):
     run_kubectl(live_cluster, "label", "node", SPARE_NODE, "pool=system")
     result = run_command(["sh", "-ec", read_guide_block("create serviceaccount")], live_cluster.build_env())
     assert result.code == 0, result
+    run_kubectl(live_cluster, "label", "namespace", "default", f"{POD_SECURITY_LABEL}=restricted")
     yield
+    run_kubectl(live_cluster, "label", "namespace", "default", f"{POD_SECURITY_LABEL}-")
     run_kubectl(live_cluster, "delete", "serviceaccount/zktui", "clusterrolebinding/zktui-job", "rolebinding/zktui-job")
     run_kubectl(live_cluster, "label", "node", SPARE_NODE, "pool-")
     run_kubectl(live_cluster, "delete", "-f", str(path))

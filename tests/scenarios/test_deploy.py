@@ -94,7 +94,7 @@ def test_pod_and_stateful_set_have_lifecycle_events(cluster: ScenarioCluster, ap
     assert ("Created", "Container created") in pod_events
     assert ("Started", "Container started") in pod_events
     pulled = [message for reason, message in pod_events if reason == "Pulled"]
-    assert pulled[0].startswith('Container image "zookeeper:3.9" already present on machine')
+    assert pulled[0].startswith('Container image "docker.io/library/zookeeper:3.9" already present on machine')
     stateful_set_events = list_events(api, api.get(STATEFUL_SET_PATH)["metadata"]["uid"])
     assert ("SuccessfulCreate", "Create Pod zk-0 in StatefulSet zk successful") in stateful_set_events
 

@@ -114,7 +114,7 @@ def test_default_manifest_has_settings_for_fast_rejoin() -> None:
     spec = render_pod_spec(DEFAULT_SPEC)
     assert spec["securityContext"]["runAsNonRoot"] is True
     (container,) = spec["containers"]
-    assert container["image"] == "zookeeper:3.9"
+    assert container["image"] == "docker.io/library/zookeeper:3.9"
     assert container["readinessProbe"]["exec"]["command"][-1] == "serving"
     assert "serving" not in container["livenessProbe"]["exec"]["command"]
     assert "serving" not in container["startupProbe"]["exec"]["command"]
