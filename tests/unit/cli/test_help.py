@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import argparse
 import os
+import pkgutil
+import re
 import shlex
 import shutil
 import subprocess
@@ -15,6 +17,7 @@ import pytest
 import yaml
 
 from tests.deadline import DEADLINE
+from zktui.cli import commands
 from zktui.cli.arguments import Parser, get_subcommands
 from zktui.cli.commands.rbac import ROLES, read_manifest
 from zktui.cli.parser import build_parser
@@ -150,3 +153,11 @@ def test_other_commands_do_not_import_completion_or_man_page() -> None:
     loaded = run_python(code).stdout
     assert "argcomplete" not in loaded
     assert "zktui.cli.man" not in loaded
+
+
+def test_help_lists_every_command_module_once_with_maintain_first():
+    groups = build_parser().format_help().partition("\noptions:")[0]
+    listed = re.findall(r"^  (\S+)", groups, re.MULTILINE)
+    modules = [module.name.replace("_", "-") for module in pkgutil.iter_modules(commands.__path__)]
+    assert sorted(listed) == sorted(modules)
+    assert listed[0] == "maintain"

@@ -55,12 +55,12 @@ class ClientController(Controller):
         self._is_active = False
 
     async def start_clients(self) -> None:
-        """Deploy the steady clients. If the ensemble is up, give them a moment to connect."""
+        """Deploy the steady clients. If there is an ensemble, give them a moment to connect."""
         for application in STEADY_APPLICATIONS:
             self._deploy(application)
 
         expected = sum(application.replicas for application in STEADY_APPLICATIONS)
-        if self._list_servers():
+        if self._has_service():
             await _wait_until(lambda: self._count_prepared() >= expected, START_TIMEOUT)
 
     @property
@@ -107,7 +107,7 @@ class ClientController(Controller):
 
     def _end_sessions(self, pods: dict[str, JsonObject]) -> None:
         # A new ensemble would refuse the clients of a deleted one, because they have seen a later zxid.
-        is_ensemble_deleted = self.store.find("services", "default", self._service) is None
+        is_ensemble_deleted = not self._has_service()
         for uid, session in list(self._sessions.items()):
             pod = pods.get(uid)
             if session.is_closed:
@@ -138,6 +138,9 @@ class ClientController(Controller):
 
     def _count_prepared(self) -> int:
         return sum(session.is_prepared for session in self._sessions.values())
+
+    def _has_service(self) -> bool:
+        return self.store.find("services", "default", self._service) is not None
 
     def _list_servers(self) -> list[str]:
         service_name = f"{self._service}.default.svc.{CLUSTER_DOMAIN}"
