@@ -82,6 +82,10 @@ class DialerHandler(SequentialThreadingHandler):
         """Whether a retry would fail in the same way."""
 
     def create_connection(self, *_args: object, **_options: object) -> socket.socket:
+        # kazoo's own reconnect would compete with the resumer for the session, or open a new one that nobody closes.
+        if self.sock is not None:
+            raise ConnectionAbortedError("the session's connection has ended")
+
         try:
             self.sock = self._dial(self._pod, self._port, self._timeout)
         except OSError as error:

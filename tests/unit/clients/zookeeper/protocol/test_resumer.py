@@ -13,6 +13,7 @@ from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, 
 from tests.unit.core.builders import make_pod
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.protocol import resumer
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import SessionExpiredError, SessionLostError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.znode_connect import PodConnector
@@ -75,6 +76,23 @@ async def test_no_session_expires_when_its_member_stops(servers, role):
         await members.limits.look_up(ENSEMBLE, PODS, CLUSTER_DEADLINE)
         assert isinstance(await members.check_leader(ENSEMBLE, victim, CLUSTER_DEADLINE), Success)
         await asyncio.to_thread(lose_sessions)
+
+
+@pytest.mark.cluster
+def test_lost_connection_does_not_take_its_session_back(servers):
+    dialer = LoopbackDialer(servers.addresses)
+    leader = wait_for_member(dialer, "leader")
+    first, second, third = (ZooKeeperSession(dialer, leader.key, 2181) for _ in range(3))
+    try:
+        # Each resume makes the server drop the previous connection.
+        first.open(CLUSTER_DEADLINE)
+        second.open(CLUSTER_DEADLINE, first.id)
+        third.open(CLUSTER_DEADLINE, first.id)
+        wait_for("kazoo's retry", lambda: third.is_lost or second._client.state == "LOST")
+        assert not third.is_lost
+    finally:
+        for session in (first, second, third):
+            session.close(CLUSTER_DEADLINE)
 
 
 def list_attempts(monkeypatch, list_serving, error):
