@@ -14,6 +14,7 @@ from typing import NoReturn
 from zktui.clients.kube.auth.exec_plugin import PluginCredential
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.net import pem
+from zktui.clients.kube.net.tls_socket import IsolatedTlsSocket
 from zktui.util.errors import CredentialsRejectedError, UsageError
 
 
@@ -54,6 +55,7 @@ def create_ssl_context(material: TlsMaterial, user_label: str = "", cluster_labe
     from urllib3.util.ssl_ import create_urllib3_context  # noqa: PLC0415
 
     context = create_urllib3_context()
+    context.sslsocket_class = IsolatedTlsSocket
     context.set_alpn_protocols(["http/1.1"])
     # Python 3.13 requires extensions that many cluster CAs lack. kubectl (Go) does not.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT

@@ -10,6 +10,7 @@ import ssl
 from zktui.clients.kube.net import http1
 from zktui.clients.kube.net.http1 import get_remaining_time
 from zktui.clients.kube.net.proxy import Proxy, ProxyError, format_authority
+from zktui.clients.kube.net.tls_socket import IsolatedTlsSocket
 from zktui.util.text import sanitize
 
 _SOCKS_ERROR_MESSAGES = {
@@ -60,6 +61,7 @@ def connect_to_proxy(
 
         try:
             context = ssl_context or ssl.create_default_context()
+            context.sslsocket_class = IsolatedTlsSocket
             tls_sock = context.wrap_socket(sock, server_hostname=server_name or proxy.host)
         except BaseException:
             sock.close()
