@@ -16,7 +16,7 @@ class IsolatedTlsSocket(ssl.SSLSocket):
 
     def read(self, *args: Any, **options: Any) -> bytes:
         try:
-            return super().read(*args, **options)
+            return super().read(*args, **options)  # pyright: ignore[reportDeprecated]  # `recv` calls it
         except OSError as error:
             _clear_error_queue(error)
             raise
