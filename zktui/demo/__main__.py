@@ -6,6 +6,7 @@ import argparse
 import asyncio
 import enum
 import json
+import logging
 import os
 import signal
 import sys
@@ -224,6 +225,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             distribution = zk_distribution.find_distribution(echo)
             echo(f"ZooKeeper {distribution.version} on {distribution.java}")
             return 0
+        # asyncio would warn about every remaining line of a log whose reader has disconnected.
+        logging.getLogger("asyncio").setLevel(logging.ERROR)
         return asyncio.run(serve(args))
     except (
         MissingSoftwareError,
