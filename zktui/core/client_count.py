@@ -14,7 +14,8 @@ RECOUNT_BUDGET = 1.5
 
 async def recount_clients(members: MemberClient, clock: Clock, ensemble: Ensemble, member: Member) -> MemberReport:
     """Return the member's report, with the connections of the first later poll that no other request overlaps."""
-    report = latest = member.report
+    report = member.report
+    latest = report
     deadline = clock.now() + RECOUNT_BUDGET - 2 * report.duration
     for delay in RECOUNT_DELAYS:
         if not latest.has_ambiguous_connections or clock.now() + delay > deadline:

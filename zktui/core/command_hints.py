@@ -46,8 +46,12 @@ class ConnectionFlags(Struct, frozen=True):
         """Return a shell-quoted zktui command. `namespace` is included only if it differs from the default."""
         config_flags = ["--kubeconfig", self.kubeconfig] if self.kubeconfig else []
         namespace = namespace or self.scope
-        selection = ["-A"] if namespace == ALL_NAMESPACES else ["-n", namespace]
-        namespace_flags = selection if namespace not in ("", self.namespace) else []
+        if namespace in ("", self.namespace):
+            namespace_flags = []
+        elif namespace == ALL_NAMESPACES:
+            namespace_flags = ["-A"]
+        else:
+            namespace_flags = ["-n", namespace]
         return shlex.join(["zktui", *config_flags, *self._build_context_flags(), *namespace_flags, *args])
 
     @classmethod
@@ -56,7 +60,11 @@ class ConnectionFlags(Struct, frozen=True):
 
         An empty `kubeconfig` means the in-cluster configuration of the pod that zktui runs in.
         """
-        return cls(context if kubeconfig else "", "" if kubeconfig == _get_default_kubeconfig() else kubeconfig, "")
+        if not kubeconfig:
+            return cls(namespace="")
+        if kubeconfig == _get_default_kubeconfig():
+            return cls(context=context, namespace="")
+        return cls(context=context, kubeconfig=kubeconfig, namespace="")
 
     def _build_context_flags(self) -> list[str]:
         return ["--context", self.context] if self.context else []
@@ -86,12 +94,14 @@ def use_cluster(connection_flags: ConnectionFlags, context: ClusterContext | Non
 
 def get_connection_flags() -> ConnectionFlags:
     """Return the flags that reach the connected cluster."""
-    return _cluster_stack[-1][0]
+    connection_flags, _ = _cluster_stack[-1]
+    return connection_flags
 
 
 def get_cluster_context() -> ClusterContext | None:
     """Return the connected cluster, or None if there is none."""
-    return _cluster_stack[-1][1]
+    _, context = _cluster_stack[-1]
+    return context
 
 
 def format_kubectl(*args: str, namespace: str = "") -> str:

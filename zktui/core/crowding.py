@@ -53,26 +53,36 @@ def find_crowded_nodes(
     by_node: dict[str, list[Member]] = {}
     for member in sorted(members, key=lambda member: member.pod.name):
         node = (moved or {}).get(member.pod.uid, member.pod.node)
-        if node and member.myid in view.voters and not (member.pod.is_terminating or member.pod.is_finished):
+        is_active = not (member.pod.is_terminating or member.pod.is_finished)
+        if node and is_active and member.myid in view.voters:
             by_node.setdefault(node, []).append(member)
 
     def is_needed(*voters: Member) -> bool:
         return not is_quorum(view, view.voters - {voter.myid for voter in voters})
 
-    return tuple(
-        _build_crowded_node(node, voters, len(view.voters))
-        for node, voters in by_node.items()
-        if voters[1:] and is_needed(*voters) and not any(map(is_needed, voters))
-    )
+    crowded: list[CrowdedNode] = []
+    for node, voters in by_node.items():
+        if len(voters) > 1 and is_needed(*voters) and not any(is_needed(voter) for voter in voters):
+            crowded.append(_build_crowded_node(node, voters, len(view.voters)))
+    return tuple(crowded)
 
 
 def _build_crowded_node(node: str, voters: Sequence[Member], total: int) -> CrowdedNode:
     pod = min(voters, key=lambda voter: voter.role is ServerMode.LEADER).pod  # moving a follower needs no election
     selector = _find_selector(pod, [voter.pod for voter in voters if voter.pod is not pod])
-    return CrowdedNode(node, pod.namespace, tuple(voter.pod.name for voter in voters), total, selector)
+    return CrowdedNode(
+        node=node,
+        namespace=pod.namespace,
+        pods=tuple(voter.pod.name for voter in voters),
+        voters=total,
+        selector=selector,
+    )
 
 
 def _find_selector(pod: Pod, others: Sequence[Pod]) -> str:
-    keys = sorted(pod.labels, key=lambda key: (key != POD_NAME_LABEL, key))
-    own = (key for key in keys if all(other.labels.get(key) != pod.labels[key] for other in others))
-    return next((f"{key}={pod.labels[key]}" for key in own), "")
+    """Return a selector with one label that tells the pod from the others, preferably its name label, or ""."""
+    for key in sorted(pod.labels, key=lambda key: (key != POD_NAME_LABEL, key)):
+        value = pod.labels[key]
+        if all(other.labels.get(key) != value for other in others):
+            return f"{key}={value}"
+    return ""

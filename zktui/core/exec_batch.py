@@ -53,22 +53,26 @@ class BatchingExecutor:
         batch = self._open.get((pod, container))
         if batch is None:
             requests: list[_Request] = []
-            batch = self._open[pod, container] = _Batch(
-                requests, asyncio.create_task(self._send(pod, container, requests))
-            )
+            batch = _Batch(requests, asyncio.create_task(self._send(pod, container, requests)))
+            self._open[pod, container] = batch
+
         index = len(batch.requests)
         batch.requests.append(_Request(command, timeout, limit))
-        return (await asyncio.shield(batch.task))[index]  # One caller's cancellation must not fail the others.
+        replies = await asyncio.shield(batch.task)  # One caller's cancellation must not fail the others.
+        return replies[index]
 
     async def _send(self, pod: PodKey, container: str, requests: list[_Request]) -> list[Reply[ExecResult]]:
         for _ in range(GATHER_TURNS):
             await asyncio.sleep(0)
         del self._open[pod, container]
+
         timeout = max(request.timeout for request in requests)
         if len(requests) == 1:
             (only,) = requests
             return [await self._executor.run(pod, container, only.command, timeout=timeout, limit=only.limit)]
-        steps, limit = [shlex.join(request.command) for request in requests], max(r.limit for r in requests)
+
+        steps = [shlex.join(request.command) for request in requests]
+        limit = max(r.limit for r in requests)
         replies = await run_steps(self._executor, pod, container, steps, timeout=timeout, limit=limit)
         return [_as_single_exec(request, reply) for request, reply in zip(requests, replies, strict=True)]
 
@@ -81,7 +85,8 @@ def _as_single_exec(request: _Request, reply: Reply[ExecResult]) -> Reply[ExecRe
         and reply.value.exit_code == _NOT_FOUND_EXIT_CODE
         and re.search(rf": {re.escape(program)}: (?:command )?not found", reply.value.stderr)
     ):
-        return Rejection(_RUNTIME_ERROR_CODE, "", f'exec: "{program}": executable file not found in $PATH', reply.at)
+        message = f'exec: "{program}": executable file not found in $PATH'
+        return Rejection(code=_RUNTIME_ERROR_CODE, reason="", message=message, at=reply.at)
     return reply
 
 
@@ -102,18 +107,25 @@ async def run_steps(
     """
     mark = secrets.token_hex(8)  # Output cannot imitate a mark that it does not know.
     size = limit + len(f"{mark} 255\n")
+    # `r` runs one step, appends its exit code, and ends both of its streams with the mark.
     function = f'r() {{ {{ "$@"; echo "{mark} $?"; }} | head -c {size}; echo {mark}.; echo {mark}. >&2; }}'
     script = "\n".join((setup, function, *(f"r {step}" for step in steps)))
+
     reply = await executor.run(pod, container, ("sh", "-c", script), timeout=timeout, limit=MAX_BATCH_BYTES)
     if isinstance(reply, Rejection) and 'exec: "sh": ' in reply.message:
         reply = NoResponse("the container has no sh", reply.at)  # This says nothing about the steps' programs.
     if not isinstance(reply, Success):
         return [reply] * len(steps)
+
     *outputs, _ = reply.value.stdout.split(f"{mark}.\n")
     *errors, _ = reply.value.stderr.split(f"{mark}.\n")
-    replies = [_parse_output(out, err, mark, limit, reply.at) for out, err in zip(outputs, errors, strict=False)]
+    replies = [
+        _parse_output(output, error, mark=mark, limit=limit, at=reply.at)
+        for output, error in zip(outputs, errors, strict=False)
+    ]
     reason = "the container's output is too long" if reply.value.truncated else "the container's shell exited early"
-    return [*replies, *[NoResponse(reason, reply.at)] * (len(steps) - len(replies))]
+    missing = [NoResponse(reason, reply.at)] * (len(steps) - len(replies))
+    return [*replies, *missing]
 
 
 def _parse_output(output: str, error: str, mark: str, limit: int, at: float) -> Reply[ExecResult]:
@@ -122,5 +134,6 @@ def _parse_output(output: str, error: str, mark: str, limit: int, at: float) -> 
     if len(stdout.encode()) > limit:
         return NoResponse(f"the output exceeds {limit} bytes", at)
     if ending is None:
-        return NoResponse(error.strip().rpartition("\n")[2] or "the command has no exit status", at)
+        last_error_line = error.strip().rpartition("\n")[2]
+        return NoResponse(last_error_line or "the command has no exit status", at)
     return Success(ExecResult(stdout, error[:limit], int(ending[1])), at)

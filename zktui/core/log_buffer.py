@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import islice, repeat
+from itertools import repeat
 
 from msgspec import Struct
 
@@ -133,18 +133,21 @@ class LogRing:
 
     def list_first_lines(self) -> list[LogLine]:
         """Return the oldest line of each pod, without decoding the other lines. Markers are ignored."""
-        origin_ids = (origin_id for origin_id, (_, _, marker) in enumerate(self._origins) if not marker)
-        return [
-            self[self.first + index]
-            for origin_id in origin_ids
-            for index in islice(self._origin_ids.find_indexes(origin_id), 1)
-        ]
+        lines: list[LogLine] = []
+        for origin_id, (_, _, is_marker) in enumerate(self._origins):
+            if is_marker:
+                continue
+            index = next(self._origin_ids.find_indexes(origin_id), None)
+            if index is not None:
+                lines.append(self[self.first + index])
+        return lines
 
     def list_markers(self) -> list[LogLine]:
-        origin_ids = (origin_id for origin_id, (_, _, marker) in enumerate(self._origins) if marker)
-        return [
-            self[self.first + index] for origin_id in origin_ids for index in self._origin_ids.find_indexes(origin_id)
-        ]
+        markers: list[LogLine] = []
+        for origin_id, (_, _, is_marker) in enumerate(self._origins):
+            if is_marker:
+                markers += [self[self.first + index] for index in self._origin_ids.find_indexes(origin_id)]
+        return markers
 
 
 def _decode_line(entry: str, origin_id: int, origins: Sequence[tuple[str, str, bool]]) -> LogLine:

@@ -27,7 +27,7 @@ _OUTPUT_PATTERN = re.compile(r"#(\d+) (\d+) ([^#]*)")
 _HOST_PATTERN = re.compile(r"[\w.:-]{1,253}", re.ASCII)
 _LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
 _TIMEOUT_EXIT_CODES = (124, 143)
-"""Those of GNU's and of BusyBox's `timeout`."""
+"""The exit codes of GNU's and of BusyBox's `timeout` when the time is up."""
 _NOT_FOUND_EXIT_CODE = 127
 
 
@@ -35,7 +35,11 @@ async def try_paths(
     executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath]
 ) -> dict[PeerPath, PathResult]:
     """Try all paths at the same time with one exec, and those that fail once more. Never raises."""
-    results = {path: PathResult(PathStatus.UNVERIFIED, reason) for path in paths if (reason := _skip_reason(path))}
+    results: dict[PeerPath, PathResult] = {}
+    for path in paths:
+        if reason := _skip_reason(path):
+            results[path] = PathResult(PathStatus.UNVERIFIED, reason)
+
     results |= await _try_once(executor, pod, container, [path for path in paths if path not in results])
     failed = [path for path, result in results.items() if result.status is PathStatus.FAILED]
     return results | await _try_once(executor, pod, container, failed)
@@ -52,33 +56,46 @@ async def _try_once(
 ) -> dict[PeerPath, PathResult]:
     if not paths:
         return {}
-    calls = (
-        shlex.join(("t", str(n), "udp" if path.kind is PathKind.NAME else "tcp", path.host, str(path.port)))
-        for n, path in enumerate(paths)
-    )
-    script = f"{_TRY_FUNCTION}; {' & '.join(calls)} & wait"
-    reply = await executor.run(pod, container, ("sh", "-c", script), timeout=EXEC_TIMEOUT)
+    reply = await executor.run(pod, container, ("sh", "-c", _build_script(paths)), timeout=EXEC_TIMEOUT)
     if not isinstance(reply, Success):
         reason = NO_EXEC_REASON if isinstance(reply, Rejection) and reply.is_forbidden else failure_reason(reply)
-        reason = "the container has no sh" if "executable file not found" in reason else reason
+        if "executable file not found" in reason:
+            reason = "the container has no sh"
         return dict.fromkeys(paths, PathResult(PathStatus.UNVERIFIED, reason))
-    outputs = {n: (code, error) for n, code, error in _OUTPUT_PATTERN.findall(reply.value.stdout)}
-    return {path: _classify(path.kind, *outputs.get(str(n), ("", ""))) for n, path in enumerate(paths)}
+
+    outputs = {index: (exit_code, error) for index, exit_code, error in _OUTPUT_PATTERN.findall(reply.value.stdout)}
+    results: dict[PeerPath, PathResult] = {}
+    for index, path in enumerate(paths):
+        exit_code, error = outputs.get(str(index), ("", ""))
+        results[path] = _classify(path.kind, exit_code, error)
+    return results
+
+
+def _build_script(paths: Sequence[PeerPath]) -> str:
+    """Return a script that tries the paths concurrently, and prints the index, exit code and error of each."""
+    calls: list[str] = []
+    for index, path in enumerate(paths):
+        protocol = "udp" if path.kind is PathKind.NAME else "tcp"
+        calls.append(shlex.join(("t", str(index), protocol, path.host, str(path.port))))
+    return f"{_TRY_FUNCTION}; {' & '.join(calls)} & wait"
 
 
 def _classify(kind: PathKind, exit_code: str, error: str) -> PathResult:
     """Interpret one attempt. A follower does not listen on its quorum port, so only a refusal there is its own."""
-    connect_error = match[1].strip().lower() if (match := re.search(r"connect: ([A-Za-z ]+?) +\w+: ", error)) else ""
     if exit_code == "0":
         is_proxy = kind is PathKind.QUORUM
         return PathResult(PathStatus.UNVERIFIED, LOCAL_PROXY_REASON) if is_proxy else PathResult(PathStatus.OPEN)
     if exit_code in map(str, _TIMEOUT_EXIT_CODES):
         return PathResult(PathStatus.FAILED, "timed out")
+
+    match = re.search(r"connect: ([A-Za-z ]+?) +\w+: ", error)
+    connect_error = match[1].strip().lower() if match else ""
     if connect_error:
         is_open = kind is PathKind.NAME or (kind is PathKind.QUORUM and connect_error == "connection refused")
         return PathResult(PathStatus.OPEN) if is_open else PathResult(PathStatus.FAILED, connect_error)
     if "Invalid argument" in error:  # bash's error after any failure of getaddrinfo
         return PathResult(PathStatus.FAILED, "lookup failed")
+
     is_missing = exit_code == str(_NOT_FOUND_EXIT_CODE)
     reason = "the container lacks bash or timeout" if is_missing else "the container's shell cannot open connections"
     return PathResult(PathStatus.UNVERIFIED, reason)

@@ -39,21 +39,26 @@ def _list_facts(view: ClusterView) -> Iterator[tuple[str, str]]:
 
 
 def _list_ensemble_facts(view: EnsembleView) -> Iterator[tuple[str, str]]:
-    ensemble, quorum = view.ensemble, view.quorum
+    ensemble = view.ensemble
+    quorum = view.quorum
     name = f"{ensemble.namespace}/{ensemble.name}"
     # Only the kind of each piece of evidence, because the rest can quote the container's arguments.
     evidence = ",".join(item.partition(" ")[0] for item in ensemble.evidence)
     owners = ",".join(ensemble.owner_names)
     yield f"ensemble {name}", f"{owners} container={ensemble.container} port={ensemble.client_port} by={evidence}"
+
     if view.config is not None:
         servers = ",".join(f"{server.myid}:{server.role}" for server in view.config.servers)
         yield f"membership {name}", f"{servers} source={view.config.source}"
     yield f"quorum {name}", f"{quorum.health} up={quorum.serving}/{quorum.voters} leader={quorum.leader or '-'}"
+
     for member in view.members:
-        pod, report = member.pod, member.report
+        pod = member.pod
+        report = member.report
         state = f"node={pod.node or '-'} phase={pod.phase} ready={pod.ready} terminating={pod.is_terminating}"
         server = f"mode={report.mode} source={report.source or '-'} tls={report.tls_only}"
         yield f"member {pod.namespace}/{pod.name} uid={pod.uid[:8]}", f"{state} {server}"
+
     for pdb in view.budgets:
         counts = f"allowed={pdb.disruptions_allowed} healthy={pdb.current_healthy} minimum={pdb.desired_healthy}"
         yield f"pdb {pdb.namespace}/{pdb.name}", counts

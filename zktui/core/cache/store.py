@@ -10,7 +10,6 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from functools import lru_cache
-from itertools import compress
 from typing import cast
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState, SourceStatus, find_covering_budgets
@@ -133,6 +132,7 @@ class Store:
             case ConfigUpdate(key, _, _, seen_at):
                 self._configs[key.uid] = self._merge_config(delta)
                 self._mark_live(SourceKind.CONFIG, seen_at)
+
         if isinstance(delta, (Reset, Upsert, Remove)) and delta.kind is SourceKind.NODES:
             self._nodes = None
         if isinstance(delta, (Reset, Remove)) and delta.kind in (SourceKind.PODS, SourceKind.OTHER_PODS):
@@ -167,7 +167,9 @@ class Store:
         state = SourceState.DENIED if failure.permanent else SourceState.STALE
         since = old.since if old is not None and old.state is state else failure.seen_at
         last_seen_at = old.last_seen_at if old is not None else float("-inf")
-        self._sources[failure.kind] = SourceStatus(state, since, last_seen_at, failure.error, failure.grace_period)
+        self._sources[failure.kind] = SourceStatus(
+            state=state, since=since, last_seen_at=last_seen_at, error=failure.error, grace_period=failure.grace_period
+        )
 
     def _get_objects(self, kind: SourceKind) -> Iterable[WatchedObject]:
         return self._objects[kind].values()
@@ -176,16 +178,24 @@ class Store:
         now = self._clock.now()
         unsorted_budgets = cast(Iterable[DisruptionBudget], self._get_objects(SourceKind.BUDGETS))
         budgets = tuple(sorted(unsorted_budgets, key=lambda b: (b.namespace, b.name)))
+
         ensembles = self._merge_ensembles()
-        selected = [self._ensemble_filter is None or self._ensemble_filter(merged.ensemble) for merged in ensembles]
-        views = tuple(
-            self._build_ensemble_view(merged, ensembles, budgets, now) for merged in compress(ensembles, selected)
-        )
-        hidden = [merged for merged, is_selected in zip(ensembles, selected, strict=True) if not is_selected]
-        remote = {p.ensemble.key: p for m in compress(ensembles, selected) for p in find_remote_parts(m, hidden)}
-        if self._nodes is None:
-            nodes = cast(Iterable[Node], self._get_objects(SourceKind.NODES))
-            self._nodes = tuple(sorted(nodes, key=lambda node: natural_sort_key(node.name)))
+        selected: list[MergedEnsemble] = []
+        hidden: list[MergedEnsemble] = []
+        for merged in ensembles:
+            if self._ensemble_filter is None or self._ensemble_filter(merged.ensemble):
+                selected.append(merged)
+            else:
+                hidden.append(merged)
+        views = tuple(self._build_ensemble_view(merged, ensembles, budgets, now) for merged in selected)
+
+        remote = {part.ensemble.key: part for merged in selected for part in find_remote_parts(merged, hidden)}
+        unresolved_groups: list[tuple[Ensemble, tuple[Pod, ...]]] = []
+        for merged in hidden:
+            if merged.ensemble.key not in remote:
+                unresolved_groups += self._iter_unresolved_groups(merged)
+
+        groups = [group for view in views for group in view.ensemble.parts]
         claims = cast(Iterable[VolumeClaim], self._get_objects(SourceKind.CLAIMS))
         volumes = cast(Iterable[PersistentVolume], self._get_objects(SourceKind.VOLUMES))
         return ClusterView(
@@ -194,20 +204,21 @@ class Store:
             timestamp=self._clock.timestamp(),
             sources=dict(self._sources),
             ensembles=views,
-            nodes=self._nodes,
-            pods=tuple(m.pod for v in views for m in v.members),
-            statefulsets=tuple(g.statefulset for v in views for g in v.ensemble.parts if g.controller is None),
+            nodes=self._get_sorted_nodes(),
+            pods=tuple(member.pod for view in views for member in view.members),
+            statefulsets=tuple(group.statefulset for group in groups if group.controller is None),
             budgets=budgets,
             claims={(claim.namespace, claim.name): claim for claim in claims},
             volumes={volume.name: volume for volume in volumes},
-            unresolved_groups=tuple(
-                group
-                for merged in hidden
-                if merged.ensemble.key not in remote
-                for group in self._iter_unresolved_groups(merged)
-            ),
+            unresolved_groups=tuple(unresolved_groups),
             remote_parts=tuple(self._build_ensemble_view(part, ensembles, budgets, now) for part in remote.values()),
         )
+
+    def _get_sorted_nodes(self) -> tuple[Node, ...]:
+        if self._nodes is None:
+            nodes = cast(Iterable[Node], self._get_objects(SourceKind.NODES))
+            self._nodes = tuple(sorted(nodes, key=lambda node: natural_sort_key(node.name)))
+        return self._nodes
 
     def list_statefulsets(self) -> Iterable[StatefulSet]:
         """Return every watched StatefulSet, whatever it runs."""
@@ -231,8 +242,10 @@ class Store:
         return update.config if update is not None else None
 
     def _iter_unresolved_groups(self, merged: MergedEnsemble) -> Iterable[tuple[Ensemble, tuple[Pod, ...]]]:
-        """Return the groups of a filtered-out ensemble that have not reported yet, and may belong to a selected one."""
-        return ((g.ensemble, g.pods) for g in merged.owner_groups if g.pods and g.ensemble.key.uid not in self._configs)
+        """Yield the groups of a filtered-out ensemble that have not reported yet, and may belong to a selected one."""
+        for group in merged.owner_groups:
+            if group.pods and group.ensemble.key.uid not in self._configs:
+                yield group.ensemble, group.pods
 
     def _build_ensemble_view(
         self,
@@ -241,17 +254,26 @@ class Store:
         budgets: tuple[DisruptionBudget, ...],
         now: float,
     ) -> EnsembleView:
-        ensemble, config = merged.ensemble, merged.config
+        ensemble = merged.ensemble
+        config = merged.config
         ordered = sorted(merged.pods, key=member_sort_key)
         updates = (self._configs.get(group.ensemble.key.uid) for group in merged.owner_groups)
         failed_update = next((update for update in updates if update is not None and update.error), None)
+
         members = assemble_members(ordered, self._reports, config)
         with_remote = evaluate_with_remote_voters(merged, all_ensembles, self._reports, now)
-        remote_voters, quorum = with_remote or ((), evaluate_quorum(members, config, now))
-        pods = self._sources.get(SourceKind.PODS)
-        if not members and pods is not None and pods.error and quorum.health is QuorumHealth.NO_QUORUM:
+        if with_remote is None:
+            remote_voters = ()
+            quorum = evaluate_quorum(members, config, now)
+        else:
+            remote_voters, quorum = with_remote
+
+        pod_source = self._sources.get(SourceKind.PODS)
+        are_pods_unread = not members and pod_source is not None and bool(pod_source.error)
+        if are_pods_unread and quorum.health is QuorumHealth.NO_QUORUM:
             problem = QuorumReason(QuorumCause.PODS_UNREAD, error="cannot list pods")
             quorum = replace(quorum, health=QuorumHealth.UNKNOWN, problem=problem)
+
         return EnsembleView(
             ensemble=ensemble.with_timing(config),
             members=members,

@@ -101,11 +101,11 @@ class ClusterView(Struct, frozen=True):
     @property
     def owner_groups(self) -> OwnerGroupPods:
         """The owner groups whose servers should be polled."""
-        visible = (
-            (group, tuple(m.pod for m in view.members if group.owns(m.pod)))
-            for view in self.polled_ensembles
-            for group in view.ensemble.parts
-        )
+        visible: list[tuple[Ensemble, tuple[Pod, ...]]] = []
+        for view in self.polled_ensembles:
+            for group in view.ensemble.parts:
+                pods = tuple(member.pod for member in view.members if group.owns(member.pod))
+                visible.append((group, pods))
         return (*visible, *self.unresolved_groups)
 
     def get_ensemble(self, key: EnsembleKey | None) -> EnsembleView | None:
@@ -115,7 +115,8 @@ class ClusterView(Struct, frozen=True):
         return next((n for n in self.nodes if n.name == name), None)
 
     def list_stale_sources(self) -> tuple[SourceKind, ...]:
-        return tuple(k for k, s in self.sources.items() if s.state in (SourceState.STALE, SourceState.DENIED))
+        failed_states = (SourceState.STALE, SourceState.DENIED)
+        return tuple(kind for kind, source in self.sources.items() if source.state in failed_states)
 
     @property
     def is_loaded(self) -> bool:

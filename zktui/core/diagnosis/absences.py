@@ -64,11 +64,14 @@ class AbsenceCause(Struct, frozen=True):
 def find_absences(ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None) -> list[Absence]:
     """Return the members that are down and the pods that are missing. `members` must come from a successful list."""
     absences = [to_absence(ensemble, member) for member in members if member.is_down]
+
     for group in ensemble.parts:
-        owner, names = group.statefulset, {member.pod.name for member in members if group.owns(member.pod)}
+        owner = group.statefulset
+        names = {member.pod.name for member in members if group.owns(member.pod)}
         if group.is_statefulset:
             ordinals = range(owner.first_ordinal, owner.first_ordinal + owner.replicas)
-            absences += [Absence(group, name) for n in ordinals if (name := f"{owner.name}-{n}") not in names]
+            expected_names = [f"{owner.name}-{ordinal}" for ordinal in ordinals]
+            absences += [Absence(group, name) for name in expected_names if name not in names]
         elif len(names) < owner.replicas or find_voters_without_pod(members, config):
             absences.append(Absence(group, group.owner_names[0]))
     return absences[:MAX_ABSENCES]
@@ -94,7 +97,8 @@ class CauseFinder:
 
     async def explain_all(self, absences: Iterable[Absence]) -> list[AbsenceCause]:
         """Look up all absences concurrently, and return those that have a known cause."""
-        return [explained for explained in await asyncio.gather(*map(self.explain, absences)) if explained]
+        causes = await asyncio.gather(*map(self.explain, absences))
+        return [cause for cause in causes if cause is not None]
 
     async def explain(self, absence: Absence) -> AbsenceCause | None:
         """Return the cause of an absence, or None if none is found within `LOOKUP_TIMEOUT` seconds."""
@@ -120,6 +124,7 @@ class CauseFinder:
             if pod.reason == "Unschedulable":  # The condition has the text of the latest event, and is never stale.
                 return f"FailedScheduling: {pod.message}"
             return _quote_latest(await self._list_events(pod.namespace, pod.uid), ("FailedScheduling",))
+
         node = await self._cluster.get_node(pod.node) if self._cluster is not None else None
         if isinstance(node, Success) and node.value.ready is not True:
             return f"{pod.node} is NotReady"
@@ -132,6 +137,7 @@ class CauseFinder:
                 return quote
         if pod.phase == "Running":
             return ""
+
         if pod.reason and pod.message:
             return f"{pod.reason}: {pod.message}"
         events = await self._list_events(pod.namespace, pod.uid)
@@ -161,10 +167,13 @@ def _quote_latest(events: Sequence[Document], failures: Sequence[str], successes
     """Quote the latest failure that no success has followed. The cluster's own timestamps are compared."""
     recovered_at = max((parse_event_time(e) for e in events if get_text(e, "reason") in successes), default=-1.0)
     current = [e for e in events if get_text(e, "reason") in failures and parse_event_time(e) > recovered_at]
+
     # The kubelet's periodic summary is less specific than the failure that precedes it.
     specific = [event for event in current if "timed out waiting for the condition" not in get_text(event, "message")]
     latest = max(specific or current, key=parse_event_time, default=None)
-    return f"{get_text(latest, 'reason')}: {get_text(latest, 'message')}" if latest is not None else ""
+    if latest is None:
+        return ""
+    return f"{get_text(latest, 'reason')}: {get_text(latest, 'message')}"
 
 
 def parse_event_time(event: Document) -> float:
@@ -207,7 +216,8 @@ class CauseMonitor:
 
         Pass all current absences each time. A cause is dropped as soon as its pod is replaced or makes progress.
         """
-        now, earlier = self._clock.now(), self._lookups
+        now = self._clock.now()
+        earlier = self._lookups
         self._lookups = {}
         for absence in absences:
             pod = absence.pod
@@ -215,11 +225,13 @@ class CauseMonitor:
                 key = (absence.owner_group.namespace, absence.name)
             else:
                 key = (pod.uid, pod.node, pod.phase, pod.get_log_container(""))
-            lookup = self._lookups[key] = earlier.pop(key, None) or _Lookup(now + FIRST_LOOKUP_DELAY)
+            lookup = earlier.pop(key, None) or _Lookup(due=now + FIRST_LOOKUP_DELAY)
+            self._lookups[key] = lookup
             if lookup.task is None and now >= lookup.due:
                 lookup.task = asyncio.create_task(self._look_up(absence, lookup))
                 self._tasks.add(lookup.task)
                 lookup.task.add_done_callback(self._tasks.discard)
+
         for lookup in earlier.values():
             if lookup.task is not None:
                 lookup.task.cancel()
@@ -237,7 +249,8 @@ class CauseMonitor:
                 lookup.result = result
         except Exception as error:  # noqa: BLE001 - a failed explanation must not end the operation that waits
             report_handled_error(error, f"the lookup of why {absence.name} is down")
-        lookup.task, lookup.due = None, self._clock.now() + LOOKUP_INTERVAL
+        lookup.task = None
+        lookup.due = self._clock.now() + LOOKUP_INTERVAL
 
 
 def _repeats_quote(new: AbsenceCause | None, old: AbsenceCause | None) -> bool:

@@ -17,7 +17,7 @@ from zktui.util.structs import replace
 from zktui.util.text import sanitize
 
 TAIL_LINES = 1_000
-"""Most of these lines may only log polls."""
+"""The number of lines that are read from the end of a log. Most of them may only log polls."""
 GRACE_PERIOD = 30.0
 """The seconds for which a start or an election counts as normal, although it logs errors about absent peers."""
 MAX_NORMAL_ELECTIONS = 3

@@ -24,6 +24,7 @@ from zktui.util.text import join_names, summarize_names
 STARTUP_SECONDS = 60.0
 """The age below which a container that is not Ready counts as starting rather than as hung."""
 CRASH_STATUSES = ("CrashLoopBackOff", "Error", "OOMKilled")
+_NETWORK_CHECK = "check DNS and the quorum ports between the members."
 
 
 class LossCause(enum.IntEnum):
@@ -62,9 +63,11 @@ class QuorumAdvice(Struct, frozen=True):
     @property
     def sentences(self) -> tuple[str, ...]:
         """The cause, the next action, and the warning that protects the members that still run."""
-        survivors = join_names(self.survivors, conjunction="or")
-        warning = f"Do not restart {survivors}: that delays recovery." if self.survivors else ""
-        return f"Likely cause: {self.cause}.", f"Next: {self.action}", *([warning] if warning else [])
+        sentences = [f"Likely cause: {self.cause}.", f"Next: {self.action}"]
+        if self.survivors:
+            survivors = join_names(self.survivors, conjunction="or")
+            sentences.append(f"Do not restart {survivors}: that delays recovery.")
+        return tuple(sentences)
 
 
 class _DownVoter(Struct, frozen=True):
@@ -72,6 +75,11 @@ class _DownVoter(Struct, frozen=True):
     name: str
     myid: int | None = None
     pod: Pod | None = None
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether the server does not respond although its pod is Ready."""
+        return self.cause is LossCause.UNRESPONSIVE and self.pod is not None and self.pod.ready
 
 
 def advise_on_quorum_loss(
@@ -87,39 +95,93 @@ def advise_on_quorum_loss(
         return None
     if describe_separate_data(ensemble.members):
         return None
+
     voters = _list_voters(ensemble)
-    down = [_DownVoter(cause, m.pod.name, m.myid, m.pod) for m in voters if (cause := _find_cause(m, ensemble, view))]
-    down = sorted([*down, *_iter_missing_voters(ensemble)], key=lambda voter: voter.cause)
-    names = tuple(voter.name for voter in down)
-    others = [member for member in voters if member.pod.name not in names]
+    down = _list_down_voters(voters, ensemble, view)
+    down_names = tuple(voter.name for voter in down)
+    others = [member for member in voters if member.pod.name not in down_names]
+
+    silent = [voter for voter in down if voter.is_silent]
+    are_all_silent = not others and silent == down
+    if silent and (not is_lost or are_all_silent):
+        return _advise_on_silence(silent, ensemble, down_names)
+
     running = [member for member in others if is_conclusive(member.report, view.at)]
-    survivors = tuple(member.pod.name for member in running)
-    silent = [v for v in down if v.cause is LossCause.UNRESPONSIVE and v.pod is not None and v.pod.ready]
-    if silent and (not is_lost or (not others and silent == down)):
-        return _advise_on_silence(silent, ensemble, names)
-    is_electing = _would_form_quorum(ensemble, [m.myid for m in running], len(others) + len(down))
-    network = "check DNS and the quorum ports between the members."
+    running_ids = [member.myid for member in running]
+    voter_count = len(others) + len(down)
+    is_electing = _would_form_quorum(ensemble, running_ids, voter_count)
     # Followers have not noticed yet that their leader is gone, and will elect another.
     if is_electing and (not down or all(member.role is ServerMode.FOLLOWER for member in running)):
-        cause = "an election is in progress, or the members cannot reach each other"
-        action = f"wait for the election. If it takes over 30s, {network}"
-        command = _format_command(_DownVoter(LossCause.NO_LEADER, survivors[0], pod=running[0].pod), ensemble)
-        return QuorumAdvice(LossCause.NO_LEADER, cause, action, command, names, survivors=survivors)
+        return _advise_on_election(running, ensemble, down_names)
     if not down:
         return None
-    ids = [m.myid for m in running]
+
     # Any of the voters that respond may be cut off from the others, so each voter that is down may be needed.
-    to_restore = down if is_electing else _choose_voters_to_restore(ensemble, ids, down, len(others) + len(down))
-    first, needed = to_restore[0], tuple(voter.name for voter in to_restore)
-    cause = "; ".join(_describe_group([*group], view) for _, group in groupby(down, _get_group_key))
-    if detail := (causes or {}).get(first.name, ""):
-        cause += "" if first.cause is LossCause.NODE_DOWN else f" ({first.name}: {detail})"
+    to_restore = down if is_electing else _choose_voters_to_restore(ensemble, running_ids, down, voter_count)
+    return _advise_on_restoring(
+        ensemble,
+        view,
+        down=down,
+        to_restore=to_restore,
+        survivors=tuple(member.pod.name for member in running),
+        causes=causes or {},
+        is_electing=is_electing,
+    )
+
+
+def _list_down_voters(voters: Sequence[Member], ensemble: EnsembleView, view: ClusterView) -> list[_DownVoter]:
+    """Return the voters that are down or have no pod, the quickest to bring back first."""
+    down: list[_DownVoter] = []
+    for member in voters:
+        cause = _find_cause(member, ensemble, view)
+        if cause is not None:
+            down.append(_DownVoter(cause, member.pod.name, member.myid, member.pod))
+    down += _iter_missing_voters(ensemble)
+    return sorted(down, key=lambda voter: voter.cause)
+
+
+def _advise_on_election(running: Sequence[Member], ensemble: EnsembleView, down: tuple[str, ...]) -> QuorumAdvice:
+    pod = running[0].pod
+    return QuorumAdvice(
+        code=LossCause.NO_LEADER,
+        cause="an election is in progress, or the members cannot reach each other",
+        action=f"wait for the election. If it takes over 30s, {_NETWORK_CHECK}",
+        command=_format_command(_DownVoter(LossCause.NO_LEADER, pod.name, pod=pod), ensemble),
+        down=down,
+        survivors=tuple(member.pod.name for member in running),
+    )
+
+
+def _advise_on_restoring(
+    ensemble: EnsembleView,
+    view: ClusterView,
+    *,
+    down: Sequence[_DownVoter],
+    to_restore: Sequence[_DownVoter],
+    survivors: tuple[str, ...],
+    causes: Mapping[str, str],
+    is_electing: bool,
+) -> QuorumAdvice:
+    first = to_restore[0]
+    cause = "; ".join(_describe_group(list(group), view) for _, group in groupby(down, _get_group_key))
+    detail = causes.get(first.name)
+    if detail and first.cause is not LossCause.NODE_DOWN:
+        cause += f" ({first.name}: {detail})"
+
+    needed = tuple(voter.name for voter in to_restore)
     action = f"bring back {join_names(needed)}. {_describe_remedy(first, ensemble, view)}"
     if is_electing:
         cause += f"; {join_names(survivors)} are electing a leader, or cannot reach each other"
-        action += f" If there is no leader in 30s, also {network}"
+        action += f" If there is no leader in 30s, also {_NETWORK_CHECK}"
+
     return QuorumAdvice(
-        first.cause, cause, action, _format_command(first, ensemble), names, to_restore=needed, survivors=survivors
+        code=first.cause,
+        cause=cause,
+        action=action,
+        command=_format_command(first, ensemble),
+        down=tuple(voter.name for voter in down),
+        to_restore=needed,
+        survivors=survivors,
     )
 
 
@@ -128,7 +190,9 @@ def _advise_on_silence(silent: Sequence[_DownVoter], ensemble: EnsembleView, dow
     cause = f"a busy machine, a network problem or hung servers. {_join_with_verb(names)} Ready but not responding"
     action = "check from a client whether ZooKeeper responds, before you restart any member."
     action += f" If it does not, bring back {join_names(names)}."
-    return QuorumAdvice(LossCause.NO_CONTACT, cause, action, _format_command(silent[0], ensemble), down)
+    return QuorumAdvice(
+        code=LossCause.NO_CONTACT, cause=cause, action=action, command=_format_command(silent[0], ensemble), down=down
+    )
 
 
 def _is_live(view: ClusterView, kind: SourceKind) -> bool:
@@ -155,29 +219,37 @@ def _iter_missing_voters(ensemble: EnsembleView) -> Iterator[_DownVoter]:
                 name = f"server {server.myid}" if is_address else server.host.partition(".")[0]
                 yield _DownVoter(LossCause.NO_POD, name, server.myid)
         return
+
     present = {member.pod.name for member in ensemble.members}
-    for owner in (group.statefulset for group in ensemble.ensemble.parts if group.is_statefulset):
-        names = (f"{owner.name}-{owner.first_ordinal + n}" for n in range(owner.replicas))
-        yield from (_DownVoter(LossCause.NO_POD, name) for name in names if name not in present)
+    owners = [group.statefulset for group in ensemble.ensemble.parts if group.is_statefulset]
+    for owner in owners:
+        for ordinal in range(owner.first_ordinal, owner.first_ordinal + owner.replicas):
+            name = f"{owner.name}-{ordinal}"
+            if name not in present:
+                yield _DownVoter(LossCause.NO_POD, name)
 
 
 def _find_cause(member: Member, ensemble: EnsembleView, view: ClusterView) -> LossCause | None:
     """Return why the member is down, or None if it responds or nothing shows that it is down."""
-    pod, is_unreachable = member.pod, member.role is ServerMode.UNREACHABLE
+    pod = member.pod
+    is_unreachable = member.role is ServerMode.UNREACHABLE
     if is_conclusive(member.report, view.at) and not is_unreachable:
         return None
+
     if not pod.node:
         is_cordon = "were unschedulable" in pod.message and _list_cordoned_nodes(view)  # the scheduler's own words
         return LossCause.CORDONED if is_cordon else LossCause.UNSCHEDULED
     node = view.get_node(pod.node) if _is_live(view, SourceKind.NODES) else None
     if node is not None and not node.ready:
         return LossCause.NODE_DOWN
+
     if pod.is_terminating:
         return LossCause.TERMINATING
     if pod.status != "Running":
         return LossCause.CRASHED if pod.status in CRASH_STATUSES else LossCause.NOT_RUNNING
     if not is_unreachable:
         return None
+
     started_at = pod.get_start_time(ensemble.ensemble.get_owner_group(pod).container)
     is_new = started_at is not None and view.timestamp - started_at < STARTUP_SECONDS and not pod.ready
     # A server that is starting refuses connections, whereas requests to a hung one time out.
@@ -208,17 +280,21 @@ def _choose_voters_to_restore(
 
 
 def _get_group_key(voter: _DownVoter) -> tuple[LossCause, str]:
-    has_status = voter.pod is not None and voter.cause in (LossCause.CRASHED, LossCause.NOT_RUNNING)
-    return voter.cause, voter.pod.status if has_status and voter.pod is not None else ""
+    """Return the voter's cause, and its pod's status if the description of that cause includes it."""
+    if voter.pod is not None and voter.cause in (LossCause.CRASHED, LossCause.NOT_RUNNING):
+        return voter.cause, voter.pod.status
+    return voter.cause, ""
 
 
 def _describe_group(voters: Sequence[_DownVoter], view: ClusterView) -> str:
     """Describe voters that are down for the same reason."""
-    (cause, status), names = _get_group_key(voters[0]), join_names(voter.name for voter in voters)
-    subject = _join_with_verb([voter.name for voter in voters])
+    cause, status = _get_group_key(voters[0])
+    names = [voter.name for voter in voters]
+    subject = _join_with_verb(names)
     match cause:
         case LossCause.NODE_DOWN:
-            return f"{_join_with_verb([*dict.fromkeys(v.pod.node for v in voters if v.pod is not None)])} NotReady"
+            nodes = list(dict.fromkeys(voter.pod.node for voter in voters if voter.pod is not None))
+            return f"{_join_with_verb(nodes)} NotReady"
         case LossCause.CORDONED:
             return f"{subject} Pending while {_join_with_verb(_list_cordoned_nodes(view))} cordoned"
         case LossCause.UNSCHEDULED:
@@ -228,13 +304,14 @@ def _describe_group(voters: Sequence[_DownVoter], view: ClusterView) -> str:
         case LossCause.UNRESPONSIVE:
             return f"{subject} running but not responding"
         case LossCause.NO_POD:
-            return f"no pod exists for {names}"
+            return f"no pod exists for {join_names(names)}"
         case _:
             return f"{subject} {cause.name.lower()}"
 
 
 def _join_with_verb(names: Sequence[str]) -> str:
-    return f"{summarize_names(names)} {'is' if len(names) == 1 else 'are'}"
+    verb = "is" if len(names) == 1 else "are"
+    return f"{summarize_names(names)} {verb}"
 
 
 def _describe_remedy(voter: _DownVoter, ensemble: EnsembleView, view: ClusterView) -> str:
@@ -246,7 +323,8 @@ def _describe_remedy(voter: _DownVoter, ensemble: EnsembleView, view: ClusterVie
             return f"Wait for the replacement pod of {name}."
         case LossCause.CORDONED:
             cordoned = _list_cordoned_nodes(view)
-            return f"Uncordon {'a node' if cordoned[1:] else cordoned[0]} if its maintenance is finished."
+            node = "a node" if len(cordoned) > 1 else cordoned[0]
+            return f"Uncordon {node} if its maintenance is finished."
         case LossCause.UNRESPONSIVE:
             return f"Check the log and the network of {name}. If it is hung, restart only that member."
         case LossCause.CRASHED:
@@ -260,13 +338,15 @@ def _describe_remedy(voter: _DownVoter, ensemble: EnsembleView, view: ClusterVie
 
 
 def _format_command(voter: _DownVoter, ensemble: EnsembleView) -> str:
-    pod, kubectl = voter.pod, command_hints.format_kubectl
+    pod = voter.pod
+    kubectl = command_hints.format_kubectl
     if pod is None:
         return kubectl("describe", ensemble.ensemble.owner_names[0], namespace=ensemble.ensemble.namespace)
     if voter.cause is LossCause.NODE_DOWN:
         return kubectl("describe", "node", pod.node)
     if voter.cause not in (LossCause.STARTING, LossCause.UNRESPONSIVE, LossCause.CRASHED, LossCause.NO_LEADER):
         return kubectl("describe", "pod", pod.name, namespace=pod.namespace)
+
     previous = ["--previous"] if voter.cause is LossCause.CRASHED and pod.restarts else []
     container = ensemble.ensemble.get_log_container(pod)
     return kubectl("logs", pod.name, "-c", container, "--tail=100", *previous, namespace=pod.namespace)

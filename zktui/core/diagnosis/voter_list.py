@@ -15,12 +15,13 @@ _PEER_MODES = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER, Serv
 
 
 def is_group_host(group: Ensemble, host: str) -> bool:
-    """Return whether this set would give a pod this name, even if none exists."""
-    sts = group.statefulset
-    labels = host.split(".")
-    name_matches = re.fullmatch(rf"{re.escape(group.owner_names[0].partition('/')[2])}-\d+", labels[0]) is not None
-    service_matches = len(labels) < 2 or labels[1] == sts.service or group.controller is not None
-    return name_matches and service_matches and (len(labels) < 3 or labels[2] == sts.namespace)
+    """Return whether the owner group would give a pod this host name, even if no such pod exists."""
+    labels = host.split(".")  # POD.SERVICE.NAMESPACE
+    _, _, owner_name = group.owner_names[0].partition("/")
+    name_matches = re.fullmatch(rf"{re.escape(owner_name)}-\d+", labels[0]) is not None
+    service_matches = len(labels) < 2 or labels[1] == group.statefulset.service or group.controller is not None
+    namespace_matches = len(labels) < 3 or labels[2] == group.namespace
+    return name_matches and service_matches and namespace_matches
 
 
 def get_pod_name(host: str) -> str:
@@ -31,22 +32,26 @@ def find_leftover_voters(
     ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None
 ) -> tuple[Server, ...]:
     """Return the voters without a pod whose ordinal is beyond their StatefulSet's replicas, as after a scale-down."""
-    pods = {member.pod.name for member in members}
-    return tuple(
-        server
-        for server in find_voters_without_pod(members, config)
-        for group in ensemble.parts
-        if group.controller is None
-        and is_group_host(group, server.host)
-        and (name := get_pod_name(server.host)) not in pods
-        and parse_ordinal(name) >= group.statefulset.first_ordinal + group.statefulset.replicas
-    )
+    pod_names = {member.pod.name for member in members}
+    voters = find_voters_without_pod(members, config)
+    return tuple(voter for voter in voters if _was_scaled_away(voter, ensemble, pod_names))
+
+
+def _was_scaled_away(voter: Server, ensemble: Ensemble, pod_names: set[str]) -> bool:
+    name = get_pod_name(voter.host)
+    if name in pod_names:
+        return False
+    for group in ensemble.parts:
+        if group.controller is None and is_group_host(group, voter.host):
+            return parse_ordinal(name) >= group.statefulset.first_ordinal + group.statefulset.replicas
+    return False
 
 
 def describe_removal(ensemble: Ensemble, leftovers: Sequence[Server]) -> tuple[str, str]:
     """Return the lowercase advice to remove these voters, which ends with its command, and that command."""
     command = command_hints.format_zktui("check", "deploy", "--ensemble", ensemble.name, namespace=ensemble.namespace)
-    names, pronoun = join_names(get_pod_name(server.host) for server in leftovers), "them" if leftovers[1:] else "it"
+    names = join_names(get_pod_name(server.host) for server in leftovers)
+    pronoun = "them" if len(leftovers) > 1 else "it"
     advice = f"remove {names} from the voter list, because the StatefulSet will not create {pronoun}"
     return f"{advice}. To see how: {command}", command
 
@@ -60,7 +65,9 @@ def find_unlisted_members(members: Sequence[Member], config: EnsembleConfig | No
 
     def is_unlisted(member: Member) -> bool:
         myid = config.server_ids.get(member.pod.uid)
-        return myid not in listed if myid is not None else not (unclaimed or config.find_ids_naming(member.pod))
+        if myid is not None:
+            return myid not in listed
+        return not unclaimed and not config.find_ids_naming(member.pod)
 
     running = (m for m in members if m.server is None and m.role in _PEER_MODES and not m.pod.is_terminating)
     return tuple(filter(is_unlisted, running))

@@ -81,32 +81,63 @@ def infer_listen_ports(container: Container) -> ListenPorts:
     """Return the ports from a container's command, environment and declared ports. The client port defaults to 2181."""
     env = dict(container.env)
     text = "\n".join((*container.command, *env.values()))
-    settings = {
-        _SETTINGS_BY_VARIABLE[name]: value for name, value in env.items() if name in _SETTINGS_BY_VARIABLE and value
-    }
-    if env.get(_TLS_ENABLE_VARIABLE, "yes" if "ZOOKEEPER_SECURE_CLIENT_PORT" in env else "no").lower() in _FALSE_VALUES:
-        settings.pop("secureClientPort", None)
-    settings.update(_iter_settings(text))
-    configured = _build_listen_ports(settings, text)
-    for script, port in (profile.local_port for profile in OPERATORS):
+    configured = _build_listen_ports(_collect_settings(env, text), text)
+
+    for profile in OPERATORS:
+        script, local_port = profile.local_port
         if script and any(word.endswith(script) for word in container.command):
-            return ListenPorts(port, DEFAULT_CLIENT_PORT, configured.admin)  # A port-forward is a local connection.
-    peers = _DEFAULT_PEER_PORTS | _find_peer_ports(text)
-    named = [(port, frozenset(_WORD_PATTERN.findall(name))) for name, port in container.ports if port not in peers]
-    candidates = [(number, parts) for number, parts in named if _NON_CLIENT_PORT_WORDS.isdisjoint(parts)]
-    secure = configured.secure or next((number for number, parts in candidates if parts & _TLS_PORT_WORDS), None)
-    plain = [
-        number
-        for number, parts in candidates
-        if parts & _CLIENT_PORT_WORDS and not parts & _TLS_PORT_WORDS and number != secure
-    ]
-    if any(number == DEFAULT_CLIENT_PORT != secure for _, number in container.ports):
-        plain.append(DEFAULT_CLIENT_PORT)
-    if container.ports and configured.client not in {number for _, number in container.ports} and secure and not plain:
-        # A chart keeps the variable even if it has disabled the port.
-        return ListenPorts(None, secure, configured.admin, configured.address)
-    client = configured.client or next(iter(plain), None if secure else DEFAULT_CLIENT_PORT)
-    return ListenPorts(client, secure, configured.admin, configured.address)
+            # A port-forward is a local connection.
+            return ListenPorts(client=local_port, secure=DEFAULT_CLIENT_PORT, admin=configured.admin)
+
+    plain_ports, tls_ports = _find_named_client_ports(container, text)
+    secure = configured.secure or next(iter(tls_ports), None)
+    declared = {number for _, number in container.ports}
+    if DEFAULT_CLIENT_PORT in declared:
+        plain_ports.append(DEFAULT_CLIENT_PORT)
+    plain_ports = [number for number in plain_ports if number != secure]
+
+    if secure and not plain_ports and declared and configured.client not in declared:
+        client = None  # A chart keeps the variable even if it has disabled the port.
+    elif configured.client:
+        client = configured.client
+    elif plain_ports:
+        client = plain_ports[0]
+    elif secure:
+        client = None
+    else:
+        client = DEFAULT_CLIENT_PORT
+    return configured._replace(client=client, secure=secure)
+
+
+def _collect_settings(env: dict[str, str], text: str) -> dict[str, str]:
+    """Return the port settings from well-known variables, overridden by any that `text` spells out."""
+    settings: dict[str, str] = {}
+    for name, value in env.items():
+        if name in _SETTINGS_BY_VARIABLE and value:
+            settings[_SETTINGS_BY_VARIABLE[name]] = value
+
+    tls_default = "yes" if "ZOOKEEPER_SECURE_CLIENT_PORT" in env else "no"
+    if env.get(_TLS_ENABLE_VARIABLE, tls_default).lower() in _FALSE_VALUES:
+        settings.pop("secureClientPort", None)
+
+    settings.update(_iter_settings(text))
+    return settings
+
+
+def _find_named_client_ports(container: Container, text: str) -> tuple[list[int], list[int]]:
+    """Return the declared ports whose names suggest plaintext clients, and the ports whose names suggest TLS."""
+    peer_ports = _DEFAULT_PEER_PORTS | _find_peer_ports(text)
+    plain_ports: list[int] = []
+    tls_ports: list[int] = []
+    for name, number in container.ports:
+        words = frozenset(_WORD_PATTERN.findall(name))
+        if number in peer_ports or words & _NON_CLIENT_PORT_WORDS:
+            continue
+        if words & _TLS_PORT_WORDS:
+            tls_ports.append(number)
+        elif words & _CLIENT_PORT_WORDS:
+            plain_ports.append(number)
+    return plain_ports, tls_ports
 
 
 def _iter_settings(text: str) -> Iterator[tuple[str, str]]:
@@ -115,26 +146,44 @@ def _iter_settings(text: str) -> Iterator[tuple[str, str]]:
 
 def _build_listen_ports(settings: dict[str, str], text: str) -> ListenPorts:
     flag = _PORT_FLAG_PATTERN.search(text)
-    client = _parse_port(flag[1] if flag is not None else settings.get("clientPort")) or _find_server_line_port(text)
-    admin = None if settings.get("admin.enableServer", "").lower() in _FALSE_VALUES else DEFAULT_ADMIN_PORT
-    admin = admin and (_parse_port(settings.get("admin.serverPort")) or admin)
-    address = next((host for host in _ADDRESS_PATTERN.findall(text) if host not in _LOCAL_HOSTS), "")
-    return ListenPorts(client, _parse_port(settings.get("secureClientPort")), admin, address)
+    client_setting = flag[1] if flag is not None else settings.get("clientPort")
+    return ListenPorts(
+        client=_parse_port(client_setting) or _find_server_line_port(text),
+        secure=_parse_port(settings.get("secureClientPort")),
+        admin=_find_admin_port(settings),
+        address=next((host for host in _ADDRESS_PATTERN.findall(text) if host not in _LOCAL_HOSTS), ""),
+    )
+
+
+def _find_admin_port(settings: dict[str, str]) -> int | None:
+    if settings.get("admin.enableServer", "").lower() in _FALSE_VALUES:
+        return None
+    return _parse_port(settings.get("admin.serverPort")) or DEFAULT_ADMIN_PORT
 
 
 def _parse_port(text: str | None) -> int | None:
-    return int(text) if text is not None and text.isascii() and text.isdecimal() and 0 < int(text) < 65536 else None
+    if text is None or not text.isascii() or not text.isdecimal():
+        return None
+    port = int(text)
+    return port if 0 < port < 65536 else None
 
 
 def _find_server_line_port(text: str) -> int | None:
     """Return the client port at the end of the server lines, if all lines that have one agree."""
-    lines = (match["line"] for match in _SERVER_LINE_PATTERN.finditer(text))
-    ports = {_parse_port(line.partition(";")[2].rpartition(":")[2]) for line in lines} - {None}
+    ports: set[int] = set()
+    for match in _SERVER_LINE_PATTERN.finditer(text):
+        _, _, client_address = match["line"].partition(";")
+        if port := _parse_port(client_address.rpartition(":")[2]):
+            ports.add(port)
     return ports.pop() if len(ports) == 1 else None
 
 
 def _find_peer_ports(text: str) -> frozenset[int]:
     """Return the quorum and election ports in the server lines."""
-    peers = (match["line"].partition(";")[0] for match in _SERVER_LINE_PATTERN.finditer(text))
-    ports = (_parse_port(part) for line in peers for part in re.split(r"[:|]", line)[1:])
-    return frozenset(port for port in ports if port is not None)
+    ports: set[int] = set()
+    for match in _SERVER_LINE_PATTERN.finditer(text):
+        peer_addresses, _, _ = match["line"].partition(";")
+        for part in re.split(r"[:|]", peer_addresses)[1:]:
+            if port := _parse_port(part):
+                ports.add(port)
+    return frozenset(ports)

@@ -54,16 +54,16 @@ _WRAPPERS = {
         to_word_set("exec command builtin nohup setsid time tini-static dumb-init catatonit busybox unbuffer"),
         _Wrapper(),
     ),
-    **dict.fromkeys(to_word_set("gosu su-exec setuidgid s6-setuidgid"), _Wrapper(1)),
+    **dict.fromkeys(to_word_set("gosu su-exec setuidgid s6-setuidgid"), _Wrapper(operands=1)),
     "tini": _Wrapper(value_options=frozenset({"-p", "-e"})),
     "env": _Wrapper(value_options=frozenset({"-u", "--unset", "-C", "--chdir"})),
     "sudo": _Wrapper(value_options=frozenset({"-u", "-g", "-h", "-p", "-C", "-r", "-t", "-D", "--user", "--group"})),
     "nice": _Wrapper(value_options=frozenset({"-n", "--adjustment"})),
     "ionice": _Wrapper(value_options=frozenset({"-c", "-n", "--class", "--classdata"})),
     "stdbuf": _Wrapper(value_options=frozenset({"-i", "-o", "-e"})),
-    "timeout": _Wrapper(1, frozenset({"-s", "-k", "--signal", "--kill-after"})),
-    "taskset": _Wrapper(1),
-    "chroot": _Wrapper(1),
+    "timeout": _Wrapper(operands=1, value_options=frozenset({"-s", "-k", "--signal", "--kill-after"})),
+    "taskset": _Wrapper(operands=1),
+    "chroot": _Wrapper(operands=1),
     "numactl": _Wrapper(value_options=frozenset({"-N", "-m", "-C", "-i", "-p"})),
     "setpriv": _Wrapper(value_options=frozenset({"--reuid", "--regid", "--groups", "--inh-caps", "--bounding-set"})),
 }
@@ -88,13 +88,16 @@ def iter_programs(command: Sequence[str], depth: int = MAX_DEPTH) -> Iterator[Pr
     pos = 0
     while pos < len(command) and (command[pos] in _SHELL_KEYWORDS or _ASSIGNMENT_PATTERN.match(command[pos])):
         pos += 1
+
     for _ in range(MAX_DEPTH):
         if pos >= len(command):
             return
-        path, rest = command[pos], command[pos + 1 :]
+        path = command[pos]
+        rest = command[pos + 1 :]
         name = Program(path).name
         if path.startswith("-"):
             return  # only arguments, for the image's own entrypoint
+
         if any(char.isspace() for char in path):
             yield from _iter_script_programs(path, rest, depth)  # a whole command line in one argument
         elif name in _SHELLS:
@@ -106,12 +109,20 @@ def iter_programs(command: Sequence[str], depth: int = MAX_DEPTH) -> Iterator[Pr
         elif name in (".", "source"):
             pos += 1
             continue
-        elif wrapper := _WRAPPERS.get(name) or (_Wrapper() if name.endswith("entrypoint") and rest else None):
+        elif wrapper := _find_wrapper(name, rest):
             pos = _skip_wrapper(command, pos + 1, wrapper)
             continue
         else:
             yield Program(path, tuple(rest))
         return
+
+
+def _find_wrapper(name: str, arguments: Sequence[str]) -> _Wrapper | None:
+    if name in _WRAPPERS:
+        return _WRAPPERS[name]
+    if name.endswith("entrypoint") and arguments:
+        return _Wrapper()
+    return None
 
 
 def _skip_wrapper(command: Sequence[str], pos: int, wrapper: _Wrapper) -> int:
@@ -131,12 +142,16 @@ def _skip_wrapper(command: Sequence[str], pos: int, wrapper: _Wrapper) -> int:
 
 def _iter_shell_programs(arguments: Sequence[str], depth: int) -> Iterator[Program]:
     """Yield the programs in a shell's -c script, or else the script file that it runs."""
-    has_inline_script, pos = False, 0
-    while pos < len(arguments) and arguments[pos][:1] in ("-", "+"):
+    has_inline_script = False
+    pos = 0
+    while pos < len(arguments) and arguments[pos].startswith(("-", "+")):
         option = arguments[pos]
-        short = not option.startswith("--")
-        has_inline_script = has_inline_script or (short and "c" in option)
-        pos += 2 if short and option[-1:] in ("o", "O") else 1
+        is_short = not option.startswith("--")
+        if is_short and "c" in option:
+            has_inline_script = True
+        takes_value = is_short and option.endswith(("o", "O"))
+        pos += 2 if takes_value else 1
+
     if pos >= len(arguments):
         return
     if not has_inline_script:
@@ -152,7 +167,8 @@ def _iter_jvm_programs(arguments: Sequence[str]) -> Iterator[Program]:
         if word in _JVM_VALUE_OPTIONS:
             pos += 1
         elif word in ("-jar", "-m", "--module") or not word.startswith(("-", "@")):
-            pos += word.startswith("-")
+            if word.startswith("-"):
+                pos += 1
             if pos < len(arguments):
                 # A class name may be prefixed with its module.
                 yield Program(arguments[pos].rpartition("/")[2], tuple(arguments[pos + 1 :]))
@@ -210,8 +226,10 @@ def _skip_heredocs(text: str, pos: int, delimiters: Sequence[str]) -> int:
     for delimiter in delimiters:
         while pos < len(text):
             stop = text.find("\n", pos)
-            stop = stop if stop >= 0 else len(text)
-            line, pos = text[pos:stop], stop + 1
+            if stop < 0:
+                stop = len(text)
+            line = text[pos:stop]
+            pos = stop + 1
             if line.lstrip("\t") == delimiter:
                 break
     return pos

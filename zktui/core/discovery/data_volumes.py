@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from zktui.core.kube.objects import Container, Pod
+from zktui.core.kube.objects import Container, Pod, PodSpec
 from zktui.core.zookeeper.types import DataDirs
 from zktui.util.java_properties import parse_properties
 
@@ -96,27 +96,39 @@ def find_storage(pod: Pod, path: str, container: str = "", mount: str = "") -> D
     """
     spec = pod.spec
     declared = [(mount_path.rstrip("/"), volume) for volume, mount_path in spec.get_mounts(container)]
-    mounts = [entry for entry in declared if (entry[0] == mount.rstrip("/") if mount else _contains(entry[0], path))]
+    if mount:
+        mounts = [(mount_path, volume) for mount_path, volume in declared if mount_path == mount.rstrip("/")]
+    else:
+        mounts = [(mount_path, volume) for mount_path, volume in declared if _contains(mount_path, path)]
     if not mounts:
         return DataVolume(VolumeKind.NONE) if mount in ("", "/") else DataVolume(VolumeKind.IMAGE, mount)
-    _, volume = max(mounts, key=lambda entry: len(entry[0]))
+
+    _, deepest_volume = max(mounts, key=lambda entry: len(entry[0]))
+    return _classify_volume(spec, deepest_volume)
+
+
+def _classify_volume(spec: PodSpec, volume: str) -> DataVolume:
     if volume in spec.empty_dirs:
         return DataVolume(VolumeKind.EMPTY_DIR, volume)
     if volume in spec.host_paths:
         return DataVolume(VolumeKind.HOST_PATH, volume)
     claim = dict(spec.claim_volumes).get(volume, "")
-    if claim and spec.durable_volumes is not None and volume not in spec.durable_volumes:
+    if not claim:
+        return DataVolume(VolumeKind.OTHER, volume)
+    if spec.durable_volumes is not None and volume not in spec.durable_volumes:
         return DataVolume(VolumeKind.EPHEMERAL, volume)
-    return DataVolume(VolumeKind.CLAIM, claim) if claim else DataVolume(VolumeKind.OTHER, volume)
+    return DataVolume(VolumeKind.CLAIM, claim)
 
 
 def resolve_data_dirs(pod: Pod, container: str, reported: DataDirs | None = None) -> DataDirs:
     """Return the directories that the server reported, or else those that the pod's spec implies."""
     if reported is not None and reported.data.startswith("/"):
         return DataDirs(reported.data, reported.log if reported.log.startswith("/") else "")
+
     server = next((c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == container), None)
     if server is None:
         return DataDirs()
+
     defaults = DataDirs("/data", "/datalog") if _uses_official_defaults(pod, server) else DataDirs()
     return DataDirs(
         _find_setting(server, _DATA_DIR_PATTERN, _DATA_VARIABLES) or defaults.data,
@@ -141,23 +153,31 @@ def find_volatile_dirs(
     """
     dirs = resolve_data_dirs(pod, container, reported)
     paths = dict.fromkeys(path for path in (dirs.data, dirs.log) if path)
-    located = [VolatileDir(path, find_storage(pod, path, container, (mounts or {}).get(path, ""))) for path in paths]
-    if not dirs.data and (storage := _guess_storage(pod, container)) is not None:
-        located.insert(0, VolatileDir("", storage))
-    elif not dirs.data and (claims := (*terminating_claims, *lost_claims)):
-        # It may be on any of the pod's volumes, and unknown is not safe.
-        located.insert(0, VolatileDir("", DataVolume(VolumeKind.CLAIM, claims[0])))
-    deleted = {DataVolume(VolumeKind.CLAIM, c): DataVolume(VolumeKind.TERMINATING_CLAIM, c) for c in terminating_claims}
-    located = [VolatileDir(path, deleted.get(storage, storage)) for path, storage in located]
+    mounts = mounts or {}
+    located = [VolatileDir(path, find_storage(pod, path, container, mounts.get(path, ""))) for path in paths]
+
+    if not dirs.data:
+        guessed = _guess_storage(pod, container)
+        claims_at_risk = (*terminating_claims, *lost_claims)
+        if guessed is not None:
+            located.insert(0, VolatileDir(path="", storage=guessed))
+        elif claims_at_risk:
+            # The dataDir may be on any of the pod's volumes, and unknown is not safe.
+            located.insert(0, VolatileDir(path="", storage=DataVolume(VolumeKind.CLAIM, claims_at_risk[0])))
+
     if pod.spec.durable_volumes is None:  # The pod's volumes are unknown, so a missing mount proves nothing.
         located = [directory for directory in located if not directory.storage.is_deleted_with_container]
-    return tuple(
-        directory
-        for directory in located
-        if directory.storage.is_deleted_with_pod
-        or (leaves_node and directory.storage.kind is VolumeKind.HOST_PATH)
-        or (directory.storage.kind is VolumeKind.CLAIM and directory.storage.name in lost_claims)
-    )
+
+    terminating_volumes = {DataVolume(VolumeKind.CLAIM, claim) for claim in terminating_claims}
+    volatile: list[VolatileDir] = []
+    for path, storage in located:
+        is_left_on_node = leaves_node and storage.kind is VolumeKind.HOST_PATH
+        is_on_lost_claim = storage.kind is VolumeKind.CLAIM and storage.name in lost_claims
+        if storage in terminating_volumes:
+            volatile.append(VolatileDir(path, DataVolume(VolumeKind.TERMINATING_CLAIM, storage.name)))
+        elif storage.is_deleted_with_pod or is_left_on_node or is_on_lost_claim:
+            volatile.append(VolatileDir(path, storage))
+    return tuple(volatile)
 
 
 def _find_setting(server: Container, command_pattern: re.Pattern[str], variables: tuple[str, ...]) -> str:
@@ -171,23 +191,33 @@ def _uses_official_defaults(pod: Pod, server: Container) -> bool:
     mounts = [mount for _, mount in pod.spec.get_mounts(server.name)]
     if _OFFICIAL_IMAGE_PATTERN.fullmatch(server.image) is None or server.command:
         return False
-    return any(_contains(mount, "/data") for mount in mounts) and not any(_contains("/conf", mount) for mount in mounts)
+    has_data_volume = any(_contains(mount, "/data") for mount in mounts)
+    has_own_config = any(_contains("/conf", mount) for mount in mounts)
+    return has_data_volume and not has_own_config
 
 
 def _guess_storage(pod: Pod, container: str) -> DataVolume | None:
     """Return the likely volume of an unknown dataDir, or None if it may be on any of several."""
-    spec = pod.spec
-    writable = (*(spec.durable_volumes or ()), *spec.empty_dirs, *(volume for volume, _ in spec.claim_volumes))
-    mounts = [
-        mount for volume, mount in spec.get_mounts(container) if spec.durable_volumes is None or volume in writable
-    ]
+    mounts = _list_writable_mounts(pod.spec, container)
     for usual in _USUAL_DATA_DIRS:
         if related := [mount for mount in mounts if _contains(mount, usual) or _contains(usual, mount)]:
             return find_storage(pod, max(related, key=len), container)
-    durable = [storage for mount in mounts if not (storage := find_storage(pod, mount, container)).is_deleted_with_pod]
+
+    volumes = [find_storage(pod, mount, container) for mount in mounts]
+    durable = [storage for storage in volumes if not storage.is_deleted_with_pod]
     if not durable:
         return DataVolume(VolumeKind.NONE)
     return durable[0] if all(storage.kind is VolumeKind.HOST_PATH for storage in durable) else None
+
+
+def _list_writable_mounts(spec: PodSpec, container: str) -> list[str]:
+    """Return the mount paths that could hold data, which is all of them if the pod's volumes are unknown."""
+    mounts = spec.get_mounts(container)
+    if spec.durable_volumes is None:
+        return [path for _, path in mounts]
+    claim_volumes = [volume for volume, _ in spec.claim_volumes]
+    writable = {*spec.durable_volumes, *spec.empty_dirs, *claim_volumes}
+    return [path for volume, path in mounts if volume in writable]
 
 
 def _contains(directory: str, path: str) -> bool:

@@ -5,6 +5,7 @@ A mention of ZooKeeper in a path or an argument is no evidence, because brokers 
 
 from __future__ import annotations
 
+import enum
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
@@ -78,11 +79,18 @@ class Detection(NamedTuple):
     """The reasons, for display, why the container is considered a server."""
 
 
+class _Strength(enum.IntEnum):
+    """The strongest sign that a container runs a server."""
+
+    WEAK = enum.auto()
+    IMAGE_OR_ENVIRONMENT = enum.auto()
+    COMMAND = enum.auto()
+
+
 class _Assessment(NamedTuple):
     """The evidence from one container, without the pod's labels and overrides."""
 
-    rank: int
-    """2 if the command starts a server, 1 if the image or the environment is a server's, and otherwise 0."""
+    strength: _Strength
     evidence: tuple[str, ...] = ()
     rejection_reason: str = ""
     """Why the container is not considered a server, unless other evidence decides."""
@@ -105,18 +113,22 @@ def detect_server_container(
     forced = override.zookeeper is not None and override.zookeeper.value
     if override.zookeeper is not None and not forced:
         return None
+
     label_evidence = tuple(
         f"label {key}={labels[key]}" for key, values in SERVER_LABELS.items() if labels.get(key) in values
     )
-    assessments = [(_assess_container(c), c) for c in containers if _is_candidate(c, override)]
-    qualified = [
-        (assessment, candidate)
-        for assessment, candidate in assessments
-        if forced or assessment.rank or len(assessment.evidence) + bool(label_evidence) > 1
-    ]
+    qualified: list[tuple[_Assessment, Container]] = []
+    for candidate in containers:
+        if not _is_candidate(candidate, override):
+            continue
+        assessment = _assess_container(candidate)
+        sign_count = len(assessment.evidence) + (1 if label_evidence else 0)
+        if forced or assessment.strength > _Strength.WEAK or sign_count > 1:
+            qualified.append((assessment, candidate))
     if not qualified:
         return None
-    assessment, container = max(qualified, key=lambda pair: (pair[0].rank, len(pair[0].evidence)))
+
+    assessment, container = max(qualified, key=lambda pair: (pair[0].strength, len(pair[0].evidence)))
     return Detection(container, (*override.sources, *assessment.evidence, *label_evidence))
 
 
@@ -140,20 +152,28 @@ def runs_keeper(spec: PodSpec) -> bool:
 
 @lru_cache(maxsize=4096)
 def _is_keeper(container: Container) -> bool:
-    programs = [_split_name(" ".join((p.name, *p.arguments[:1]))) for p in iter_programs(container.command)]
-    image = _split_name(container.image.partition("@")[0])
-    names = [parts for parts in (image, *programs) if "clickhouse" in parts]
-    if is_idle_container(container) or any({"client", "operator", "exporter"}.intersection(parts) for parts in names):
+    if is_idle_container(container):
         return False
-    has_ports = any(number in _KEEPER_PORTS for _, number in container.ports)
-    return any(has_ports or "keeper" in parts for parts in names)
+
+    names = [_split_name(container.image.partition("@")[0])]
+    for program in iter_programs(container.command):
+        names.append(_split_name(" ".join((program.name, *program.arguments[:1]))))
+    clickhouse_names = [words for words in names if "clickhouse" in words]
+    is_tool = any({"client", "operator", "exporter"}.intersection(words) for words in clickhouse_names)
+    if not clickhouse_names or is_tool:
+        return False
+
+    has_keeper_port = any(number in _KEEPER_PORTS for _, number in container.ports)
+    return has_keeper_port or any("keeper" in words for words in clickhouse_names)
 
 
 def _list_active_containers(pod: Pod) -> Iterable[Container]:
     """Return the containers that could run a server. Those that only sleep are excluded, unless overridden."""
     containers = (*pod.spec.containers, *pod.spec.sidecars)
     forced = pod.override.zookeeper is not None and pod.override.zookeeper.value
-    return containers if forced else tuple(container for container in containers if not is_idle_container(container))
+    if forced:
+        return containers
+    return tuple(container for container in containers if not is_idle_container(container))
 
 
 def _is_candidate(container: Container, override: Override) -> bool:
@@ -174,30 +194,51 @@ def _is_idle_command(command: tuple[str, ...]) -> bool:
 def _assess_container(container: Container) -> _Assessment:
     programs = tuple(iter_programs(container.command))
     server_program = next((program for program in programs if _starts_server(program)), None)
-    parts = _split_name(_parse_image_name(container.image))
-    if server_program is None and _is_companion(parts):
-        return _Assessment(0, rejection_reason=f"image {container.image} is named like a client or a tool")
-    if server_program is None and (client := _find_non_server_program(programs)):
-        return _Assessment(0, rejection_reason=f"the command runs {client}, which is not a server")
-    ports = {number for _, number in container.ports}
+    image_parts = _split_name(_parse_image_name(container.image))
+
+    if server_program is not None:
+        strength = _Strength.COMMAND
+    elif _is_companion(image_parts):
+        return _Assessment(_Strength.WEAK, rejection_reason=f"image {container.image} is named like a client or a tool")
+    elif client := _find_non_server_program(programs):
+        return _Assessment(_Strength.WEAK, rejection_reason=f"the command runs {client}, which is not a server")
+    elif _ZOOKEEPER_WORDS.intersection(image_parts) or _has_server_environment(dict(container.env), image_parts):
+        strength = _Strength.IMAGE_OR_ENVIRONMENT
+    else:
+        strength = _Strength.WEAK
+
+    evidence = _list_evidence(container, image_parts, server_program, strength)
+    if evidence:
+        rejection_reason = f"{evidence[0]} alone is not enough to detect ZooKeeper"
+    elif programs:
+        rejection_reason = f"image {container.image} runs {programs[-1].name}"
+    else:
+        rejection_reason = f"image {container.image} is not named like ZooKeeper"
+    return _Assessment(strength, evidence, rejection_reason)
+
+
+def _list_evidence(
+    container: Container, image_parts: Sequence[str], server_program: Program | None, strength: _Strength
+) -> tuple[str, ...]:
     evidence: list[str] = []
-    if _ZOOKEEPER_WORDS.intersection(parts):
+    if _ZOOKEEPER_WORDS.intersection(image_parts):
         evidence.append(f"image {container.image}")
     if server_program is not None:
-        evidence.append(f"command runs {' '.join((server_program.path, *server_program.arguments[:1]))}")
-    env = dict(container.env)
-    rank = 2 if server_program is not None else int(bool(evidence) or _has_server_environment(env, parts))
-    if "ZOO_SERVERS" in env and (rank or not (_is_connect_string(env["ZOO_SERVERS"]) or _is_other_product(parts))):
-        evidence.append("variable ZOO_SERVERS")
+        command = " ".join((server_program.path, *server_program.arguments[:1]))
+        evidence.append(f"command runs {command}")
+
+    servers = dict(container.env).get("ZOO_SERVERS")
+    if servers is not None:
+        looks_like_client = _is_connect_string(servers) or _is_other_product(image_parts)
+        if strength > _Strength.WEAK or not looks_like_client:
+            evidence.append("variable ZOO_SERVERS")
+
+    ports = {number for _, number in container.ports}
     if ports >= QUORUM_PORTS:
         evidence.append("ports 2888 and 3888")
     if DEFAULT_CLIENT_PORT in ports:
         evidence.append(f"port {DEFAULT_CLIENT_PORT}")
-    detail = f"runs {programs[-1].name}" if programs else "is not named like ZooKeeper"
-    description = f"image {container.image} {detail}"
-    return _Assessment(
-        rank, tuple(evidence), f"{evidence[0]} alone is not enough to detect ZooKeeper" if evidence else description
-    )
+    return tuple(evidence)
 
 
 def _has_server_environment(env: Mapping[str, str], image_parts: Sequence[str]) -> bool:
@@ -225,7 +266,9 @@ def _parse_image_name(image: str) -> str:
 
 def _split_name(name: str) -> list[str]:
     """Split a name into lowercase words. For example, "zkServer" becomes zk and server."""
-    return _WORD_PATTERN.findall(_CAMEL_CASE_PATTERN.sub("-", _ZOOKEEPER_PATTERN.sub("-zookeeper-", name)).lower())
+    name = _ZOOKEEPER_PATTERN.sub("-zookeeper-", name)
+    name = _CAMEL_CASE_PATTERN.sub("-", name)
+    return _WORD_PATTERN.findall(name.lower())
 
 
 def _is_companion(parts: Sequence[str]) -> bool:
@@ -234,25 +277,41 @@ def _is_companion(parts: Sequence[str]) -> bool:
         return True
     if "clickhouse" in parts and _ZOOKEEPER_WORDS.isdisjoint(parts):
         return True
-    last = max((i for i, part in enumerate(parts) if part in _ZOOKEEPER_WORDS), default=-1)
-    return last >= 0 and any(part.endswith(_COMPANION_WORDS) for part in parts[last + 1 :])  # "webui" matches "ui"
+
+    zookeeper_indexes = [index for index, part in enumerate(parts) if part in _ZOOKEEPER_WORDS]
+    if not zookeeper_indexes:
+        return False
+    later_parts = parts[zookeeper_indexes[-1] + 1 :]
+    return any(part.endswith(_COMPANION_WORDS) for part in later_parts)  # "webui" matches "ui"
 
 
 def _starts_server(program: Program) -> bool:
-    name, operands = program.name, _get_first_operands(program.arguments)
-    if name.rpartition(".")[2] in _MAIN_CLASSES:
+    name = program.name
+    operands = _get_first_operands(program.arguments)
+    if _is_main_class(name):
         return True
-    if name in _LAUNCHERS and operands and operands[0].rpartition(".")[2] in _MAIN_CLASSES:
+    if name in _LAUNCHERS and operands and _is_main_class(operands[0]):
         return True
     if name in _SERVICE_OPERANDS:
         services = [operand.lower() for operand in operands if operand not in _START_VERBS]
         return bool(services) and services[0] in _SERVICE_OPERANDS[name] and _NON_START_ARGUMENTS.isdisjoint(operands)
-    parts = [part for part in _split_name(name) if not part.isdecimal()]
-    if not parts or not _START_SCRIPT_WORDS.issuperset(part for part in parts if part not in _ZOOKEEPER_WORDS):
+
+    first_arguments = (*program.arguments[:1], *operands[:1])
+    return _is_start_script(program) and _NON_START_ARGUMENTS.isdisjoint(first_arguments)
+
+
+def _is_main_class(qualified_name: str) -> bool:
+    return qualified_name.rpartition(".")[2] in _MAIN_CLASSES
+
+
+def _is_start_script(program: Program) -> bool:
+    """Return whether the program is named like a start script, and its name or directory mentions ZooKeeper."""
+    parts = [part for part in _split_name(program.name) if not part.isdecimal()]
+    other_words = set(parts) - _ZOOKEEPER_WORDS
+    if not parts or not other_words.issubset(_START_SCRIPT_WORDS):
         return False
-    names_zookeeper = not _ZOOKEEPER_WORDS.isdisjoint(parts) if parts != ["zk"] else False
-    is_zookeeper_script = names_zookeeper or _is_in_zookeeper_dir(program.path)
-    return is_zookeeper_script and _NON_START_ARGUMENTS.isdisjoint((*program.arguments[:1], *operands[:1]))
+    names_zookeeper = parts != ["zk"] and not _ZOOKEEPER_WORDS.isdisjoint(parts)
+    return names_zookeeper or _is_in_zookeeper_dir(program.path)
 
 
 def _get_first_operands(arguments: Sequence[str]) -> list[str]:
@@ -278,6 +337,9 @@ def _is_in_zookeeper_dir(path: str) -> bool:
 def _find_non_server_program(programs: Sequence[Program]) -> str:
     """Return the name of a client or another product that the command runs instead of a server, or ""."""
     names = [program.name for program in programs if program.name not in _IDLE_PROGRAMS]
-    if other := next((name for name in names if "clickhouse" in _split_name(name)), ""):
-        return other
-    return names[0] if names and all(_is_companion(_split_name(name)) for name in names) else ""
+    for name in names:
+        if "clickhouse" in _split_name(name):
+            return name
+    if names and all(_is_companion(_split_name(name)) for name in names):
+        return names[0]
+    return ""

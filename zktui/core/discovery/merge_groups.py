@@ -8,14 +8,15 @@ them, because two ensembles of `zk1`, `zk2` and `zk3` in different namespaces re
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import compress, groupby, takewhile
+from itertools import groupby
+from os.path import commonprefix
 from typing import NamedTuple
 
 from zktui.core.kube.labels import Labels, Selector
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.server_address import is_wildcard_host, normalize_host
 from zktui.core.zookeeper.timing import find_slowest_timing
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Server, ServerRole, VoterView
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberSlot, Server, ServerRole, VoterView
 from zktui.util.structs import replace
 
 _INSTANCE_LABEL = "app.kubernetes.io/instance"
@@ -45,15 +46,11 @@ class MergedEnsemble(NamedTuple):
 def merge_owner_groups(groups: Iterable[OwnerGroup]) -> tuple[MergedEnsemble, ...]:
     """Return the ensembles that the owner groups form, sorted by namespace and name."""
     ordered = sorted(groups, key=_sort_key)
-    partitions = [
-        partition
-        for _, same_namespace in groupby(ordered, key=lambda group: group.ensemble.namespace)
-        for partition in _partition_groups(same_namespace)
-    ]
-    ensembles = [
-        MergedEnsemble(_build_merged_ensemble(partition), tuple(partition), merge_configs(partition))
-        for partition in partitions
-    ]
+    ensembles: list[MergedEnsemble] = []
+    for _, same_namespace in groupby(ordered, key=lambda group: group.ensemble.namespace):
+        for partition in _partition_groups(same_namespace):
+            ensemble = _build_merged_ensemble(partition)
+            ensembles.append(MergedEnsemble(ensemble, tuple(partition), merge_configs(partition)))
     return tuple(sorted(ensembles, key=lambda merged: (merged.ensemble.namespace, merged.ensemble.name)))
 
 
@@ -65,17 +62,22 @@ def _partition_groups(groups: Iterable[OwnerGroup]) -> list[list[OwnerGroup]]:
     """Partition the owner groups of one namespace into ensembles."""
     partitions: list[list[OwnerGroup]] = []
     for group in groups:
-        related = [any(_belong_together(group, other) for other in partition) for partition in partitions]
-        merged = [other for partition in compress(partitions, related) for other in partition]
-        partitions = [partition for partition, is_related in zip(partitions, related, strict=True) if not is_related]
-        partitions.append(sorted([*merged, group], key=_sort_key))
+        related: list[OwnerGroup] = []
+        unrelated: list[list[OwnerGroup]] = []
+        for partition in partitions:
+            if any(_belong_together(group, other) for other in partition):
+                related += partition
+            else:
+                unrelated.append(partition)
+        partitions = [*unrelated, sorted([*related, group], key=_sort_key)]
     return partitions
 
 
 def _belong_together(first: OwnerGroup, second: OwnerGroup) -> bool:
-    overrides = first.ensemble.statefulset.override.ensemble, second.ensemble.statefulset.override.ensemble
-    if overrides[0] is not None and overrides[1] is not None:
-        return overrides[0].value == overrides[1].value
+    first_override = first.ensemble.statefulset.override.ensemble
+    second_override = second.ensemble.statefulset.override.ensemble
+    if first_override is not None and second_override is not None:
+        return first_override.value == second_override.value
     if first.config is None or second.config is None:
         return False
     return _is_same_membership(_get_addresses(first, first.config), _get_addresses(second, second.config))
@@ -83,27 +85,36 @@ def _belong_together(first: OwnerGroup, second: OwnerGroup) -> bool:
 
 def is_same_ensemble(first: MergedEnsemble, second: MergedEnsemble) -> bool:
     """Return whether ensembles in two namespaces are one. Each qualifies its hosts with its own namespace."""
-
-    def iter_addresses(merged: MergedEnsemble) -> Iterable[tuple[int, _ServerAddress]]:
-        for group in merged.owner_groups:
-            addresses = _get_addresses(group, group.config) if group.config is not None else {}
-            yield from ((myid, address) for myid, address in addresses.items() if address is not None)
-
     if first.config is None or second.config is None:
         return _lists_pod_of(first, second) or _lists_pod_of(second, first)
-    first_addresses = [*iter_addresses(first)]
-    return any(
-        myid == other_id and address.matches(other_address)
-        for other_id, other_address in iter_addresses(second)
-        for myid, address in first_addresses
-    )
+
+    first_addresses = list(_iter_known_addresses(first))
+    for other_id, other_address in _iter_known_addresses(second):
+        if any(myid == other_id and address.matches(other_address) for myid, address in first_addresses):
+            return True
+    return False
+
+
+def _iter_known_addresses(merged: MergedEnsemble) -> Iterable[tuple[int, _ServerAddress]]:
+    """Yield the id and the address of each server that an owner group reported, except wildcards."""
+    for group in merged.owner_groups:
+        if group.config is None:
+            continue
+        for myid, address in _get_addresses(group, group.config).items():
+            if address is not None:
+                yield myid, address
 
 
 def _lists_pod_of(first: MergedEnsemble, second: MergedEnsemble) -> bool:
     """Return whether a server line of `first` names a pod of `second` together with its namespace."""
-    servers = first.config.servers if first.config is not None else ()
-    names = (normalize_host(server.host, first.ensemble.namespace).split(".") for server in servers)
-    qualified = {(labels[0], labels[2]) for labels in names if len(labels) == 3}
+    if first.config is None:
+        return False
+    qualified: set[tuple[str, str]] = set()
+    for server in first.config.servers:
+        labels = normalize_host(server.host, first.ensemble.namespace).split(".")
+        if len(labels) == 3:
+            pod_name, _service, namespace = labels
+            qualified.add((pod_name, namespace))
     return any((pod.name, pod.namespace) in qualified for pod in second.pods)
 
 
@@ -125,7 +136,8 @@ def _is_same_membership(
     shared = [(first[myid], second[myid]) for myid in first.keys() & second.keys()]
     if any(a is not None and b is not None and a.matches(b) for a, b in shared):
         return True
-    return first.keys() == second.keys() and all((a is None) is not (b is None) for a, b in shared)
+    is_wildcard_on_one_side = all((a is None) != (b is None) for a, b in shared)
+    return first.keys() == second.keys() and is_wildcard_on_one_side
 
 
 def _get_addresses(group: OwnerGroup, config: EnsembleConfig) -> dict[int, _ServerAddress | None]:
@@ -147,7 +159,9 @@ def _get_addresses(group: OwnerGroup, config: EnsembleConfig) -> dict[int, _Serv
 def _build_merged_ensemble(groups: Sequence[OwnerGroup]) -> Ensemble:
     """Return the ensemble that the groups form. A single StatefulSet is returned unchanged."""
     parts = [group.ensemble for group in groups]
-    return parts[0] if len(parts) == 1 and parts[0].is_statefulset else combine_ensembles(parts, _choose_name(parts))
+    if len(parts) == 1 and parts[0].is_statefulset:
+        return parts[0]
+    return combine_ensembles(parts, _choose_name(parts))
 
 
 def combine_ensembles(groups: Sequence[Ensemble], name: str) -> Ensemble:
@@ -155,6 +169,7 @@ def combine_ensembles(groups: Sequence[Ensemble], name: str) -> Ensemble:
     first, *others = groups
     if not others:
         return replace(first, statefulset=replace(first.statefulset, name=name))
+
     statefulsets = [group.statefulset for group in groups]
     labels = _intersect_labels([statefulset.template_labels for statefulset in statefulsets])
     placeholder = StatefulSet(
@@ -179,18 +194,20 @@ def _intersect_labels(labels: Sequence[Labels]) -> Labels:
 
 def _choose_name(groups: Sequence[Ensemble]) -> str:
     """Return the name from an override, else from the instance label, else the common prefix of the owners' names."""
-    overrides = (group.statefulset.override.ensemble for group in groups)
-    override_name = next((override.value for override in overrides if override is not None), "")
-    if override_name:
-        return override_name
+    for group in groups:
+        override = group.statefulset.override.ensemble
+        if override is not None:
+            return override.value
+
     instances = {group.statefulset.template_labels.get(_INSTANCE_LABEL, "") for group in groups}
     if len(instances) == 1 and (instance := instances.pop()):
         return instance
+
     names = [group.name for group in groups]
     if len(names) == 1:
         return names[0]
-    common_prefix = takewhile(lambda chars: len(set(chars)) == 1, zip(*names, strict=False))
-    return "".join(chars[0] for chars in common_prefix).rstrip("0123456789").rstrip("-._") or names[0]
+    prefix = commonprefix(names).rstrip("0123456789").rstrip("-._")  # noqa: RUF071 - names, not paths
+    return prefix or names[0]
 
 
 def merge_configs(groups: Sequence[OwnerGroup]) -> EnsembleConfig | None:
@@ -199,28 +216,39 @@ def merge_configs(groups: Sequence[OwnerGroup]) -> EnsembleConfig | None:
     Groups that have pods take precedence, and only the newest configuration version contributes servers.
     """
     reported = [(group, group.config) for group in groups if group.config is not None]
-    reported = [(group, config) for group, config in reported if group.pods] or reported
-    if len(reported) < 2:
-        return reported[0][1] if reported else None
-    newest = max(config.version_number for _, config in reported)
+    if any(group.pods for group, _ in reported):
+        reported = [(group, config) for group, config in reported if group.pods]
+    configs = [config for _, config in reported]
+    if not configs:
+        return None
+    if len(configs) == 1:
+        return configs[0]
+
+    newest = max(configs, key=lambda config: config.version_number)
     servers: dict[int, Server] = {}
     voter_views: dict[str, VoterView] = {}
+    server_ids: dict[str, int] = {}
+    slot_ids: dict[MemberSlot, int] = {}
     for group, config in reported:
-        if config.version_number == newest:
+        if config.version_number == newest.version_number:
             _merge_servers(servers, group, config)
-        voter_views.update(
-            config.voter_views or {pod.uid: VoterView(config.servers, config.source) for pod in group.pods}
-        )
+        if config.voter_views:
+            voter_views.update(config.voter_views)
+        else:
+            voter_views.update({pod.uid: VoterView(config.servers, config.source) for pod in group.pods})
+        server_ids.update(config.server_ids)
+        slot_ids.update(config.slot_ids)
+
     return EnsembleConfig(
-        tuple(servers[myid] for myid in sorted(servers)),
-        next(config.version for _, config in reported if config.version_number == newest),
-        reported[0][1].source,
-        min(config.at for _, config in reported),
-        voter_views,
-        settling=any(config.settling for _, config in reported),
-        server_ids={uid: myid for _, config in reported for uid, myid in config.server_ids.items()},
-        slot_ids={slot: myid for _, config in reported for slot, myid in config.slot_ids.items()},
-        timing=find_slowest_timing(config.timing for _, config in reported if config.timing is not None),
+        servers=tuple(servers[myid] for myid in sorted(servers)),
+        version=newest.version,
+        source=configs[0].source,
+        at=min(config.at for config in configs),
+        voter_views=voter_views,
+        settling=any(config.settling for config in configs),
+        server_ids=server_ids,
+        slot_ids=slot_ids,
+        timing=find_slowest_timing(config.timing for config in configs if config.timing is not None),
     )
 
 
@@ -233,7 +261,8 @@ def _merge_servers(servers: dict[int, Server], group: OwnerGroup, config: Ensemb
     addresses = _get_addresses(group, config)
     for server in config.servers:
         existing = servers.get(server.myid, server)
-        weight_source = server if (server.group, server.weight) != (None, 1) else existing
+        is_weighted = server.group is not None or server.weight != 1
+        weight_source = server if is_weighted else existing
         host_source = server if addresses[server.myid] is not None else existing
         role = ServerRole.PARTICIPANT if ServerRole.PARTICIPANT in (existing.role, server.role) else ServerRole.OBSERVER
         servers[server.myid] = replace(host_source, role=role, group=weight_source.group, weight=weight_source.weight)

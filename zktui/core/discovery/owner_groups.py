@@ -13,7 +13,7 @@ from zktui.core.discovery.detect import detect_server
 from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.workloads import build_ensemble
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet
+from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.kube.owners import is_same_owner, is_statefulset, resolve_owner
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.util.structs import replace
@@ -32,27 +32,30 @@ _VOLATILE_LABELS = frozenset(
 
 def group_pods_by_owner(pods: Iterable[Pod]) -> tuple[tuple[Ensemble, tuple[Pod, ...]], ...]:
     """Return an owner group with its pods for each owner that is not a StatefulSet, sorted by namespace and name."""
-    by_owner: dict[tuple[str, str, str], tuple[OwnerReference, list[Pod]]] = {}
+    by_owner: dict[tuple[str, str, str], list[Pod]] = {}
     for pod in pods:
         if is_statefulset(pod.owner) or pod.is_finished or pod.mirror or detect_server(pod) is None:
             continue
         owner = resolve_owner(pod)
-        by_owner.setdefault((pod.namespace, owner.name, owner.kind), (owner, []))[1].append(pod)
-    return tuple(
-        (_build_owner_group(owner, owned), tuple(owned))
-        for _, (owner, owned) in sorted(by_owner.items(), key=lambda x: x[0])
-    )
+        by_owner.setdefault((pod.namespace, owner.name, owner.kind), []).append(pod)
+
+    groups: list[tuple[Ensemble, tuple[Pod, ...]]] = []
+    for key in sorted(by_owner):
+        owned = tuple(sorted(by_owner[key], key=lambda pod: (pod.created_at or 0.0, pod.name)))
+        groups.append((_build_owner_group(owned), owned))
+    return tuple(groups)
 
 
-def _build_owner_group(owner: OwnerReference, pods: list[Pod]) -> Ensemble:
-    """Build an owner group with a placeholder StatefulSet that is derived from the pods."""
-    pods.sort(key=lambda pod: (pod.created_at or 0.0, pod.name))
-    first, last = pods[0], pods[-1]
+def _build_owner_group(pods: tuple[Pod, ...]) -> Ensemble:
+    """Build an owner group with a placeholder StatefulSet that is derived from one owner's pods, oldest first."""
+    first = pods[0]
+    last = pods[-1]
+    owner = resolve_owner(first)
     labels = find_common_labels(pod.labels for pod in pods)
     placeholder = StatefulSet(
         first.namespace,
         owner.name,
-        resolve_owner(first).uid,
+        owner.uid,
         labels=labels,
         replicas=max(1, sum(not pod.is_terminating for pod in pods)),
         pod_management="Parallel",
@@ -63,7 +66,7 @@ def _build_owner_group(owner: OwnerReference, pods: list[Pod]) -> Ensemble:
     )
     detection = detect_server(last)
     assert detection is not None, "the group has only pods that were detected as ZooKeeper"
-    return build_ensemble(placeholder, detection, controller=OwnerReference(owner.kind, owner.name, placeholder.uid))
+    return build_ensemble(placeholder, detection, controller=owner)
 
 
 def find_common_labels(label_sets: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
@@ -89,16 +92,17 @@ class OwnerGroupRegistry:
         uids = {group.ensemble.key.uid for group in current}
         current += [OwnerGroup(group) for group in self._known if group.key.uid not in uids]
         groups = [group._replace(config=get_config(group.ensemble)) for group in current]
-        ensembles = merge_owner_groups((*statefulsets, *groups))
-        ensembles = tuple(
-            merged
-            for merged in ensembles
-            if merged.pods or any(g.ensemble.controller is None for g in merged.owner_groups)
-        )
-        self._known = tuple(
-            g.ensemble for merged in ensembles for g in merged.owner_groups if g.ensemble.controller is not None
-        )
-        return ensembles
+
+        ensembles: list[MergedEnsemble] = []
+        known: list[Ensemble] = []
+        for merged in merge_owner_groups((*statefulsets, *groups)):
+            parts = [group.ensemble for group in merged.owner_groups]
+            has_statefulset = any(part.controller is None for part in parts)
+            if merged.pods or has_statefulset:
+                ensembles.append(merged)
+                known += [part for part in parts if part.controller is not None]
+        self._known = tuple(known)
+        return tuple(ensembles)
 
     def _with_known_uid(self, group: Ensemble) -> Ensemble:
         """Return the group under its remembered UID, so that a Deployment's new ReplicaSet is not a new group."""

@@ -31,25 +31,35 @@ def evaluate_with_remote_voters(
     config = merged.config
     if config is None or not _has_remote_voters(merged):
         return None
+
     parts = [merged, *find_remote_parts(merged, all_ensembles)]
     merged_config = merge_configs([group for part in parts for group in part.owner_groups]) or config
     members = assemble_members([pod for part in parts for pod in part.pods], reports, merged_config)
-    local_uids = {pod.uid for pod in merged.pods}
-    remote_members = {member.myid: member for member in members if member.pod.uid not in local_uids}
-    locations = {
-        s.myid: (s, namespace)
-        for s, namespace in _iter_voter_namespaces(config)
-        if namespace != merged.ensemble.namespace
-    }
-    locations |= {s.myid: (s, remote_members[s.myid].pod.namespace) for s in config.voters if s.myid in remote_members}
-    if not locations:
+    remote_voters = _list_remote_voters(merged, config, members)
+    if not remote_voters:
         return None
-    remote_voters = tuple(
-        RemoteVoter(server, namespace, remote_members.get(myid)) for myid, (server, namespace) in locations.items()
-    )
+
     unseen = {voter.server.myid for voter in remote_voters if voter.member is None}
     quorum = evaluate_quorum(members, merged_config, now)
-    return remote_voters, _adjust_for_unseen(quorum, members, merged_config, unseen, now)
+    return remote_voters, _adjust_for_unseen(quorum, members, merged_config, unseen=unseen, now=now)
+
+
+def _list_remote_voters(
+    merged: MergedEnsemble, config: EnsembleConfig, members: Sequence[Member]
+) -> tuple[RemoteVoter, ...]:
+    """Return the voters whose host names another namespace, or whose pod was found in one."""
+    voters: dict[int, RemoteVoter] = {}
+    for server, namespace in _iter_voter_namespaces(config):
+        if namespace != merged.ensemble.namespace:
+            voters[server.myid] = RemoteVoter(server, namespace)
+
+    local_uids = {pod.uid for pod in merged.pods}
+    remote_members = {member.myid: member for member in members if member.pod.uid not in local_uids}
+    for server in config.voters:
+        member = remote_members.get(server.myid)
+        if member is not None:
+            voters[server.myid] = RemoteVoter(server, member.pod.namespace, member)
+    return tuple(voters.values())
 
 
 def find_remote_parts(merged: MergedEnsemble, all_ensembles: Iterable[MergedEnsemble]) -> list[MergedEnsemble]:
@@ -66,9 +76,11 @@ def allow_for_unseen_voters(
     quorum: QuorumStatus, ensemble: Ensemble, members: Iterable[Member], config: EnsembleConfig | None, now: float
 ) -> QuorumStatus:
     """Turn "no quorum" into "unknown" if voters in namespaces that were not read could make up the quorum."""
+    if config is None:
+        return quorum
     namespaces = {part.namespace for part in ensemble.parts}
     unseen = {server.myid for server, namespace in _iter_voter_namespaces(config) if namespace not in namespaces}
-    return quorum if config is None else _adjust_for_unseen(quorum, members, config, unseen, now)
+    return _adjust_for_unseen(quorum, members, config, unseen=unseen, now=now)
 
 
 def _has_remote_voters(merged: MergedEnsemble) -> bool:
@@ -82,14 +94,15 @@ def _has_remote_voters(merged: MergedEnsemble) -> bool:
 
 def describe_remote_voters(remote_voters: Iterable[RemoteVoter]) -> list[str]:
     """Return messages that describe the remote voters, grouped by namespace."""
+    by_namespace: dict[str, list[RemoteVoter]] = {}
+    for voter in remote_voters:
+        by_namespace.setdefault(voter.namespace, []).append(voter)
+
     messages: list[str] = []
-    remote_voters = [*remote_voters]
-    for namespace in dict.fromkeys(voter.namespace for voter in remote_voters):
-        voters = [voter for voter in remote_voters if voter.namespace == namespace]
+    for namespace, voters in by_namespace.items():
         unseen = [str(voter.server.myid) for voter in voters if voter.member is None]
-        observed = [
-            f"{m.pod.name} (server {m.myid}, {m.role.label})" for voter in voters if (m := voter.member) is not None
-        ]
+        members = [voter.member for voter in voters if voter.member is not None]
+        observed = [f"{member.pod.name} (server {member.myid}, {member.role.label})" for member in members]
         location = f"in namespace {namespace}"
         if observed:
             messages.append(f"{join_names(observed)} of this ensemble {_conjugate_run(observed)} {location}")
@@ -99,9 +112,9 @@ def describe_remote_voters(remote_voters: Iterable[RemoteVoter]) -> list[str]:
     return messages
 
 
-def _iter_voter_namespaces(config: EnsembleConfig | None) -> Iterable[tuple[Server, str]]:
+def _iter_voter_namespaces(config: EnsembleConfig) -> Iterable[tuple[Server, str]]:
     """Yield each voter whose host names a namespace, with that namespace."""
-    for server in config.voters if config is not None else ():
+    for server in config.voters:
         labels = server.host.lower().split(".")
         if "svc" in labels[2:]:
             yield server, labels[labels.index("svc", 2) - 1]
@@ -111,20 +124,20 @@ def _adjust_for_unseen(
     quorum: QuorumStatus, members: Iterable[Member], config: EnsembleConfig, unseen: Collection[int], now: float
 ) -> QuorumStatus:
     """Turn "no quorum" into "unknown" if the `unseen` voters, which may be serving and leading, could complete it."""
-    serving = {member.myid for member in members if member.myid is not None and member.report.is_serving(now)}
-    if (
-        not unseen
-        or quorum.health is not QuorumHealth.NO_QUORUM
-        or compute_margin(VoterView(config.servers), serving | {*unseen}) < 0
-    ):
+    if not unseen or quorum.health is not QuorumHealth.NO_QUORUM:
         return quorum
+    serving = {member.myid for member in members if member.myid is not None and member.report.is_serving(now)}
+    if compute_margin(VoterView(config.servers), serving.union(unseen)) < 0:
+        return quorum
+
     ids = [str(myid) for myid in sorted(unseen)]
     problem = QuorumReason(QuorumCause.VOTERS_UNSEEN, servers=f"{_format_servers(ids)} {_conjugate_run(ids)}")
     return replace(quorum, health=QuorumHealth.UNKNOWN, problem=problem)
 
 
 def _format_servers(ids: Sequence[str]) -> str:
-    return f"server{'s' * (len(ids) > 1)} {join_names(ids)}"
+    noun = "servers" if len(ids) > 1 else "server"
+    return f"{noun} {join_names(ids)}"
 
 
 def _conjugate_run(subjects: Sequence[str]) -> str:

@@ -13,7 +13,7 @@ from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT, Ensemble
 
 def detect_ensembles(statefulsets: Iterable[StatefulSet]) -> tuple[Ensemble, ...]:
     """Return an ensemble for each StatefulSet that runs ZooKeeper servers, sorted by namespace and name."""
-    ensembles = [ensemble for statefulset in statefulsets if (ensemble := detect_ensemble(statefulset)) is not None]
+    ensembles = [ensemble for ensemble in map(detect_ensemble, statefulsets) if ensemble is not None]
     return tuple(sorted(ensembles, key=lambda e: (e.namespace, e.name)))
 
 
@@ -27,9 +27,9 @@ def detect_ensemble(statefulset: StatefulSet) -> Ensemble | None:
 def build_pod_ensemble(pod: Pod) -> Ensemble:
     """Return a minimal ensemble for a pod with any kind of owner, so that the pod can be polled like a member."""
     uid = pod.owner.uid if pod.owner is not None else ""
-    owner = StatefulSet(pod.namespace, "", uid, override=pod.override)
+    owner = StatefulSet(namespace=pod.namespace, name="", uid=uid, override=pod.override)
     detection = detect_server(pod)
-    return build_ensemble(owner, detection) if detection is not None else Ensemble(owner, "")
+    return build_ensemble(owner, detection) if detection is not None else Ensemble(owner, container="")
 
 
 def build_ensemble(

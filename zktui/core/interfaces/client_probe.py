@@ -27,7 +27,7 @@ class ProbeGap(Struct, frozen=True):
     error: str = field(name="why")
     """The error of the first operation that failed."""
     namespace: str = ""
-    """Empty in the journals of 0.2.0 and earlier."""
+    """The ensemble's namespace. It is empty in the journals of 0.2.0 and earlier."""
 
 
 class ProbeSession(Struct, frozen=True):

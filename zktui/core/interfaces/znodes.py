@@ -62,7 +62,9 @@ class ZnodeError(BrowserError):
     """A server rejected a request for one znode. The session remains valid."""
 
     def __init__(self, path: str, code: ZnodeErrorReason, detail: str = "") -> None:
-        message = f"{path}: {code.label}{f' ({detail})' if detail else ''}"
+        message = f"{path}: {code.label}"
+        if detail:
+            message += f" ({detail})"
         super().__init__(message, not_found=code is ZnodeErrorReason.NO_NODE, denied=code is ZnodeErrorReason.NO_AUTH)
         self.path = path
         self.code = code

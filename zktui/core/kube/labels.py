@@ -44,7 +44,8 @@ class Requirement(Struct, frozen=True):
 
 def _matches_comparison(value: str | None, operator: str, values: tuple[str, ...]) -> bool:
     try:
-        left, right = int(value or ""), int(values[0])
+        left = int(value or "")
+        right = int(values[0])
     except (ValueError, IndexError):
         return False
     return left > right if operator == "Gt" else left < right

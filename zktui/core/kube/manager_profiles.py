@@ -125,7 +125,8 @@ def _list_pravega_limits(spec: str) -> dict[Setting, str]:
 UNKNOWN = Profile()
 _NO_FIELD = "controls this setting and has no field for it"
 _KUBECTL_RESTART = ("rollout", "restart", "$workload")
-_PRAVEGA_RESOURCE, _SOLR_RESOURCE = "zookeeperclusters.zookeeper.pravega.io", "solrclouds.solr.apache.org"
+_PRAVEGA_RESOURCE = "zookeeperclusters.zookeeper.pravega.io"
+_SOLR_RESOURCE = "solrclouds.solr.apache.org"
 _SOLR_SPEC = "spec.zookeeperRef.provided"
 _SOLR_POD = f"{_SOLR_SPEC}.zookeeperPodPolicy"
 
@@ -137,7 +138,7 @@ PRAVEGA = Profile(
     resource=_PRAVEGA_RESOURCE,
     ruled_out=_list_pravega_limits("spec"),
     direct=frozenset({Setting.BUDGET, Setting.PUBLISH_NOT_READY, Setting.RETENTION, Setting.SERVER_LIST}),
-    restart=build_patch_arguments(_PRAVEGA_RESOURCE, "$name", "spec.triggerRollingRestart", True),
+    restart=build_patch_arguments(_PRAVEGA_RESOURCE, "$name", "spec.triggerRollingRestart", value=True),
 )
 """Checked against the CRD and the source of zookeeper-operator 0.2.15, and tried on it.
 
@@ -236,5 +237,5 @@ FLUX_KUSTOMIZE = _build_flux_profile(
 )
 
 OPERATORS = (STRIMZI, SOLR, PRAVEGA, STACKABLE, CONFLUENT)
-"""In the order in which they are tried, as is `GITOPS_CONTROLLERS`."""
+"""The operators' profiles, in the order in which they are tried. `GITOPS_CONTROLLERS` is ordered likewise."""
 GITOPS_CONTROLLERS = (ARGO_CD, FLUX_HELM, FLUX_KUSTOMIZE)

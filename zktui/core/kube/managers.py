@@ -15,7 +15,8 @@ from zktui.core.kube.objects import OwnerReference
 from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_text
 from zktui.util.text import format_rfc3339
 
-_MANAGED_BY_LABEL, _INSTANCE_LABEL = "app.kubernetes.io/managed-by", "app.kubernetes.io/instance"
+_MANAGED_BY_LABEL = "app.kubernetes.io/managed-by"
+_INSTANCE_LABEL = "app.kubernetes.io/instance"
 _GROUP_KIND_PATTERN = re.compile(r"[a-z0-9-]+(?:\.[a-z0-9-]+)+_(?P<kind>[a-z]+)")
 """Matches a managed-by label with an API group and a kind, such as zookeeper.stackable.tech_zookeepercluster."""
 _RECONCILER_PATTERN = re.compile(r"^manager$|(?<!kube-)controller|operator|reconcil|gitops|configsync|fleetagent")
@@ -39,31 +40,53 @@ class Manager(NamedTuple):
         return tuple(Template(word).substitute(values) for word in self.profile.restart)
 
 
+class _ParentResource(NamedTuple):
+    """The resource that a workload was created from. A field is empty if it is unknown."""
+
+    group: str = ""
+    """The resource's apiVersion, or a managed-by label that starts with its API group."""
+    kind: str = ""
+    name: str = ""
+
+
 def find_operator(workload: object, pod_labels: Labels, custom_set: OwnerReference | None = None) -> Manager | None:
     """Return the operator's resource behind a workload, or None. `custom_set` is a custom resource that owns pods."""
-    managed_by, instance = pod_labels.get(_MANAGED_BY_LABEL, ""), pod_labels.get(_INSTANCE_LABEL, "")
-    owner = next((o for o in get_objects(workload, "metadata", "ownerReferences") if get_bool(o, "controller")), None)
-    group, kind, name = (get_text(owner, key) for key in ("apiVersion", "kind", "name"))
-    if owner is None and (match := _GROUP_KIND_PATTERN.fullmatch(managed_by)) is not None and instance:
-        group, kind, name = managed_by, match["kind"], instance
-    elif owner is None and custom_set is not None:
-        kind, name = custom_set.kind, custom_set.name
+    parent = _find_parent_resource(workload, pod_labels, custom_set)
     for profile in OPERATORS:
-        if profile.api_group and profile.api_group not in group.split("."):
+        if profile.api_group and profile.api_group not in parent.group.split("."):
             continue
-        if labeled := pod_labels.get(profile.pod_label):
-            return Manager(pod_labels.get(profile.kind_label, profile.kind), labeled, profile)
-        if not profile.pod_label or kind == profile.pod_set_kind != "":
-            return Manager(kind, name, profile)
-    if kind or name:
-        return Manager(kind, name)
-    return Manager(managed_by, "") if managed_by.endswith("operator") else None
+        if labeled_name := pod_labels.get(profile.pod_label):
+            return Manager(pod_labels.get(profile.kind_label, profile.kind), labeled_name, profile)
+        is_own_pod_set = bool(profile.pod_set_kind) and parent.kind == profile.pod_set_kind
+        if not profile.pod_label or is_own_pod_set:
+            return Manager(parent.kind, parent.name, profile)
+
+    if parent.kind or parent.name:
+        return Manager(parent.kind, parent.name)
+    managed_by = pod_labels.get(_MANAGED_BY_LABEL, "")
+    return Manager(managed_by, name="") if managed_by.endswith("operator") else None
+
+
+def _find_parent_resource(workload: object, pod_labels: Labels, custom_set: OwnerReference | None) -> _ParentResource:
+    for owner in get_objects(workload, "metadata", "ownerReferences"):
+        if get_bool(owner, "controller"):
+            return _ParentResource(get_text(owner, "apiVersion"), get_text(owner, "kind"), get_text(owner, "name"))
+
+    managed_by = pod_labels.get(_MANAGED_BY_LABEL, "")
+    instance = pod_labels.get(_INSTANCE_LABEL, "")
+    match = _GROUP_KIND_PATTERN.fullmatch(managed_by)
+    if match is not None and instance:
+        return _ParentResource(group=managed_by, kind=match["kind"], name=instance)
+    if custom_set is not None:
+        return _ParentResource(kind=custom_set.kind, name=custom_set.name)
+    return _ParentResource()
 
 
 def find_manager(workload: Document) -> Manager | None:
     """Return the workload's operator, or else the GitOps controller that tracks it or sets its update strategy."""
     labels = get_mapping(workload, "spec", "template", "metadata", "labels")
-    return find_operator(workload, {key: str(value) for key, value in labels.items()}) or _find_gitops(workload)
+    pod_labels = {key: str(value) for key, value in labels.items()}
+    return find_operator(workload, pod_labels) or _find_gitops(workload)
 
 
 def _get_marks(workload: Document) -> Document:
@@ -77,22 +100,47 @@ def _find_gitops(workload: Document) -> Manager | None:
         for entry in get_objects(workload, "metadata", "managedFields")
         if get_nested(entry, "fieldsV1", "f:spec", "f:updateStrategy") is not None
     ]
+
     for profile in GITOPS_CONTROLLERS:
-        name = next(filter(None, (get_text(marks, mark).partition(":")[0] for mark in profile.marks)), "")
-        others = [writer for writer in writers if not writer.startswith(profile.field_manager)]
+        name = _find_marked_name(profile, marks)
+        other_writers = [writer for writer in writers if not writer.startswith(profile.field_manager)]
+        sets_strategy = other_writers != writers
         is_exempt = any(get_text(marks, key).lower() == value for key, value in profile.opt_outs)
-        if (name or others != writers) and not is_exempt:
-            name, namespace = name or get_text(marks, profile.shared_mark), get_text(marks, profile.namespace_mark)
-            kind = profile.kind if name else profile.controller or profile.kind
-            return Manager(kind, f"{namespace}/{name}" if namespace and name else name, profile)
-        writers = others
-    return next((Manager(f"field manager {w}", "") for w in writers if _RECONCILER_PATTERN.search(w)), None)
+        if (name or sets_strategy) and not is_exempt:
+            return _build_gitops_manager(profile, marks, name)
+        writers = other_writers
+
+    for writer in writers:
+        if _RECONCILER_PATTERN.search(writer):
+            return Manager(f"field manager {writer}", name="")
+    return None
+
+
+def _find_marked_name(profile: Profile, marks: Document) -> str:
+    """Return the name of the controller's resource in a workload's labels and annotations, or ""."""
+    for mark in profile.marks:
+        name, _, _ = get_text(marks, mark).partition(":")
+        if name:
+            return name
+    return ""
+
+
+def _build_gitops_manager(profile: Profile, marks: Document, marked_name: str) -> Manager:
+    name = marked_name or get_text(marks, profile.shared_mark)
+    if not name:
+        return Manager(profile.controller or profile.kind, name="", profile=profile)
+    if namespace := get_text(marks, profile.namespace_mark):
+        name = f"{namespace}/{name}"
+    return Manager(profile.kind, name, profile)
 
 
 def describe_helm_upgrade(workload: Document) -> str:
     """Return the sentence on what Helm does to a patch of this workload, or "" if Helm did not install it."""
     marks = _get_marks(workload)
     release = get_text(marks, "meta.helm.sh/release-name")
-    if {get_text(marks, _MANAGED_BY_LABEL), get_text(marks, "heritage")} & {"Helm", "Tiller"}:
-        release = release or get_text(marks, _INSTANCE_LABEL) or get_text(marks, "release")
-    return f"The next upgrade of Helm release {release} can undo a patch, so change its values too" if release else ""
+    installers = {get_text(marks, _MANAGED_BY_LABEL), get_text(marks, "heritage")}
+    if not release and installers & {"Helm", "Tiller"}:
+        release = get_text(marks, _INSTANCE_LABEL) or get_text(marks, "release")
+    if not release:
+        return ""
+    return f"The next upgrade of Helm release {release} can undo a patch, so change its values too"

@@ -89,10 +89,12 @@ class AffinityTerm(Struct, frozen=True):
             return True
         if self.namespace_selector is None:
             return not self.namespaces and namespace == own_namespace
+
         name_requirements = [r for r in self.namespace_selector.requirements if r.key == NAMESPACE_NAME_LABEL]
         if not all(requirement.matches({NAMESPACE_NAME_LABEL: namespace}) for requirement in name_requirements):
             return False
-        return True if len(name_requirements) == len(self.namespace_selector.requirements) else None
+        depends_on_other_labels = len(name_requirements) < len(self.namespace_selector.requirements)
+        return None if depends_on_other_labels else True
 
 
 class SpreadConstraint(Struct, frozen=True):
@@ -205,9 +207,12 @@ class ContainerExit(Struct, frozen=True):
 
     def describe(self, server: str) -> str:
         """Return a clause that can follow the pod's name. It names the container unless that is `server`."""
-        reason = SIGNAL_BY_EXIT_CODE.get(self.code, self.reason) if self.reason in ("", "Error") else self.reason
+        reason = self.reason
+        if reason in ("", "Error"):
+            reason = SIGNAL_BY_EXIT_CODE.get(self.code, reason)
         subject = "" if self.container == server else f"sidecar {self.container} "
-        return f"{subject}exited with code {self.code}{reason and f' ({reason})'}"
+        clause = f"{subject}exited with code {self.code}"
+        return f"{clause} ({reason})" if reason else clause
 
 
 class InitContainer(Struct, frozen=True):
@@ -306,8 +311,9 @@ class Pod(Struct, frozen=True):
 
     def list_exits(self, since: float) -> list[ContainerExit]:
         """Return the known exits from this time on, oldest first. The kubelet keeps at most two for a container."""
-        ended = (last for last in dict.fromkeys((*self.exits, *self.terminated)) if last.finished_at >= since)
-        return sorted(ended, key=lambda last: last.finished_at)
+        distinct = dict.fromkeys((*self.exits, *self.terminated))
+        recent = [ended for ended in distinct if ended.finished_at >= since]
+        return sorted(recent, key=lambda ended: ended.finished_at)
 
     @property
     def revision(self) -> str:
@@ -318,10 +324,11 @@ class Pod(Struct, frozen=True):
         """The kind and name of the top-level owner, such as the Deployment instead of its current ReplicaSet."""
         if self.owner is None:
             return "Pod", self.name
-        for label, kind in TEMPLATE_HASH_LABELS.items():
-            suffix = f"-{self.labels.get(label, '')}"
-            if self.owner.kind == "ReplicaSet" and len(suffix) > 1 and self.owner.name.endswith(suffix):
-                return kind, self.owner.name.removesuffix(suffix)
+        if self.owner.kind == "ReplicaSet":
+            for label, kind in TEMPLATE_HASH_LABELS.items():
+                template_hash = self.labels.get(label)
+                if template_hash and self.owner.name.endswith(f"-{template_hash}"):
+                    return kind, self.owner.name.removesuffix(f"-{template_hash}")
         return self.owner.kind, self.owner.name
 
     @property
@@ -398,7 +405,8 @@ class DisruptionBudget(Struct, frozen=True):
 
     def describe_allowed(self) -> str:
         """Return the allowed disruptions as `0 disruptions` or `1 disruption`."""
-        return f"{self.disruptions_allowed} disruption{'' if self.disruptions_allowed == 1 else 's'}"
+        noun = "disruption" if self.disruptions_allowed == 1 else "disruptions"
+        return f"{self.disruptions_allowed} {noun}"
 
     def covers(self, pod: Pod) -> bool:
         if pod.namespace != self.namespace or self.selector is None:
@@ -444,9 +452,9 @@ class StatefulSet(Struct, frozen=True):
             return True
         if self.update_strategy == "OnDelete":
             return False
-        return self.updated_replicas < max(0, self.replicas - self.partition) and bool(
-            self.update_revision and self.update_revision != self.current_revision
-        )
+        has_new_revision = bool(self.update_revision) and self.update_revision != self.current_revision
+        pods_to_update = max(0, self.replicas - self.partition)
+        return has_new_revision and self.updated_replicas < pods_to_update
 
 
 class ReplicaCounts(Struct, frozen=True):

@@ -41,14 +41,16 @@ class Override(NamedTuple):
 
     def merge_over(self, base: Override) -> Override:
         """Return these overrides, with each unset field taken from `base`."""
-        if base is NO_OVERRIDE or self is NO_OVERRIDE:
-            return self if base is NO_OVERRIDE else base
+        if base is NO_OVERRIDE:
+            return self
+        if self is NO_OVERRIDE:
+            return base
         return Override(
-            _merge_value(self.zookeeper, base.zookeeper),
-            _merge_value(self.container, base.container),
-            _merge_value(self.client_port, base.client_port),
-            _merge_value(self.ensemble, base.ensemble),
-            tuple(dict.fromkeys((*self.errors, *base.errors))),
+            zookeeper=_merge_value(self.zookeeper, base.zookeeper),
+            container=_merge_value(self.container, base.container),
+            client_port=_merge_value(self.client_port, base.client_port),
+            ensemble=_merge_value(self.ensemble, base.ensemble),
+            errors=tuple(dict.fromkeys((*self.errors, *base.errors))),
         )
 
     @property
@@ -87,13 +89,13 @@ def parse_override(settings: Mapping[str, object], describe_source: Callable[[st
             errors.append(f"{describe_source(key, value)}: expected {expected}")
             return None
 
-    values = (
-        parse_key("zookeeper", _parse_bool),
-        parse_key("container", _parse_name),
-        parse_key("client-port", _parse_port),
-        parse_key("ensemble", _parse_name),
+    zookeeper = parse_key("zookeeper", _parse_bool)
+    container = parse_key("container", _parse_name)
+    client_port = parse_key("client-port", _parse_port)
+    ensemble = parse_key("ensemble", _parse_name)
+    return Override(
+        zookeeper=zookeeper, container=container, client_port=client_port, ensemble=ensemble, errors=tuple(errors)
     )
-    return Override(*values, tuple(errors))
 
 
 def parse_override_annotations(annotations: Mapping[str, str] | None) -> Override:
@@ -117,7 +119,8 @@ def _parse_bool(value: object) -> bool:
 
 def _parse_port(value: object) -> int:
     text = str(value).strip()
-    if not (text.isascii() and text.isdecimal() and len(text) < 6 and 0 < int(text) < 65536):
+    is_short_number = text.isascii() and text.isdecimal() and len(text) < 6
+    if not is_short_number or not 0 < int(text) < 65536:
         raise ValueError("a port from 1 to 65535")
     return int(text)
 
@@ -159,5 +162,5 @@ def apply_override_rules(rules: Sequence[OverrideRule], namespace: str, kind: st
     merged = NO_OVERRIDE
     for rule in rules:
         if rule.covers(namespace, kind, name):
-            merged = rule.override.merge_over(merged) if merged is not NO_OVERRIDE else rule.override
+            merged = rule.override.merge_over(merged)
     return merged

@@ -26,9 +26,9 @@ def owns_pod(owner: OwnerReference, pod: Pod) -> bool:
 
 def is_same_owner(first: OwnerReference, second: OwnerReference) -> bool:
     """Return whether two references in the same namespace identify the same owner."""
-    return first.uid == second.uid or (
-        first.kind in _KINDS_MATCHED_BY_NAME and (first.kind, first.name) == (second.kind, second.name)
-    )
+    if first.uid == second.uid:
+        return True
+    return first.kind in _KINDS_MATCHED_BY_NAME and first.kind == second.kind and first.name == second.name
 
 
 def is_statefulset(owner: OwnerReference | None) -> bool:

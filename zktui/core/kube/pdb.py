@@ -58,6 +58,7 @@ def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVer
     """
     if pod.phase in ("Pending", "Succeeded", "Failed") or pod.is_terminating:
         return BudgetVerdict(EvictionAllowance.YES, f"PDBs do not apply to a pod that is {pod.status}")
+
     covering = list(find_pod_budgets(pod, budgets))
     if not covering:
         return BudgetVerdict(EvictionAllowance.YES, "no PDB covers this pod, so its eviction is always allowed")
@@ -65,7 +66,11 @@ def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVer
         names = ", ".join(sorted(budget.name for budget in covering))
         reason = f"multiple PDBs cover this pod ({names}), so the API server rejects its eviction"
         return BudgetVerdict(EvictionAllowance.MULTIPLE_BUDGETS, reason, covering[0])
-    budget = covering[0]
+
+    return _apply_budget(pod, covering[0])
+
+
+def _apply_budget(pod: Pod, budget: DisruptionBudget) -> BudgetVerdict:
     counts = f"({budget.current_healthy} healthy, minimum {budget.desired_healthy})"
     if not pod.ready:
         if budget.unhealthy_policy == "AlwaysAllow":
@@ -74,10 +79,12 @@ def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVer
         if budget.is_current and budget.current_healthy >= budget.desired_healthy and budget.desired_healthy > 0:
             reason = f"PDB {budget.name} allows evicting this pod, which is not Ready {counts}"
             return BudgetVerdict(EvictionAllowance.YES, reason, budget)
+
     if budget.error:
         return BudgetVerdict(EvictionAllowance.NO, f"PDB {budget.name} allows 0 disruptions: {budget.error}", budget)
     if not budget.is_current:
-        observed, generation = budget.observed_generation, budget.generation
+        observed = budget.observed_generation
+        generation = budget.generation
         reason = f"PDB {budget.name} has a stale status (observedGeneration {observed}, generation {generation})"
         return BudgetVerdict(EvictionAllowance.STALE, reason, budget)
     if budget.disruptions_allowed < 1:

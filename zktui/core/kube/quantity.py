@@ -17,7 +17,8 @@ def parse_quantity(text: str) -> Decimal | None:
     match = _QUANTITY_PATTERN.fullmatch(text)
     if match is None:
         return None
-    number, suffix = Decimal(match["number"]), match["suffix"] or ""
+    number = Decimal(match["number"])
+    suffix = match["suffix"] or ""
     if suffix in _BINARY_EXPONENTS:
         return number * 1024 ** _BINARY_EXPONENTS[suffix]
     if suffix in _DECIMAL_EXPONENTS:
@@ -37,12 +38,15 @@ def canonicalize_quantity(text: str) -> str:
     if text.endswith("i") and value == value.to_integral_value():
         units = {suffix: 1024**power for suffix, power in _BINARY_EXPONENTS.items()}
         return _format_with_largest_unit(int(value), units)
+
     for suffix in ("", "m", "u", "n"):
         scaled = value.scaleb(-_DECIMAL_EXPONENTS[suffix])
-        if scaled == scaled.to_integral_value():
-            integer = int(scaled)
-            units = {s: 10**power for s, power in _DECIMAL_EXPONENTS.items() if power > 0}
-            return _format_with_largest_unit(integer, units) if not suffix else f"{integer}{suffix}"
+        if scaled != scaled.to_integral_value():
+            continue
+        if suffix:
+            return f"{int(scaled)}{suffix}"
+        units = {name: 10**power for name, power in _DECIMAL_EXPONENTS.items() if power > 0}
+        return _format_with_largest_unit(int(scaled), units)
     return text
 
 

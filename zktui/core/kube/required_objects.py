@@ -30,7 +30,8 @@ def iter_required_objects(*documents: object) -> Iterator[RequiredObject]:
     for document in documents:
         if isinstance(document, list):
             yield from iter_required_objects(*cast("list[object]", document))
-        for key, value in cast("dict[str, object]", document).items() if isinstance(document, dict) else ():
+        fields = cast("dict[str, object]", document) if isinstance(document, dict) else {}
+        for key, value in fields.items():
             if key in _KINDS and isinstance(value, dict):
                 reference = cast("dict[str, object]", value)
                 name = reference.get("name") or reference.get("secretName")

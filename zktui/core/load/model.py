@@ -38,7 +38,7 @@ class EnsembleLoad(Struct, frozen=True):
 
     at: float
     members: Mapping[str, MemberLoad]
-    """By pod name, so that a series continues when a pod is replaced."""
+    """Each member's load by pod name, so that a series continues when a pod is replaced."""
     write_rate: float | None = None
 
     def get_member(self, name: str) -> MemberLoad:

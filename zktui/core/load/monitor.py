@@ -82,11 +82,9 @@ class LoadMonitor:
         poll_interval = min(interval, SAMPLE_INTERVAL)
         if now - self._polled_at >= poll_interval / 2:
             self._polled_at = now
+            max_age = max(_POLL_LEEWAY, 0.75 * poll_interval)
             for member, meter in history.list_serving():
-                if (
-                    now - meter.polled_at > max(_POLL_LEEWAY, 0.75 * poll_interval)
-                    and member.pod.uid not in self._tasks
-                ):
+                if now - meter.polled_at > max_age and member.pod.uid not in self._tasks:
                     self._start_task(member.pod.uid, self._poll(history.ensemble.ensemble, member, meter))
 
         if now >= max(self._read_at + interval, self._paused_until) and _COUNTERS_TASK not in self._tasks:

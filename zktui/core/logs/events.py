@@ -40,9 +40,9 @@ _FRAME_PATTERN = re.compile(r"\s++(?:at [^\s(]++\(|\.\.\. \d+ (?:more|common fra
 
 def starts_event(text: str) -> bool:
     """Return whether a line starts with a time, a level or a JSON object. Other lines continue the last event."""
-    return _EVENT_START_PATTERN.match(text) is not None or (
-        text.startswith("\x1b") and _EVENT_START_PATTERN.match(strip_colors(text)) is not None
-    )
+    if _EVENT_START_PATTERN.match(text) is not None:
+        return True
+    return text.startswith("\x1b") and _EVENT_START_PATTERN.match(strip_colors(text)) is not None
 
 
 def infer_level(text: str) -> LogLevel:
@@ -59,10 +59,10 @@ def is_unlogged_error(text: str) -> bool:
 
 def infer_event_level(event: Sequence[LogLine]) -> LogLevel:
     """Return the highest level of an event's lines. The stack trace of a logged message has that message's level."""
-    texts = [line.text for line in event]
-    if parse_log_line(texts[0]).level:
-        texts[1:] = [text for text in texts[1:] if not is_trace_line(text) or "OutOfMemoryError" in text]
-    return max(map(infer_level, texts), key=LEVEL_RANKS.__getitem__)
+    message, *rest = [line.text for line in event]
+    if parse_log_line(message).level:
+        rest = [text for text in rest if not is_trace_line(text) or "OutOfMemoryError" in text]
+    return max(map(infer_level, [message, *rest]), key=LEVEL_RANKS.__getitem__)
 
 
 def is_trace_line(text: str) -> bool:
@@ -118,7 +118,8 @@ class EventGrouper:
 
         Call this once for each line, in order, with consecutive numbers.
         """
-        uid, text = line.uid, line.text
+        uid = line.uid
+        text = line.text
         if not line.marker and (text[:3] == YEAR_PREFIX or starts_event(text)):
             self._heads[uid] = number
             if uid in self._continuation_counts or uid in self._headerless:
@@ -137,17 +138,20 @@ class EventGrouper:
 
     def _find_head_without_header(self, number: int, line: LogLine) -> int:
         uid = line.uid
-        head, count = self._heads.get(uid), self._continuation_counts.get(uid, 0)
         if line.marker:
             self.end_event(uid)  # later lines are from another container or pod
             return number
+
+        head = self._heads.get(uid)
+        count = self._continuation_counts.get(uid, 0) + 1
         continues = uid not in self._headerless or line.text.startswith(_TRACE_PREFIXES)
-        if head is None or not continues or count + 1 >= MAX_EVENT_LINES or number - head >= MAX_EVENT_SPAN:
-            if len(self._heads) >= MAX_EVENT_SPAN:
-                self.clear()  # forget pods that were deleted long ago
-            self._forget(uid)
-            self._heads[uid] = number
-            self._headerless.add(uid)
-            return number
-        self._continuation_counts[uid] = count + 1
-        return head
+        if head is not None and continues and count < MAX_EVENT_LINES and number - head < MAX_EVENT_SPAN:
+            self._continuation_counts[uid] = count
+            return head
+
+        if len(self._heads) >= MAX_EVENT_SPAN:
+            self.clear()  # forget pods that were deleted long ago
+        self._forget(uid)
+        self._heads[uid] = number
+        self._headerless.add(uid)
+        return number

@@ -66,7 +66,8 @@ class Excerpt(Struct, frozen=True):
 def list_excerpts(lines: Sequence[LogLine]) -> list[Excerpt]:
     """Return an excerpt for each event, except for polls and announcements of the exit."""
     excerpts: list[Excerpt] = []
-    for event in _iter_events(list(_drop_private_keys(drop_polls(lines)))):
+    quotable = list(_drop_private_keys(drop_polls(lines)))
+    for event in _iter_events(quotable):
         excerpt = _build_excerpt(event)
         # ZooKeeper prints a fatal message once more on standard error.
         is_echo = not excerpt.is_logged and bool(excerpts) and excerpt.texts == excerpts[-1].texts[:1]

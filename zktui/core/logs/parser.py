@@ -125,21 +125,26 @@ def is_server_info(text: str) -> bool:
 
 
 def _parse_generic(match: re.Match[str]) -> ParsedLine:
-    level, thread, rest = _LEVELS_BY_NAME[match["level"]], match["thread"] or "", match["rest"]
+    level = _LEVELS_BY_NAME[match["level"]]
+    thread = match["thread"] or ""
+    rest = match["rest"]
     logger = _LOGGER_PATTERN.match(rest)
     if logger is None and match.re is _LEVEL_FIRST_PATTERN:
         logger = _METHOD_PATTERN.match(rest)
     if logger is not None:
         source = ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
         return ParsedLine(level, rest[logger.end() :], source)
+
     # `%m (%c)` and `%m (%c) [%t]` are parsed from the end, because a message may contain brackets too.
     body = rest
     if rest.endswith("]") and (index := rest.rfind(") [")) >= 0:
-        body, thread = rest[: index + 1], rest[index + 3 : -1]
+        body = rest[: index + 1]
+        thread = rest[index + 3 : -1]
     index = body.rfind(" (")
     if index < 0 or not body.endswith(")") or _CLASS_PATTERN.fullmatch(body, index + 2, len(body) - 1) is None:
         return ParsedLine(level, rest, thread)
-    return ParsedLine(level, body[:index], ":".join(filter(None, (thread, body[index + 2 : -1]))))
+    class_name = body[index + 2 : -1]
+    return ParsedLine(level, body[:index], f"{thread}:{class_name}" if thread else class_name)
 
 
 # -- JSON lines: Logstash's encoder, log4j 2's layouts, ECS, and any other format with a level
@@ -163,22 +168,34 @@ def _parse_json(text: str) -> ParsedLine | None:
         document = cast("object", json.loads(text))
     except (ValueError, RecursionError):
         return None
+
     fields = dict[str, str]()
-    _flatten(document, "", fields, _MAX_JSON_DEPTH)
-    level = next((_parse_level(fields[name]) for name in _LEVEL_FIELDS if name in fields), None)
-    if level is None:
-        # The level may be nested under another name, such as `data.level`.
-        suffixes = tuple(f".{name}" for name in _LEVEL_FIELDS)
-        level = next((_parse_level(value) for name, value in fields.items() if name.endswith(suffixes)), LogLevel.NONE)
+    _flatten(document, prefix="", fields=fields, depth=_MAX_JSON_DEPTH)
+    level = _find_json_level(fields)
     message = _get_first_field(fields, _MESSAGE_FIELDS)
     if not message and level is LogLevel.NONE:
         return None
+
     trace = _get_first_field(fields, _TRACE_FIELDS)
     exception = trace.partition("\n")[0]
     full_message = message if exception in message else f"{message}: {exception}"
-    thread, logger = _get_first_field(fields, _THREAD_FIELDS), _get_first_field(fields, _LOGGER_FIELDS)
+    thread = _get_first_field(fields, _THREAD_FIELDS)
+    logger = _get_first_field(fields, _LOGGER_FIELDS)
     source = ":".join(filter(None, (thread, logger)))
     return ParsedLine(level, full_message or text, source or "json", trace)
+
+
+def _find_json_level(fields: dict[str, str]) -> LogLevel:
+    for name in _LEVEL_FIELDS:
+        if name in fields:
+            return _parse_level(fields[name])
+
+    # The level may be nested under another name, such as `data.level`.
+    suffixes = tuple(f".{name}" for name in _LEVEL_FIELDS)
+    for name, value in fields.items():
+        if name.endswith(suffixes):
+            return _parse_level(value)
+    return LogLevel.NONE
 
 
 def _flatten(document: object, prefix: str, fields: dict[str, str], depth: int) -> None:

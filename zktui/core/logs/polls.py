@@ -14,8 +14,9 @@ _NO_SESSION_TEXT = "(no session established for client)"
 _NO_DATA_TEXT = "Unable to read additional data from client"
 """With session 0x0, this marks a connection that sent nothing: a port probe, or an unused connection."""
 _ZERO_SESSION_PATTERN = re.compile(r"(?:, session =| sessionid) 0x0\b")
-_CHALLENGE_TEXT, _EOF_TEXT = "Exception reading or writing challenge", "java.io.EOFException"
-"""Together, these mark a connection to the election port that sent nothing, like those of `core.peer_connections`."""
+_CHALLENGE_TEXT = "Exception reading or writing challenge"
+_EOF_TEXT = "java.io.EOFException"
+"""With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `core.peer_connections` makes."""
 _TRACE_HEAD_PATTERN = re.compile(
     rf"{_CHALLENGE_TEXT}|Unexpected exception|caught end of stream exception|[Cc]lose of session 0x"
 )
@@ -72,7 +73,7 @@ class PollTraceFinder:
         """The UIDs of the pods whose latest line belongs to such a trace."""
 
     def find(self, lines: Sequence[LogLine], first_number: int) -> set[int]:
-        """Return the numbers of their lines in the next batch, and of their first lines in an earlier one."""
+        """Return the line numbers of such polls in the next batch, including first lines from an earlier batch."""
         found = set[int]()
         is_idle = not self._in_trace and not self._heads
         if is_idle and not [line for line in lines if "xception" in line.text]:
@@ -92,7 +93,7 @@ class PollTraceFinder:
         return found
 
     def drop(self, lines: Sequence[LogLine]) -> Sequence[LogLine]:
-        """Return the next batch without them. An event whose first line was already returned stays whole."""
+        """Return the next batch without such polls. An event whose first line was already returned stays whole."""
         self._heads.clear()
         found = self.find(lines, 0)
         return [line for index, line in enumerate(lines) if index not in found] if found else lines

@@ -53,7 +53,8 @@ def select_quote(excerpts: Sequence[Excerpt]) -> LogQuote | None:
         return _build_quote(QuoteKind.WARNING, warning.texts, warning)
 
     texts = [text for excerpt in current for text in excerpt.texts]
-    return _build_quote(QuoteKind.LINES, _drop_repeats(texts[::-1])[:MAX_LINES][::-1], current[-1])
+    newest_first = _drop_repeats(texts[::-1])[:MAX_LINES]
+    return _build_quote(QuoteKind.LINES, newest_first[::-1], current[-1])
 
 
 def _find_last_warning(excerpts: Sequence[Excerpt]) -> Excerpt | None:
@@ -71,7 +72,8 @@ def _select_error_texts(excerpts: Sequence[Excerpt], index: int) -> list[str]:
     texts = list(error.texts[:MAX_LINES])
 
     # A script or the JVM may explain the error in later lines, or fail again after it.
-    later_output = [text for excerpt in excerpts[index + 1 :] if not excerpt.is_logged for text in excerpt.texts]
+    unlogged = [excerpt for excerpt in excerpts[index + 1 :] if not excerpt.is_logged]
+    later_output = [text for excerpt in unlogged for text in excerpt.texts]
     if later_output and not excerpts[-1].is_logged:
         is_short = len(texts) + len(later_output) <= MAX_LINES
         if is_short:

@@ -37,7 +37,8 @@ def compare_watermarks(before: Watermark, after: Watermark) -> DataCheck:
 
     A new epoch raises the zxid even if transactions were lost, so the number of znodes decides in that case.
     """
-    old, new = Zxid(before.zxid), Zxid(after.zxid)
+    old = Zxid(before.zxid)
+    new = Zxid(after.zxid)
     if new < old:
         return DataCheck(loss=f"zxid went back from {old} to {new}")
     if new.epoch == old.epoch:

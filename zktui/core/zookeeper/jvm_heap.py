@@ -25,7 +25,7 @@ def find_max_heap(command: Sequence[str], env: Mapping[str, str]) -> int | None:
     The order of precedence is the last -Xmx, the tutorial's --heap, and ZK_SERVER_HEAP (in MiB, read by zkEnv.sh).
     """
     command_line = " ".join(command)
-    if sizes := [m["size"] for m in _XMX_PATTERN.finditer(f"{_join_jvm_flags(env)} {command_line}")]:
+    if sizes := _XMX_PATTERN.findall(f"{_join_jvm_flags(env)} {command_line}"):
         return parse_heap_size(sizes[-1])
     if match := _HEAP_FLAG_PATTERN.search(command_line):
         return parse_heap_size(match["size"])

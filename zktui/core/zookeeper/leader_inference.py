@@ -36,26 +36,30 @@ def infer_leader(
     """
     if config is None or not has_hidden_leader(pods, reports):
         return reports
+
     member_reports = {pod.uid: reports[pod.uid] for pod in pods if pod.uid in reports}
-    looking = [uid for uid, report in member_reports.items() if report.mode is ServerMode.LOOKING]
     followers = {uid: report for uid, report in member_reports.items() if report.mode is ServerMode.FOLLOWER}
-    sync_times = [report.leader_synced_at for report in followers.values() if report.leader_synced_at is not None]
-    newest = max(report.at for report in member_reports.values())
-    if newest - min(sync_times) > EVIDENCE_MAX_AGE:
+    first_sync_at = min(report.leader_synced_at for report in followers.values() if report.leader_synced_at is not None)
+    last_report_at = max(report.at for report in member_reports.values())
+    if last_report_at - first_sync_at > EVIDENCE_MAX_AGE:
         return reports
-    servers = config.match_servers(pods)
-    recent_followers = {uid for uid, report in followers.items() if report.at >= min(sync_times)}
-    follower_ids = {servers[uid].myid for uid in recent_followers if uid in servers}
-    running_ids = {servers[pod.uid].myid for pod in pods if pod.uid in servers and _may_be_running(pod)}
+
+    ids_by_uid = {uid: server.myid for uid, server in config.match_servers(pods).items()}
+    recent_followers = {uid for uid, report in followers.items() if report.at >= first_sync_at}
+    follower_ids = {ids_by_uid[uid] for uid in recent_followers if uid in ids_by_uid}
+    running_ids = {ids_by_uid[pod.uid] for pod in pods if pod.uid in ids_by_uid and _may_be_running(pod)}
     stopped_ids = _collect_known_ids(pods, config) - running_ids
     remaining_ids = set(config.voter_ids) - follower_ids - stopped_ids
-    candidates = [uid for uid in looking if uid in servers and remaining_ids == {servers[uid].myid}]
+    if len(remaining_ids) != 1:
+        return reports
+
+    looking = [uid for uid, report in member_reports.items() if report.mode is ServerMode.LOOKING]
+    candidates = [uid for uid in looking if ids_by_uid.get(uid) in remaining_ids]
     if len(candidates) != 1:
         return reports
-    return {
-        **reports,
-        candidates[0]: replace(member_reports[candidates[0]], mode=ServerMode.LEADER, note=INFERRED_LEADER_NOTE),
-    }
+    leader_uid = candidates[0]
+    leader_report = replace(reports[leader_uid], mode=ServerMode.LEADER, note=INFERRED_LEADER_NOTE)
+    return {**reports, leader_uid: leader_report}
 
 
 def _collect_known_ids(pods: Sequence[Pod], config: EnsembleConfig) -> set[int]:

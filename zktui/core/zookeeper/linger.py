@@ -28,14 +28,15 @@ def get_linger_seconds(container: Container) -> int:
 def no_linger_reason(pod: Pod, grace_period: int | None = None) -> str:
     """Return why the pod does not linger long enough, or "" if it does. Any of its containers can keep the address.
 
-    `grace_period` is that of the eviction, if it overrides the pod's own.
+    `grace_period` is the eviction's grace period, if it overrides the pod's own.
     """
     containers = (*pod.spec.containers, *pod.spec.sidecars)
     seconds = max(map(get_linger_seconds, containers), default=0)
     if seconds < LINGER_SECONDS:
-        if any(name == LINGER_VARIABLE for container in containers for name, _ in container.env):
+        if any(LINGER_VARIABLE in dict(container.env) for container in containers):
             return f"{LINGER_VARIABLE} is not a whole number from {LINGER_SECONDS} to 9999"
         return f"{LINGER_VARIABLE} has no value in the pod spec"
+
     grace = pod.spec.grace_period if grace_period is None else grace_period
     if grace <= seconds:
         source = "terminationGracePeriodSeconds" if grace_period is None else "--grace-period"

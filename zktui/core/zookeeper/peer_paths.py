@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -15,7 +16,7 @@ from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode, Voter
 
 class PathKind(enum.StrEnum):
     NAME = "name"
-    """Only the lookup of the host."""
+    """A lookup of the host, without a connection."""
     ELECTION = "election"
     QUORUM = "quorum"
 
@@ -42,6 +43,11 @@ class PeerPath(NamedTuple):
     port: int
 
     @property
+    def route(self) -> tuple[Peer, Peer, PathKind]:
+        """The source, target and kind, which the attempts at a voter's several addresses share."""
+        return self.source, self.target, self.kind
+
+    @property
     def is_needed(self) -> bool:
         """Whether the two voters need it for a link. ZooKeeper keeps only the higher id's election connection."""
         return self.kind is not PathKind.ELECTION or self.source.myid > self.target.myid
@@ -51,7 +57,8 @@ class PeerPath(NamedTuple):
 
         A lookup would put the pod's address into DNS caches, where its peers still find it after the pod has moved.
         """
-        pod_name = f"{target.hostname or target.name}.{target.subdomain}.{target.namespace}"
+        hostname = target.hostname or target.name
+        pod_name = f"{hostname}.{target.subdomain}.{target.namespace}"
         if not target.ip or normalize_host(self.host, self.source.pod.namespace) != pod_name:
             return [self]
         if self.kind is PathKind.NAME:
@@ -91,16 +98,18 @@ def iter_paths(voters: Sequence[Member], config: EnsembleConfig) -> Iterator[Pee
         view = VoterView(config.servers) if views is None else views.get(source.pod.uid, VoterView())
         addresses = {server.myid: server.addresses for server in view.servers if server.myid != source.myid}
         for target in voters:
-            ends = Peer.from_member(source), Peer.from_member(target)
-            for host, quorum_port, election_port in addresses.get(ends[1].myid, ()):
-                yield PeerPath(*ends, PathKind.NAME, host, election_port)
-                yield PeerPath(*ends, PathKind.ELECTION, host, election_port)
+            target_peer = Peer.from_member(target)
+            make_path = partial(PeerPath, Peer.from_member(source), target_peer)
+            for host, quorum_port, election_port in addresses.get(target_peer.myid, ()):
+                yield make_path(PathKind.NAME, host, election_port)
+                yield make_path(PathKind.ELECTION, host, election_port)
                 if target.role is ServerMode.FOLLOWER:
-                    yield PeerPath(*ends, PathKind.QUORUM, host, quorum_port)
+                    yield make_path(PathKind.QUORUM, host, quorum_port)
 
 
 def list_failures(paths: Sequence[PeerPath], results: PathResults) -> list[PeerPath]:
     """Return the failed paths by kind, names first. Of a voter's several addresses, one is enough."""
     failed = [path for path in paths if path in results and results[path].status is PathStatus.FAILED]
-    passed = {path[:3] for path in paths if path not in failed}
-    return sorted((path for path in failed if path[:3] not in passed), key=lambda p: list(PathKind).index(p.kind))
+    passed_routes = {path.route for path in paths if path not in failed}
+    failures = [path for path in failed if path.route not in passed_routes]
+    return sorted(failures, key=lambda path: list(PathKind).index(path.kind))

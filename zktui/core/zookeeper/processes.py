@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Sequence
+from itertools import pairwise
 from pathlib import PurePosixPath
 
 from msgspec import Struct
@@ -73,9 +74,10 @@ class Process(Struct, frozen=True):
     @property
     def config_file(self) -> str:
         """The first argument of the main class, or "" if there is none or the process is not a server."""
-        argv = self.command.split()
-        arguments = (argv[i + 1] for i, word in enumerate(argv[:-1]) if word.endswith(SERVER_MAIN_CLASSES))
-        return next(arguments, "") if self.is_server else ""
+        for word, following in pairwise(self.command.split()):
+            if word.endswith(SERVER_MAIN_CLASSES) and self.is_server:
+                return following
+        return ""
 
     def resolve_path(self, name: str) -> str:
         """Return the path of a file as this process sees it. A relative name is resolved in its working directory."""
@@ -87,9 +89,11 @@ def parse_processes(listing: str) -> tuple[Process, ...]:
 
     A line that starts with a space continues the one before it, as in the output of `PROCESSES_COMMAND`.
     """
-    matches = [_PS_LINE_PATTERN.match(line) for line in listing.replace("\n ", " ").splitlines()]
-    processes = [Process(m["user"], int(m["pid"]), int(m["parent"]), m["command"]) for m in matches if m is not None]
-    return tuple(p for p in processes if p.program != "ps")
+    processes: list[Process] = []
+    for line in listing.replace("\n ", " ").splitlines():
+        if match := _PS_LINE_PATTERN.match(line):
+            processes.append(Process(match["user"], int(match["pid"]), int(match["parent"]), match["command"]))
+    return tuple(process for process in processes if process.program != "ps")
 
 
 def filter_server_processes(processes: Sequence[Process]) -> tuple[Process, ...]:

@@ -117,8 +117,9 @@ class QuorumStatus(Struct, frozen=True):
             return f"{state}: {self.reason}" if self.reason else state
         if self.failure_tolerance:
             return f"tolerates {format_count(self.failure_tolerance, 'failure')}"
-        if ids := self.weighted.removable_ids if self.weighted is not None else ():
-            return f"tolerates only the failure of server {' or '.join(map(str, ids))}"
+        if self.weighted is not None and self.weighted.removable_ids:
+            ids = " or ".join(map(str, self.weighted.removable_ids))
+            return f"tolerates only the failure of server {ids}"
         return "one more failure loses quorum"
 
 
@@ -128,6 +129,7 @@ def resolve_voter_view(member: Member, config: EnsembleConfig) -> VoterView:
         view = VoterView(config.servers, config.source)
     else:
         view = config.voter_views.get(member.pod.uid, VoterView(error="not queried"))
+
     quorum_size = member.report.detail.quorum_size if member.report.detail is not None else None
     if quorum_size is None:
         return view
@@ -172,14 +174,15 @@ def check_removal(
         return QuorumVerdict(-1, QuorumReason(QuorumCause.VOTERS_UNREAD))
     if duplicates := _find_duplicate_ids(members, config):
         return QuorumVerdict(-1, duplicates)
+
     leaders = [m for m in members if m.report.mode is ServerMode.LEADER and m.report.is_serving(now)]
     if not leaders:
         return QuorumVerdict(-1, QuorumReason(QuorumCause.NO_LEADER))
     if multiple := _find_multiple_leaders(leaders):
         return QuorumVerdict(-1, multiple)
-    remaining = [
-        m for m in members if m.pod.uid != pod_uid and m.pod.uid not in leaving and _is_serving_voter(m, config, now)
-    ]
+
+    staying = [member for member in members if member.pod.uid != pod_uid and member.pod.uid not in leaving]
+    remaining = [member for member in staying if _is_serving_voter(member, config, now)]
     return _check_remaining(remaining, config)
 
 
@@ -192,9 +195,11 @@ def _is_serving_voter(member: Member, config: EnsembleConfig, now: float) -> boo
 
 def _check_remaining(remaining: Sequence[Member], config: EnsembleConfig) -> QuorumVerdict:
     """Return the verdict under the strictest voter list of the remaining voters."""
+    if not remaining:
+        return QuorumVerdict(-1, QuorumReason(QuorumCause.NO_OTHER_VOTER))
     ids = _collect_ids(remaining)
     verdicts = (_check_voter_list(member, resolve_voter_view(member, config), ids) for member in remaining)
-    return min(verdicts, key=lambda v: v.margin, default=QuorumVerdict(-1, QuorumReason(QuorumCause.NO_OTHER_VOTER)))
+    return min(verdicts, key=lambda verdict: verdict.margin)
 
 
 def _check_voter_list(member: Member, view: VoterView, ids: set[int]) -> QuorumVerdict:
@@ -213,7 +218,9 @@ def _find_duplicate_ids(members: Sequence[Member], config: EnsembleConfig) -> Qu
 
 
 def _find_multiple_leaders(leaders: Sequence[Member]) -> QuorumReason | None:
-    return QuorumReason(QuorumCause.MULTIPLE_LEADERS, tuple(sorted(_list_names(leaders)))) if len(leaders) > 1 else None
+    if len(leaders) > 1:
+        return QuorumReason(QuorumCause.MULTIPLE_LEADERS, tuple(sorted(_list_names(leaders))))
+    return None
 
 
 def _list_names(members: Sequence[Member]) -> tuple[str, ...]:
@@ -251,10 +258,13 @@ def describe_voter_conflicts(members: Sequence[Member], config: EnsembleConfig |
             by_voters.setdefault((len(view.voters), format_voters(view)), []).append(member.pod.name)
     if len(by_voters) < 2:
         return ()
-    return tuple(
-        f"{', '.join(names)} list{'s' if len(names) == 1 else ''} {voters} voters ({voter_list})"
-        for (voters, voter_list), names in sorted(by_voters.items(), key=lambda item: (-len(item[1]), item[0]))
-    )
+
+    most_common_first = sorted(by_voters.items(), key=lambda item: (-len(item[1]), item[0]))
+    phrases: list[str] = []
+    for (voter_count, voter_list), names in most_common_first:
+        verb = "lists" if len(names) == 1 else "list"
+        phrases.append(f"{', '.join(names)} {verb} {voter_count} voters ({voter_list})")
+    return tuple(phrases)
 
 
 def find_blocking_leader(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> Member | None:
@@ -266,6 +276,7 @@ def find_blocking_leader(members: Sequence[Member], config: EnsembleConfig | Non
     leader = next((m for m in members if m.report.mode is ServerMode.LEADER and m.report.is_serving(now)), None)
     if config is None or leader is None or not check_removal(members, config, leader.pod.uid, now).ok:
         return None
+
     others = [m for m in members if m.pod.uid != leader.pod.uid and _is_serving_voter(m, config, now)]
     blocked = [m for m in others if not check_removal(members, config, m.pod.uid, now).ok]
     return leader if others and len(blocked) == len(others) else None
@@ -285,6 +296,7 @@ def evaluate_quorum(members: Sequence[Member], config: EnsembleConfig | None, no
     late = [m for m in members if m.report.has_timed_out and not m.pod.is_terminating]
     if status.health is not QuorumHealth.NO_QUORUM or not _may_complete_quorum(late, members, config, now):
         return status
+
     status = replace(status, late=_list_names(late))
     replies = [m.report for m in members if m.role not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)]
     if replies and not any(report.has_serving_role for report in replies):
@@ -297,8 +309,13 @@ def evaluate_quorum(members: Sequence[Member], config: EnsembleConfig | None, no
 def _may_complete_quorum(
     late: Sequence[Member], members: Sequence[Member], config: EnsembleConfig | None, now: float
 ) -> bool:
-    assumed = [replace(m, report=replace(m.report, mode=ServerMode.UNKNOWN)) if m in late else m for m in members]
+    """Return whether a quorum is possible if the `late` members count as unknown instead of as unreachable."""
+    assumed = [_assume_unknown(member) if member in late else member for member in members]
     return bool(late) and _evaluate_replies(assumed, config, now).health is not QuorumHealth.NO_QUORUM
+
+
+def _assume_unknown(member: Member) -> Member:
+    return replace(member, report=replace(member.report, mode=ServerMode.UNKNOWN))
 
 
 def _evaluate_replies(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> QuorumStatus:
@@ -314,13 +331,20 @@ def _evaluate_weighted(
     status: QuorumStatus, members: Sequence[Member], config: EnsembleConfig, now: float
 ) -> WeightedQuorum:
     serving = [m for m in members if _is_serving_voter(m, config, now)]
-    view = _resolve_leader_view(next((m for m in serving if m.pod.name == status.leader), None), config)
-    dispensable = (m for m in serving if _check_remaining([o for o in serving if o is not m], config).ok)
-    removable = [m.myid for m in dispensable if m.myid is not None]
+    leader = next((member for member in serving if member.pod.name == status.leader), None)
+    view = _resolve_leader_view(leader, config)
+
+    removable: list[Member] = []
+    if status.health is QuorumHealth.QUORUM:
+        for member in serving:
+            others = [other for other in serving if other is not member]
+            if _check_remaining(others, config).ok:
+                removable.append(member)
+
     return WeightedQuorum(
-        min_quorum_size(view),
-        compute_margin(view, _collect_ids(serving)),
-        tuple(sorted(removable)) if status.health is QuorumHealth.QUORUM else (),
+        min_size=min_quorum_size(view),
+        margin=compute_margin(view, _collect_ids(serving)),
+        removable_ids=tuple(sorted(m.myid for m in removable if m.myid is not None)),
     )
 
 
@@ -334,24 +358,28 @@ def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now
     voters = [m for m in members if m.myid in config.voter_ids]
     leaders = [m for m in voters if m.role in _LEADER_MODES and m.report.is_serving(now)]
     up = [m for m in voters if _is_serving_voter(m, config, now)]
-    status = QuorumStatus(QuorumHealth.UNKNOWN, len(config.voters), len(_collect_ids(up)))
+    status = QuorumStatus(QuorumHealth.UNKNOWN, voters=len(config.voters), serving=len(_collect_ids(up)))
     if ambiguity := _find_ambiguity(members, leaders, config, now):
         return replace(status, problem=ambiguity)
+
     leader = next(iter(leaders), None)
     if leader is not None:
         status = replace(status, leader=leader.pod.name, epoch=_get_epoch(leader.report.zxid))
     view = _resolve_leader_view(leader, config)
     unknown = _list_unknown_voters(voters, up, now)
     is_leader_hidden = leader is None and bool(unknown) and _has_reached_leader(up, now)
+
     # Only the leader's response proves a quorum, or a `sync` through a follower if the leader may be an unknown voter.
     # A leader without its followers steps down within a tick, so enough voters must be up too.
     if (leader is not None or is_leader_hidden) and is_quorum(view, _collect_ids(up)):
         return replace(status, health=QuorumHealth.QUORUM, min_margin=max(0, _check_remaining(up, config).margin))
+
     # The quorum is not lost while the unknown voters could complete it.
     if unknown and is_quorum(view, _collect_ids(up + unknown)):
         cause = QuorumCause.LEADER_HIDDEN if is_leader_hidden else QuorumCause.NO_RECENT_RESPONSE
         error = next(filter(None, (m.report.error for m in unknown)), "")
         return replace(status, problem=QuorumReason(cause, _list_names(unknown), error))
+
     cause = QuorumCause.NO_LEADER if leader is None else QuorumCause.TOO_FEW_UP
     return replace(status, health=QuorumHealth.NO_QUORUM, problem=QuorumReason(cause, up=status.serving, view=view))
 
@@ -363,6 +391,7 @@ def _find_ambiguity(
     may_have_leader = any(m.role in _LEADER_MODES or not is_conclusive(m.report, now) for m in members)
     if may_have_leader and (duplicates := _find_duplicate_ids(members, config)):
         return duplicates
+
     unmatched = [m for m in members if m.server is None and m.role is ServerMode.LEADER]
     if unmatched and not leaders:
         has_ids = all(m.pod.uid in config.server_ids for m in unmatched)
@@ -389,11 +418,14 @@ def _evaluate_without_config(members: Sequence[Member], now: float) -> QuorumSta
     """
     standalone = [m for m in members if m.report.mode is ServerMode.STANDALONE and m.report.is_fresh(now)]
     if len(members) == 1 and standalone:
-        return QuorumStatus(QuorumHealth.QUORUM, 1, 1, members[0].pod.name, _get_epoch(standalone[0].report.zxid))
-    if members and all(is_conclusive(m.report, now) and not m.report.mode.is_serving for m in members):
-        return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, problem=QuorumReason(QuorumCause.NO_LEADER))
+        epoch = _get_epoch(standalone[0].report.zxid)
+        return QuorumStatus(QuorumHealth.QUORUM, voters=1, serving=1, leader=members[0].pod.name, epoch=epoch)
+
+    are_all_down = all(is_conclusive(m.report, now) and not m.report.mode.is_serving for m in members)
+    if members and are_all_down:
+        return QuorumStatus(QuorumHealth.NO_QUORUM, voters=0, serving=0, problem=QuorumReason(QuorumCause.NO_LEADER))
     problem = find_separate_servers(members) or QuorumReason(QuorumCause.VOTERS_UNREAD)
-    return QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, problem=problem)
+    return QuorumStatus(QuorumHealth.UNKNOWN, voters=0, serving=0, problem=problem)
 
 
 def is_conclusive(report: MemberReport, now: float) -> bool:
@@ -418,7 +450,8 @@ def compute_lag(member: MemberReport, leader: MemberReport | None) -> int | None
         return 0
     if member.zxid.epoch == leader.zxid.epoch:
         return max(0, leader.zxid.counter - member.zxid.counter)
-    return 0 if leader.zxid.counter == 0 and member.zxid.epoch < leader.zxid.epoch else None
+    is_idle_since_election = leader.zxid.counter == 0 and member.zxid.epoch < leader.zxid.epoch
+    return 0 if is_idle_since_election else None
 
 
 def is_caught_up(member: MemberReport, leader: MemberReport, *, synced_read: bool = False) -> bool:
@@ -444,28 +477,29 @@ def assemble_members(
 ) -> tuple[Member, ...]:
     """Combine pods, reports and the configuration into members, in the order of the pods."""
     reports = infer_leader(pods, mark_standalone(pods, reports, config), config)
-    pod_reports = {pod.uid: reports.get(pod.uid) or MemberReport(pod.key, float("-inf")) for pod in pods}
+    pod_reports = {pod.uid: reports.get(pod.uid) or MemberReport(pod.key, at=float("-inf")) for pod in pods}
     leader = next((r for r in pod_reports.values() if r.mode is ServerMode.LEADER), None)
+
     servers = config.match_servers(pods) if config is not None else {}
-    active_ids = {
-        servers[pod.uid].myid for pod in pods if pod.uid in servers and not (pod.is_terminating or pod.is_finished)
-    }
+    active_pods = [pod for pod in pods if not (pod.is_terminating or pod.is_finished)]
+    active_ids = {servers[pod.uid].myid for pod in active_pods if pod.uid in servers}
 
     def build_member(pod: Pod) -> Member:
-        report, server = pod_reports[pod.uid], servers.get(pod.uid)
+        report = pod_reports[pod.uid]
+        server = servers.get(pod.uid)
         replaced = pod.is_terminating and server is not None and server.myid in active_ids
-        return Member(pod, report, server, compute_lag(report, leader), replaced)
+        return Member(pod=pod, report=report, server=server, lag=compute_lag(report, leader), replaced=replaced)
 
     return tuple(build_member(pod) for pod in pods)
 
 
 def find_voters_without_pod(members: Sequence[Member], config: EnsembleConfig | None) -> tuple[Server, ...]:
     """Return the voters that run in no pod, or () if pods with an unknown server id could account for them all."""
-    present_ids = {member.myid for member in members}
-    absent = tuple(server for server in (config.voters if config is not None else ()) if server.myid not in present_ids)
-    if config is None or not absent:
+    if config is None:
         return ()
-    unmatched = sum(
-        1 for m in members if m.server is None and m.pod.uid not in config.server_ids and not m.pod.is_finished
-    )
-    return absent if len(absent) > unmatched else ()
+    present_ids = {member.myid for member in members}
+    absent = tuple(server for server in config.voters if server.myid not in present_ids)
+
+    unmatched = [member.pod for member in members if member.server is None and not member.pod.is_finished]
+    unidentified = [pod for pod in unmatched if pod.uid not in config.server_ids]
+    return absent if len(absent) > len(unidentified) else ()

@@ -34,8 +34,12 @@ def compute_margin(view: VoterView, ids: Collection[int]) -> int:
     loss_counts = sorted(group.losses_to_fail for group in groups if group.has_majority)
     if len(loss_counts) < needed:
         shortfalls = sorted(group.shortfall for group in groups if not group.has_majority)
-        return -max(1, sum(shortfalls[: needed - len(loss_counts)]))
-    return sum(loss_counts[: len(loss_counts) - needed + 1]) - 1
+        missing_groups = needed - len(loss_counts)
+        return -max(1, sum(shortfalls[:missing_groups]))
+
+    # The quorum ends once the spare groups and one more have failed. The worst case takes the weakest groups first.
+    spare_groups = len(loss_counts) - needed
+    return sum(loss_counts[: spare_groups + 1]) - 1
 
 
 def min_quorum_size(view: VoterView) -> int:
@@ -77,13 +81,14 @@ def _build_groups(view: VoterView, ids: Collection[int]) -> Iterator[_VoterGroup
         # An observer's weight counts toward its group's total, but never toward a majority.
         if server.group is not None or server.role is ServerRole.PARTICIPANT:
             members.setdefault(server.group, []).append(server)
+
     for group in members.values():
         weights = {server.myid: server.weight if grouped else 1 for server in group}
         voters = view.voters & weights.keys()
         if total := sum(weights.values()):
-            present = (weights[myid] for myid in voters if myid in ids)
-            absent = (weights[myid] for myid in voters if myid not in ids)
-            yield _VoterGroup(tuple(sorted(present, reverse=True)), tuple(sorted(absent, reverse=True)), total)
+            present = sorted((weights[myid] for myid in voters if myid in ids), reverse=True)
+            absent = sorted((weights[myid] for myid in voters if myid not in ids), reverse=True)
+            yield _VoterGroup(tuple(present), tuple(absent), total)
 
 
 def _count_to_reach(weights: Iterable[int], target: int) -> int:
@@ -94,7 +99,7 @@ def _count_to_reach(weights: Iterable[int], target: int) -> int:
             return number
         target -= weight
         number += 1
-    return number + (target > 0)
+    return number + 1 if target > 0 else number
 
 
 def format_voters(view: VoterView) -> str:
@@ -103,9 +108,13 @@ def format_voters(view: VoterView) -> str:
     groups = sorted({server.group for server in voters if server.group is not None})
     if not groups:
         return ", ".join(str(server.myid) for server in voters)
+
     parts: list[str] = []
     for group in groups:
-        group_voters = (server for server in voters if server.group == group)
-        names = (f"{s.myid} (weight {s.weight})" if s.weight != 1 else str(s.myid) for s in group_voters)
-        parts.append((f"group {group}: " if len(groups) > 1 else "") + ", ".join(names))
+        names = ", ".join(_format_weighted_voter(server) for server in voters if server.group == group)
+        parts.append(f"group {group}: {names}" if len(groups) > 1 else names)
     return "; ".join(parts)
+
+
+def _format_weighted_voter(server: Server) -> str:
+    return str(server.myid) if server.weight == 1 else f"{server.myid} (weight {server.weight})"

@@ -15,9 +15,12 @@ def host_matches_pod(host: str, pod: Pod) -> bool:
 
 @lru_cache(maxsize=4096)  # every view repeats this for each member and server line
 def _host_matches(host: str, ip: str, name: str, namespace: str) -> bool:
-    if ip and (host == ip or _parse_ip(host) == _parse_ip(ip) is not None):
+    if ip and host == ip:
         return True
-    labels = host.split(".")
+    address = _parse_ip(host)
+    if address is not None and address == _parse_ip(ip):
+        return True
+    labels = host.split(".")  # POD.SERVICE.NAMESPACE
     return labels[0] == name and (len(labels) < 3 or labels[2] == namespace)
 
 
@@ -35,14 +38,16 @@ def is_ip_address(host: str) -> bool:
 def normalize_host(host: str, namespace: str) -> str:
     """Return one canonical form for all spellings of a host.
 
-    A relative name is qualified with `namespace`, that of the pod that reported it. The cluster domain is removed.
+    A relative name is qualified with the `namespace` of the pod that reported it. The cluster domain is removed.
     """
     if (address := _parse_ip(host)) is not None:
         return str(address)
     labels = host.rstrip(".").lower().split(".")
     if "svc" in labels[2:]:
         return ".".join(labels[: labels.index("svc", 2)])
-    return ".".join(labels) if len(labels) > 2 else ".".join((*labels, namespace))
+    if len(labels) <= 2:
+        labels.append(namespace)
+    return ".".join(labels)
 
 
 def _parse_ip(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

@@ -31,12 +31,14 @@ def mark_standalone(
     standalone = {pod.uid for pod in pods if pod.uid in reports and reports[pod.uid].mode is ServerMode.STANDALONE}
     if not standalone:
         return reports
+
     if config is not None:
         separate = len(config.voters) > 1
     else:
         active = {pod.uid for pod in pods if not (pod.is_terminating or pod.is_finished)}
         separate = len(active) > 1 and len(active & standalone) == 1
-    return {**reports, **{uid: replace(reports[uid], separate=separate) for uid in standalone}}
+    marked = {uid: replace(reports[uid], separate=separate) for uid in standalone}
+    return {**reports, **marked}
 
 
 def find_separate_servers(members: Sequence[Member]) -> QuorumReason | None:
@@ -47,7 +49,8 @@ def find_separate_servers(members: Sequence[Member]) -> QuorumReason | None:
 
 
 def describe_separate_servers(members: Sequence[Member]) -> str:
-    return reason.describe() if (reason := find_separate_servers(members)) else ""
+    reason = find_separate_servers(members)
+    return reason.describe() if reason is not None else ""
 
 
 def describe_separate_data(members: Sequence[Member]) -> str:

@@ -14,7 +14,9 @@ from msgspec import Struct
 from zktui.util.java_properties import parse_properties
 from zktui.util.structs import replace
 
-DEFAULT_TICK_TIME, DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT = 3000, 10, 5
+DEFAULT_TICK_TIME = 3000
+DEFAULT_INIT_LIMIT = 10
+DEFAULT_SYNC_LIMIT = 5
 
 _CONFIG_KEYS = ("tickTime", "initLimit", "syncLimit", "minSessionTimeout", "maxSessionTimeout")
 _NUMBER_PATTERN = re.compile(r"\d{1,10}")
@@ -72,7 +74,8 @@ def parse_timing(text: str) -> ServerTiming:
 
 def _search_timing(text: str) -> ServerTiming:
     """Find the settings in a script or a variable that writes a zoo.cfg. The last value of each wins."""
-    return _build_timing((m["key"], m["value"]) for m in _SETTING_PATTERN.finditer(_COMMENT_PATTERN.sub("", text)))
+    matches = _SETTING_PATTERN.finditer(_COMMENT_PATTERN.sub("", text))
+    return _build_timing((match["key"], match["value"]) for match in matches)
 
 
 def infer_timing(command: Iterable[str], env: Iterable[tuple[str, str]]) -> ServerTiming:
@@ -82,15 +85,16 @@ def infer_timing(command: Iterable[str], env: Iterable[tuple[str, str]]) -> Serv
     setting with any prefix and spelling (ZOO_TICK_TIME, PULSAR_PREFIX_tickTime).
     """
     variables = tuple(env)
-    numeric = ((name, value) for name, value in variables if value.strip().isdecimal())
-    lines = "\n".join(value for _, value in variables if "=" in value)
+    from_names = _build_timing((name, value) for name, value in variables if value.strip().isdecimal())
+    from_config_lines = _search_timing("\n".join(value for _, value in variables if "=" in value))
+    from_command = _search_timing(_SPACED_FLAG_PATTERN.sub(r"\1=", "\n".join(command)))
+
     fields: dict[str, int] = {}
-    for timing in (
-        _build_timing(numeric),
-        _search_timing(lines),
-        _search_timing(_SPACED_FLAG_PATTERN.sub(r"\1=", "\n".join(command))),
-    ):
-        fields.update((key, value) for key in _FIELDS_BY_SUFFIX.values() if (value := getattr(timing, key)) is not None)
+    for timing in (from_names, from_config_lines, from_command):
+        for field in _FIELDS_BY_SUFFIX.values():
+            value = getattr(timing, field)
+            if value is not None:
+                fields[field] = value
     return ServerTiming(**fields)
 
 

@@ -191,7 +191,7 @@ class MemberStorage(Struct, frozen=True):
     at: float
     data: Disk | None = None
     log: Disk | None = None
-    """Also None if the transaction log is in the dataDir."""
+    """The disk of the dataLogDir. It is also None if the transaction log is in the dataDir."""
     snapshot_bytes: int = 0
     """The size of the newest snapshot."""
     later_log_bytes: int = 0
@@ -254,7 +254,7 @@ class VoterView(Struct, frozen=True):
     """
 
     servers: tuple[Server, ...] = ()
-    """Empty if the server has not reported its view."""
+    """The server lines of the view. Empty if the server has not reported it."""
     source: str = ""
     """The source of the view: conf, AdminServer, /zookeeper/config, zoo.cfg or mntr."""
     error: str = ""
@@ -341,13 +341,19 @@ class EnsembleConfig(Struct, frozen=True):
         pods_by_uid = {pod.uid: pod for pod in pods}
         candidates = {uid: self._find_candidate_ids(pod) for uid, pod in pods_by_uid.items()}
         active = [uid for uid, pod in pods_by_uid.items() if _is_active(pod)]
+
+        def has_rival(uid: str, myid: int) -> bool:
+            rivals = [other for other in active if other != uid and myid in candidates[other]]
+            if uid in self.server_ids:  # A reported id outweighs an inferred one.
+                return any(rival in self.server_ids for rival in rivals)
+            return bool(rivals)
+
         matched: dict[str, Server] = {}
         for uid, ids in candidates.items():
-            server = next((server for server in self.servers if ids == frozenset((server.myid,))), None)
-            rivals = (
-                other for other in active if other != uid and (other in self.server_ids or uid not in self.server_ids)
-            )
-            if server is None or (uid in active and any(server.myid in candidates[other] for other in rivals)):
+            if len(ids) != 1:
+                continue
+            server = next((server for server in self.servers if server.myid in ids), None)
+            if server is None or (uid in active and has_rival(uid, server.myid)):
                 continue
             matched[uid] = server
         return matched
@@ -365,7 +371,7 @@ class EnsembleConfig(Struct, frozen=True):
         phrases = (
             f"{join_names(sorted(pod_names))} report the same server id {myid}"
             for myid, pod_names in names.items()
-            if pod_names[1:]
+            if len(pod_names) > 1
         )
         return "; ".join(phrases)
 
@@ -377,8 +383,9 @@ class EnsembleConfig(Struct, frozen=True):
         """Return the id that the pod reported, or else every id that its name and its slot suggest."""
         if pod.uid in self.server_ids:
             return frozenset((self.server_ids[pod.uid],))
+        ids = self.find_ids_naming(pod)
         slot_id = self.slot_ids.get(MemberSlot.from_pod(pod))
-        return self.find_ids_naming(pod) if slot_id is None else self.find_ids_naming(pod) | {slot_id}
+        return ids if slot_id is None else ids | {slot_id}
 
 
 def _is_active(pod: Pod) -> bool:
@@ -405,7 +412,7 @@ class Ensemble(Struct, frozen=True):
     evidence: tuple[str, ...] = ()
     """The reasons, for display, why zktui detected this as a ZooKeeper ensemble."""
     tick_time: int = DEFAULT_TICK_TIME
-    """In milliseconds. The timing fields come from a server, or else from the manifest (see `with_timing`)."""
+    """The tickTime in milliseconds. The timing fields come from a server (`with_timing`), or else from the manifest."""
     init_limit: int = DEFAULT_INIT_LIMIT
     sync_limit: int = DEFAULT_SYNC_LIMIT
     min_session_timeout: int | None = None
@@ -466,8 +473,9 @@ class Ensemble(Struct, frozen=True):
     @property
     def session_timeout_range(self) -> tuple[float, float]:
         """The shortest and the longest session timeout in seconds. ZooKeeper's defaults are 2 and 20 ticks."""
-        shortest, longest = self.min_session_timeout, self.max_session_timeout
-        return (shortest or 2 * self.tick_time) / 1000, (longest or 20 * self.tick_time) / 1000
+        shortest = self.min_session_timeout or 2 * self.tick_time
+        longest = self.max_session_timeout or 20 * self.tick_time
+        return shortest / 1000, longest / 1000
 
     def with_timing(self, config: EnsembleConfig | None) -> Ensemble:
         """Return a copy with the timing settings that the servers reported."""
