@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs.buffer import LogBuffer
-from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import WHOLE_SECOND_CHARS, KeyedLine, LineKeyer, stamp_sort_key
 
 MAX_BACKFILL_LINES = 2_000_000
 """At most this many older lines are kept. The newest of them have priority."""
@@ -30,13 +30,18 @@ async def backfill_history(buffer: LogBuffer, history: AsyncIterator[list[LogLin
     total = buffer.ring.total
     first_keys = {line.uid: stamp_sort_key(line.stamp) for line in buffer.ring.list_first_lines()}
     markers = set(buffer.ring.list_markers())
-    oldest = min(first_keys.values(), default="~")
-    cutoff = min([oldest, *(marker.stamp for marker in markers)])[:19]
-    merged, older = LogBuffer(MAX_BACKFILL_LINES), LogRing(MAX_BACKFILL_LINES)
+    oldest = min(first_keys.values(), default="~")  # "~" sorts after every stamp
+    marker_stamps = [marker.stamp for marker in markers]
+    cutoff = min([oldest, *marker_stamps])[:WHOLE_SECOND_CHARS]
+
+    merged = LogBuffer(MAX_BACKFILL_LINES)
+    older = LogRing(MAX_BACKFILL_LINES)
     merged.set_filter(buffer.filter)
 
     def is_missing(line: LogLine) -> bool:
-        return line not in markers if line.marker else stamp_sort_key(line.stamp) < first_keys.get(line.uid, oldest)
+        if line.marker:
+            return line not in markers
+        return stamp_sort_key(line.stamp) < first_keys.get(line.uid, oldest)
 
     async for lines in history:
         if not older.total and max(map(attrgetter("stamp"), lines), default="") < cutoff:
@@ -44,11 +49,13 @@ async def backfill_history(buffer: LogBuffer, history: AsyncIterator[list[LogLin
         else:
             older.extend([line for line in lines if is_missing(line)])
             merged.ring.capacity = max(1, MAX_BACKFILL_LINES - len(older))
-            merged.extend(())
+            merged.extend(())  # drops the lines beyond the new capacity
         await asyncio.sleep(0)
+
     count = merged.ring.total + len(older)
     if not count:
         return buffer, 0
+
     merged.ring.capacity = min(count, MAX_BACKFILL_LINES) + max(total - buffer.ring.first, HEADROOM_LINES)
     buffered = (line for _, line in buffer.ring.iter_from(0, total))
     keyed = merge(_with_sort_keys(_drain(older)), _with_sort_keys(buffered), key=_get_sort_key)

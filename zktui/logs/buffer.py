@@ -193,7 +193,8 @@ class LogBuffer:
         numbers: Iterable[int] = range(number, number + len(lines))
         if all_start_events(lines):  # only each pod's last line affects later grouping
             polls.update(compress(numbers, map(is_poll, map(attrgetter("text"), lines))))
-            numbers = dict(zip(map(attrgetter("uid"), lines), numbers, strict=True)).values()
+            last_numbers_by_uid = dict(zip(map(attrgetter("uid"), lines), numbers, strict=True))
+            numbers = last_numbers_by_uid.values()
         for line_number in numbers:
             line = lines[line_number - number]
             if offset := line_number - self._grouper.find_head(line_number, line):
@@ -225,10 +226,12 @@ class LogBuffer:
         first = self.ring.first
         while True:
             head_offsets = self._head_offsets.slice(start - first, stop - first)
-            lowest = max(first, min((n - offset for n, offset in enumerate(head_offsets, start)), default=start))
+            heads = (number - offset for number, offset in enumerate(head_offsets, start))
+            lowest = max(first, min(heads, default=start))
             if lowest == start:
                 return start
-            start, stop = lowest, start
+            stop = start
+            start = lowest
 
     def _filter_range(self, start: int, stop: int) -> _Selection:
         """Select the lines from `start` to `stop`. The range must not split an event."""
@@ -252,9 +255,13 @@ class LogBuffer:
         rows: list[int] = []
         folded: list[int] = []
         for number, (line, head) in enumerate(zip(lines, heads, strict=True), start):
-            is_selected = passes[head] and number not in hidden if head in passes else matches_line(line)
-            if is_selected:
-                (folded if number in foldable else rows).append(number)
+            is_selected = (passes[head] and number not in hidden) if head in passes else matches_line(line)
+            if not is_selected:
+                continue
+            if number in foldable:
+                folded.append(number)
+            else:
+                rows.append(number)
         return _Selection(rows, folded)
 
     # -- changing the filter
@@ -281,6 +288,7 @@ class LogBuffer:
 
 
 def _select_by_number(numbered: Iterator[tuple[int, LogLine]], numbers: Iterable[int]) -> Iterator[tuple[int, LogLine]]:
+    """Yield the numbered lines that have one of the `numbers`. Both must be in ascending order."""
     for number in numbers:
         for item in numbered:
             if item[0] == number:

@@ -16,11 +16,15 @@ def format_log_line(line: LogLine) -> str:
     """Return the time, the member and the logged text. Tabs are kept, and other control characters are made visible."""
     raw = split_marker(line)[1] if line.marker else line.text
     text = "\t".join(map(sanitize, raw.split("\t")))
-    return " ".join(filter(None, (sanitize(line.stamp), sanitize(line.pod), f"── {text} ──" if line.marker else text)))
+    if line.marker:
+        text = f"── {text} ──"
+    return " ".join(filter(None, (sanitize(line.stamp), sanitize(line.pod), text)))
 
 
 def suggest_file_name(ensemble: str, timestamp: float) -> str:
-    return f"{ensemble or 'zookeeper'}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime(timestamp))}Z.log"
+    name = ensemble or "zookeeper"
+    stamp = time.strftime("%Y%m%d-%H%M%S", time.gmtime(timestamp))
+    return f"{name}-{stamp}Z.log"
 
 
 def expand_path(name: str) -> Path:

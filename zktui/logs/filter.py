@@ -54,11 +54,16 @@ class LogFilter(Struct, frozen=True):
         """Return whether the line is hidden as a poll. A query still finds the start and end of a client's session."""
         if self.show_polls or not is_poll(text):
             return False
-        return not (is_bookkeeping(text) and self.query.find_spans(text)) or mentions_own_session(text)
+        if is_bookkeeping(text) and self.query.find_spans(text):
+            return mentions_own_session(text)
+        return True
 
     def hides_source(self, line: LogLine) -> bool:
         """Return whether the member filter excludes a line. It keeps only the run steps that concern a shown member."""
-        return line.pod in self.hidden_pods or bool(self.hidden_pods and not line.pod and get_marker_run_id(line))
+        if line.pod in self.hidden_pods:
+            return True
+        is_step_without_member = not line.pod and bool(get_marker_run_id(line))
+        return bool(self.hidden_pods) and is_step_without_member
 
     def _matches_marker(self, marker: LogLine) -> bool:
         if self.hides_source(marker):
@@ -117,16 +122,17 @@ class StreamFilter:
             return [line for line in lines if log_filter.show_polls or line.marker or not is_poll(line.text)]
         if not (log_filter.query or log_filter.level):
             return [line for line in lines if log_filter.matches_line(line)]
+
         output: list[_Entry] = []
         for line in lines:
             if log_filter.hidden_pods and log_filter.hides_source(line):
                 continue
-            number, self._number = self._number, self._number + 1
+            number = self._number
             starts_event = self._grouper.find_head(number, line) == number
             if starts_event and not line.marker and log_filter.hides_poll(line.text):
                 self._grouper.end_event(line.uid)
-                self._number = number
                 continue
+            self._number += 1
             self._feed_entry(_Entry(number, line), starts_event, output)
         return self._mark_gaps(output)
 
@@ -135,24 +141,30 @@ class StreamFilter:
         if starts_event:
             self._matched.discard(uid)
             self._events[uid] = []
-        if uid not in self._matched:
-            event = self._events.setdefault(uid, [])
-            event.append(entry)
-            if not self._filter([queued.line for queued in event]):
-                if self._after:
-                    self._after -= 1
-                    self._emit(entry, output)
-                elif self._context:
-                    self._before.append(entry)
-                return
-            self._matched.add(uid)
-            by_number = {queued.number: queued for queued in (*self._before, *event)}
-            for queued in sorted(by_number.values(), key=_get_number):
-                self._emit(queued, output)
-            self._before.clear()
-            event.clear()
-        else:
+
+        if uid in self._matched:
             self._emit(entry, output)
+            self._after = self._context
+            return
+
+        event = self._events.setdefault(uid, [])
+        event.append(entry)
+        if self._filter([queued.line for queued in event]):
+            self._matched.add(uid)
+            self._emit_match(event, output)
+        elif self._after:
+            self._after -= 1
+            self._emit(entry, output)
+        elif self._context:
+            self._before.append(entry)
+
+    def _emit_match(self, event: list[_Entry], output: list[_Entry]) -> None:
+        """Emit the queued lines of an event that has just matched, with the context before it."""
+        by_number = {queued.number: queued for queued in (*self._before, *event)}
+        for queued in sorted(by_number.values(), key=_get_number):
+            self._emit(queued, output)
+        self._before.clear()
+        event.clear()
         self._after = self._context
 
     def _emit(self, entry: _Entry, output: list[_Entry]) -> None:

@@ -25,7 +25,7 @@ class _Stream:
     pending: list[KeyedLine] = field(default_factory=list[KeyedLine])
     pod: Pod | None = None
     batches: AsyncIterator[LogBatch] | None = None
-    """None if `pending` already holds all lines."""
+    """The source of further lines, or None if `pending` already holds all of them."""
     keyer: LineKeyer = field(default_factory=LineKeyer)
     ended: bool = False
     count: int = 0
@@ -47,9 +47,11 @@ class _Stream:
             if batch is None or self.pod is None:
                 self.ended = True
                 return
+
             self.pending += zip(self.keyer.assign_keys(batch.lines), batch.lines, strict=True)
             if batch.cursor is not None:
                 reader.cursors[self.pod.uid] = batch.cursor
+
             self.count += len(batch.lines)
             self.truncation_reason = self.truncation_reason or batch.truncation_reason
             # A rotated beginning does not matter if the last `tail` lines are all there.
@@ -84,6 +86,7 @@ class LogHistoryReader:
                 batches = cast("AsyncGenerator[LogBatch]", self._logs.read(pod.key, container, log_range))
                 streams.append(_Stream(pod=pod, batches=await stack.enter_async_context(aclosing(batches))))
             streams.append(_Stream([(stamp_sort_key(marker.stamp), marker) for marker in markers]))
+
             while True:
                 await asyncio.gather(*(stream.fill(self, log_range.tail) for stream in streams))
                 if not any(stream.pending for stream in streams):
@@ -93,13 +96,18 @@ class LogHistoryReader:
 
 def _take_merged(streams: Sequence[_Stream]) -> list[LogLine]:
     """Remove and return, in order, the pending lines that no future line can precede."""
-    # For equal keys, the earlier stream comes first, so that an event can continue in that stream's next batch.
-    limit, limit_index = min(((s.pending[-1][0], i) for i, s in enumerate(streams) if not s.ended), default=("", -1))
+    last_keys = [(_get_sort_key(stream.pending[-1]), index) for index, stream in enumerate(streams) if not stream.ended]
+    limit, limit_index = min(last_keys, default=("", None))
+
     merged: list[KeyedLine] = []
     for index, stream in enumerate(streams):
-        stop = len(stream.pending)
-        if limit_index >= 0:
-            stop = (bisect_right if index <= limit_index else bisect_left)(stream.pending, limit, key=_get_sort_key)
+        if limit_index is None:
+            stop = len(stream.pending)
+        elif index <= limit_index:
+            # For equal keys, the earlier stream comes first, so that an event can continue in that stream's next batch.
+            stop = bisect_right(stream.pending, limit, key=_get_sort_key)
+        else:
+            stop = bisect_left(stream.pending, limit, key=_get_sort_key)
         merged += stream.pending[:stop]
         stream.pending = stream.pending[stop:]
     merged.sort(key=_get_sort_key)

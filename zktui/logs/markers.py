@@ -34,10 +34,14 @@ def to_step_marker(run_id: str, step: JournalEvent, members: Collection[str]) ->
     """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
     from zktui.maintenance.model.run import JournalKind  # noqa: PLC0415  # keeps the start of `zktui logs` fast
 
-    is_warning = step.kind in (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE)
-    level = LogLevel.ERROR if step.kind == JournalKind.FAILED else LogLevel.WARN if is_warning else LogLevel.INFO
+    if step.kind == JournalKind.FAILED:
+        level = LogLevel.ERROR
+    elif step.kind in (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE):
+        level = LogLevel.WARN
+    else:
+        level = LogLevel.INFO
     member = step.pod if step.pod in members else ""
-    return make_marker(level, f"maintenance: {step.text}", step.timestamp, member, _RUN_PREFIX + run_id)
+    return make_marker(level, f"maintenance: {step.text}", step.timestamp, pod=member, uid=_RUN_PREFIX + run_id)
 
 
 def get_marker_run_id(line: LogLine) -> str:

@@ -79,8 +79,13 @@ class SearchQuery:
 
     def __init__(self, text: str = "") -> None:
         self.text = text
-        self._regex = RegexMatcher(text[1:]) if text.startswith(REGEX_PREFIX) and text[1:] else None
-        self._words = WordMatcher("" if text.startswith(REGEX_PREFIX) else text)
+        if text.startswith(REGEX_PREFIX):
+            pattern = text.removeprefix(REGEX_PREFIX)
+            self._regex = RegexMatcher(pattern) if pattern else None
+            self._words = WordMatcher()
+        else:
+            self._regex = None
+            self._words = WordMatcher(text)
         self._is_restrictive = self._regex is not None or bool(self._words.required or self._words.excluded)
 
     def __bool__(self) -> bool:
@@ -109,12 +114,14 @@ class SearchQuery:
         folded = text.casefold()
         if not self._words.required or len(folded) != len(text):
             return []
+
         spans: list[tuple[int, int]] = []
         for word in self._words.required:
             index = folded.find(word)
             while index >= 0:
                 spans.append((index, index + len(word)))
                 index = folded.find(word, index + len(word))
+
         disjoint: list[tuple[int, int]] = []
         for start, end in sorted(spans):
             if not disjoint or start >= disjoint[-1][1]:
@@ -125,10 +132,14 @@ class SearchQuery:
 def _find_regex_spans(matcher: RegexMatcher, text: str) -> list[tuple[int, int]]:
     spans: list[tuple[int, int]] = []
     pos = 0
-    while pos <= len(text) and len(spans) < MAX_HIGHLIGHTS and (span := matcher.find(text, pos)) is not None:
-        if span[1] > span[0]:
+    while pos <= len(text) and len(spans) < MAX_HIGHLIGHTS:
+        span = matcher.find(text, pos)
+        if span is None:
+            break
+        start, end = span
+        if end > start:
             spans.append(span)
-        pos = max(span[1], span[0] + 1)
+        pos = max(end, start + 1)
     return spans
 
 

@@ -20,7 +20,8 @@ class LogSearch:
         self._numbers: list[int] = []
         self._older: list[int] = []
         """The matches from `scan_older`, newest first."""
-        self._scanned_to = self._scanned_from = buffer.ring.total
+        self._scanned_from = buffer.ring.total
+        self._scanned_to = buffer.ring.total
 
     @property
     def is_scanning(self) -> bool:
@@ -52,7 +53,8 @@ class LogSearch:
     def matching_lines(self) -> list[int]:
         """The numbers of the buffered lines that match, oldest first."""
         if self._older:
-            self._numbers, self._older = [*reversed(self._older), *self._numbers], []
+            self._numbers = [*reversed(self._older), *self._numbers]
+            self._older = []
         first = bisect_left(self._numbers, self._buffer.ring.first)
         if first:
             del self._numbers[:first]

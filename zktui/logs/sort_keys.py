@@ -10,6 +10,7 @@ from zktui.util.text import parse_timestamp
 
 KeyedLine = tuple[str, LogLine]
 """A line with its sort key."""
+WHOLE_SECOND_CHARS = len("2026-01-31T14:05:09")
 MAX_CONTINUATION_DELAY = 1.0
 """A line without a header keeps its own time if it was written more than this many seconds after the last header."""
 
@@ -48,7 +49,8 @@ class LineKeyer:
             self._has_header = False
             return max(self.key, stamp_sort_key(line.stamp))
         if line.text[:3] == YEAR_PREFIX or starts_event(line.text):
-            self._has_header, self._continuation_count = True, 0
+            self._has_header = True
+            self._continuation_count = 0
         elif self._has_header and self._continuation_count < MAX_EVENT_LINES and self._is_prompt(line):
             self._continuation_count += 1
             return self.key
@@ -58,7 +60,7 @@ class LineKeyer:
 
     def _is_prompt(self, line: LogLine) -> bool:
         """Return whether a line was written together with the last header, unlike a script's later output."""
-        if line.stamp[:19] == self.key[:19] or continues_trace(line.text):
+        if line.stamp[:WHOLE_SECOND_CHARS] == self.key[:WHOLE_SECOND_CHARS] or continues_trace(line.text):
             return True
         written_at = parse_timestamp(line.stamp)
         header_at = parse_timestamp(f"{self.key}Z")

@@ -64,7 +64,8 @@ class _Stream:
 
     def add(self, line: LogLine) -> None:
         self.pending.append((self.keyer.assign_key(line), line))
-        self.line_count += not line.marker
+        if not line.marker:
+            self.line_count += 1
         if self.line_count <= TAIL_LINES:
             self.backlog_key = self.keyer.key
 
@@ -88,7 +89,7 @@ class _Stream:
 
     def add_marker(self, level: LogLevel, text: str, timestamp: float) -> None:
         """Add a marker at its time, but not before the lines received so far."""
-        self.add(make_marker(level, text, timestamp, self.pod.name, self.pod.uid))
+        self.add(make_marker(level, text, timestamp, pod=self.pod.name, uid=self.pod.uid))
 
 
 class LogFeed:
@@ -138,15 +139,9 @@ class LogFeed:
             pod = present.get(uid)
             if pod is None:
                 self._retire_stream(stream)
-                continue
-            if pod.restarts > stream.pod.restarts:
-                message = f"Container of {pod.name} restarted ({format_count(pod.restarts, 'restart')} in total)"
-                started_at = pod.get_start_time(ensemble.get_owner_group(pod).container)
-                stream.add_marker(LogLevel.WARN, message, started_at or self._clock.timestamp())
-                self._schedule_flush()
-            stream.pod = pod
-            if pod.has_log and ensemble.get_log_container(pod) != stream.container:
-                self._follow_container(stream, ensemble.get_log_container(pod))
+            else:
+                self._update_stream(stream, ensemble, pod)
+
         started = [pod for pod in pods if pod.uid not in self._streams and pod.has_log]
         if started and not self._streams:
             self._hold_until = asyncio.get_running_loop().time() + INITIAL_MERGE_TIMEOUT
@@ -176,16 +171,31 @@ class LogFeed:
         self.stop()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
+    def _update_stream(self, stream: _Stream, ensemble: Ensemble, pod: Pod) -> None:
+        if pod.restarts > stream.pod.restarts:
+            message = f"Container of {pod.name} restarted ({format_count(pod.restarts, 'restart')} in total)"
+            started_at = pod.get_start_time(ensemble.get_owner_group(pod).container)
+            stream.add_marker(LogLevel.WARN, message, started_at or self._clock.timestamp())
+            self._schedule_flush()
+
+        stream.pod = pod
+        if pod.has_log and ensemble.get_log_container(pod) != stream.container:
+            self._follow_container(stream, ensemble.get_log_container(pod))
+
     def _start_stream(self, ensemble: Ensemble, pod: Pod) -> None:
-        stream = self._streams[pod.uid] = _Stream(pod, cursor=self._cursors.pop(pod.uid, None))
+        stream = _Stream(pod, cursor=self._cursors.pop(pod.uid, None))
+        self._streams[pod.uid] = stream
+
         previous_uid = self._uids_by_name.get(pod.name)
         if previous_uid is not None and previous_uid != pod.uid:
             if previous_uid in self._streams:
                 stream.keyer.key = self._streams[previous_uid].keyer.key
-            message = f"Pod {pod.name} recreated{f' on {pod.node}' if pod.node else ''} (UID {pod.uid[:8]})"
+            location = f" on {pod.node}" if pod.node else ""
+            message = f"Pod {pod.name} recreated{location} (UID {pod.uid[:8]})"
             started_at = pod.get_start_time(ensemble.get_owner_group(pod).container)
             stream.add_marker(LogLevel.INFO, message, started_at or pod.created_at or self._clock.timestamp())
             self._schedule_flush()
+
         self._uids_by_name[pod.name] = pod.uid
         self._follow_container(stream, ensemble.get_log_container(pod))
 
@@ -210,31 +220,41 @@ class LogFeed:
 
     async def _follow(self, container: str, stream: _Stream) -> None:
         is_init_container = stream.pod.init_container is not None
-        last_message, failures = "", 0
+        last_message = ""
+        failures = 0
         while stream.removed_at is None:
-            reason, line_count = "", 0
-            try:
-                async for batch in self._logs.follow(stream.pod.key, container, cursor=stream.cursor, tail=TAIL_LINES):
-                    stream.cursor = batch.cursor or stream.cursor
-                    line_count += len(batch.lines)
-                    reason = batch.end_reason or reason
-                    for line in batch.lines:
-                        stream.add(line)
-                    self._mark_responded(stream)
-            except Exception as error:  # noqa: BLE001  # the other members' logs must continue
-                reason = f"internal error ({type(error).__name__}). {self._report_error(error)}"
+            line_count, reason = await self._read_until_end(container, stream)
             ended_at = self._clock.timestamp()
             await self._clock.sleep(END_MARKER_DELAY)
-            failures = 0 if line_count else failures + 1
+
             level, message = _describe_end(stream, reason)
             has_initialized = is_init_container and stream.pod.init_container is None
             if not has_initialized and (line_count or message != last_message):
                 stream.add_marker(level, message, ended_at)
                 last_message = message
             self._mark_responded(stream)
+
+            failures = 0 if line_count else failures + 1
             await self._clock.sleep(RECONNECT_BACKOFF[min(failures, len(RECONNECT_BACKOFF) - 1)])
+
         stream.done = True
         self._schedule_flush()
+
+    async def _read_until_end(self, container: str, stream: _Stream) -> tuple[int, str]:
+        """Follow the log over one connection. Return the number of lines that it delivered, and why it ended."""
+        line_count = 0
+        reason = ""
+        try:
+            async for batch in self._logs.follow(stream.pod.key, container, cursor=stream.cursor, tail=TAIL_LINES):
+                stream.cursor = batch.cursor or stream.cursor
+                line_count += len(batch.lines)
+                reason = batch.end_reason or reason
+                for line in batch.lines:
+                    stream.add(line)
+                self._mark_responded(stream)
+        except Exception as error:  # noqa: BLE001  # the other members' logs must continue
+            reason = f"internal error ({type(error).__name__}). {self._report_error(error)}"
+        return line_count, reason
 
     def _mark_responded(self, stream: _Stream) -> None:
         stream.responded = True
@@ -275,4 +295,6 @@ def _describe_end(stream: _Stream, reason: str) -> tuple[LogLevel, str]:
     """Return the marker for a stream's end. If lines may be missing, it has no level, so that filters keep it."""
     if stream.removed_at is not None or stream.pod.is_terminating:
         return LogLevel.INFO, f"Pod {stream.pod.name} stopped"
-    return LogLevel.NONE, f"Log stream interrupted: {reason}" if reason else "Log stream ended"
+    if reason:
+        return LogLevel.NONE, f"Log stream interrupted: {reason}"
+    return LogLevel.NONE, "Log stream ended"

@@ -22,18 +22,30 @@ def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
     stripped = text.strip()
     if _DURATION_PATTERN.fullmatch(stripped):
         parts = _DURATION_PART_PATTERN.findall(stripped)
-        return max(0.0, now - sum(float(value) * _SECONDS_PER_UNIT[unit] for value, unit in parts))
+        seconds_ago = sum(float(value) * _SECONDS_PER_UNIT[unit] for value, unit in parts)
+        return max(0.0, now - seconds_ago)
+
     try:
         local_now = datetime.fromtimestamp(now, zone).astimezone(zone)
         if (match := _TIME_OF_DAY_PATTERN.fullmatch(stripped)) is not None:
-            hour, minute, second = int(match[1]), int(match[2]), int(match[3] or 0)
-            microsecond = int((match[4] or "").ljust(6, "0"))
-            parsed = local_now.replace(hour=hour, minute=minute, second=second, microsecond=microsecond)
-            return (parsed if parsed <= local_now else parsed - timedelta(days=1)).timestamp()
-        parsed = datetime.fromisoformat(stripped if len(stripped) <= MAX_DATETIME_CHARS else "")
-        return (parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=local_now.tzinfo)).timestamp()
+            return _resolve_time_of_day(match, local_now).timestamp()
+        return _parse_datetime(stripped, default_zone=local_now.tzinfo).timestamp()
     except (ValueError, OverflowError, OSError):
         raise ValueError(f"Invalid time {text!r}. Use a value such as {TIME_EXAMPLES}") from None
+
+
+def _resolve_time_of_day(match: re.Match[str], now: datetime) -> datetime:
+    """Return the most recent occurrence of a time that `_TIME_OF_DAY_PATTERN` has matched."""
+    hour, minute, second, fraction = match.groups(default="0")
+    today = now.replace(hour=int(hour), minute=int(minute), second=int(second), microsecond=int(fraction.ljust(6, "0")))
+    return today if today <= now else today - timedelta(days=1)
+
+
+def _parse_datetime(text: str, default_zone: tzinfo | None) -> datetime:
+    if len(text) > MAX_DATETIME_CHARS:
+        raise ValueError("too long for a date and a time")
+    parsed = datetime.fromisoformat(text)
+    return parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=default_zone)
 
 
 def format_log_stamp(timestamp: float) -> str:
@@ -47,7 +59,9 @@ class StampFormatter:
     def __init__(self, *, utc: bool = False, zone: tzinfo | None = None) -> None:
         """Create a formatter for UTC or for `zone`. The default is the local zone."""
         self._zone = UTC if utc else zone
-        self._minute, self._prefix, self._offset = "", "", ""
+        self._minute = ""
+        self._prefix = ""
+        self._offset = ""
 
     def format(self, stamp: str) -> str:
         """Return RFC 3339 with milliseconds, such as 2026-09-21T16:13:20.123+02:00, or "" if the stamp is invalid."""
@@ -57,9 +71,11 @@ class StampFormatter:
                 local = datetime.fromisoformat(f"{minute}:00+00:00").astimezone(self._zone)
             except (ValueError, OverflowError):
                 return ""
-            self._minute, self._prefix = minute, local.strftime("%Y-%m-%dT%H:%M:")
+            self._minute = minute
+            self._prefix = local.strftime("%Y-%m-%dT%H:%M:")
             offset = local.strftime("%z")
             self._offset = "Z" if self._zone is UTC else f"{offset[:3]}:{offset[3:5]}"
+
         fraction = stamp[20:23]
         if len(fraction) < 3 or "Z" in fraction:
             fraction = fraction.partition("Z")[0].ljust(3, "0")

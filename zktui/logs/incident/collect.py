@@ -58,7 +58,7 @@ async def collect_evidence(
     evidence = IncidentEvidence(list(_iter_exits(view, since)))
     await asyncio.gather(
         _read_logs(sources, view, since, evidence),
-        _read_events(sources, view, since, until, evidence),
+        _read_events(sources, view, since=since, until=until, evidence=evidence),
         _read_runs(sources, since, evidence),
         _examine_members(sources, view, since, evidence),
     )
@@ -83,12 +83,21 @@ def _add_unlogged_election(evidence: IncidentEvidence) -> None:
 
 
 def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
-    for pod in (member.pod for member in view.members):
-        for last in pod.list_exits(since):
-            text = last.describe(view.ensemble.get_owner_group(pod).container)
-            text += f"; the pod has {pod.restarts} restarts" if pod.restarts > 1 else ""
-            at = last.finished_at
-            yield IncidentEvent(at, at, EXIT_KIND, pod.name, text[0].upper() + text[1:], severe=True, source="pod")
+    for member in view.members:
+        pod = member.pod
+        for ended in pod.list_exits(since):
+            text = ended.describe(view.ensemble.get_owner_group(pod).container)
+            if pod.restarts > 1:
+                text += f"; the pod has {pod.restarts} restarts"
+            yield IncidentEvent(
+                timestamp=ended.finished_at,
+                until=ended.finished_at,
+                kind=EXIT_KIND,
+                member=pod.name,
+                text=text[0].upper() + text[1:],
+                severe=True,
+                source="pod",
+            )
 
 
 async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:
@@ -107,7 +116,14 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
         if pod.created_at is not None and pod.created_at > since:
             location = f" on {pod.node}" if pod.node else ""
             message = f"Pod created{location}; earlier logs unavailable"
-            event = IncidentEvent(pod.created_at, pod.created_at, "reborn", pod.name, message, source="pod")
+            event = IncidentEvent(
+                timestamp=pod.created_at,
+                until=pod.created_at,
+                kind="reborn",
+                member=pod.name,
+                text=message,
+                source="pod",
+            )
             evidence.events.append(event)
 
 
@@ -125,9 +141,10 @@ async def _read_events(
         reason = reply.message if isinstance(reply, Rejection) else reply.error
         evidence.missing.append(f"Kubernetes Events in {namespace}: {reason}")
         evidence.denied = evidence.denied or (isinstance(reply, Rejection) and reply.is_forbidden)
+
     pods = {member.pod.name for member in view.members}
     nodes = {member.pod.node for member in view.members}
-    evidence.events += convert_kube_events(documents, pods, nodes, since, until)
+    evidence.events += convert_kube_events(documents, pods, nodes=nodes, since=since, until=until)
 
 
 async def _read_runs(sources: IncidentSources, since: float, evidence: IncidentEvidence) -> None:

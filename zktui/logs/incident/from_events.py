@@ -33,26 +33,54 @@ def convert_kube_events(
     documents: Iterable[Document], pods: Collection[str], nodes: Collection[str], since: float, until: float
 ) -> list[IncidentEvent]:
     """Return the incident events for the named pods and nodes that were reported between `since` and `until`."""
+    names_by_kind = {"Pod": pods, "Node": nodes}
     events: list[IncidentEvent] = []
     for document in documents:
-        kind, name = get_text(document, "involvedObject", "kind"), get_text(document, "involvedObject", "name")
-        if name not in (pods if kind == "Pod" else nodes if kind == "Node" else ()):
+        names = names_by_kind.get(get_text(document, "involvedObject", "kind"), ())
+        if get_text(document, "involvedObject", "name") not in names:
             continue
-        reason = get_text(document, "reason")
-        last = find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
-        first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
-        if reason in _ROUTINE_REASONS or last is None or first is None or last < since or first > until:
-            continue
-        text = _describe_event(reason, " ".join(get_text(document, "message").split()).removesuffix(":"))
-        count = get_int(document, "series", "count") or get_int(document, "count") or 1
-        warning = get_text(document, "type") == "Warning" or reason == "Killing"
-        member = name if kind == "Pod" else ""
-        sentence = text if kind == "Pod" else f"{name}: {text}"
-        if first < since:  # Only its last occurrence is known to lie in the period.
-            sentence += f" (the last of {count} in {format_age(last - first)})" if count > 1 else ""
-            first, count = last, 1
-        events.append(IncidentEvent(first, last, reason, member, sentence, warning, count=count, source="event"))
+        event = _convert_event(document, since, until)
+        if event is not None:
+            events.append(event)
     return events
+
+
+def _convert_event(document: Document, since: float, until: float) -> IncidentEvent | None:
+    """Convert the Event of a pod or a node. Return None if it is routine, or outside the period."""
+    reason = get_text(document, "reason")
+    if reason in _ROUTINE_REASONS:
+        return None
+    last = find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
+    if last is None or last < since:
+        return None
+    first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
+    if first > until:
+        return None
+
+    name = get_text(document, "involvedObject", "name")
+    is_pod = get_text(document, "involvedObject", "kind") == "Pod"
+    message = " ".join(get_text(document, "message").split()).removesuffix(":")
+    text = _describe_event(reason, message)
+    if not is_pod:
+        text = f"{name}: {text}"
+
+    count = get_int(document, "series", "count") or get_int(document, "count") or 1
+    if first < since:  # Only its last occurrence is known to lie in the period.
+        if count > 1:
+            text += f" (the last of {count} in {format_age(last - first)})"
+        first = last
+        count = 1
+
+    return IncidentEvent(
+        timestamp=first,
+        until=last,
+        kind=reason,
+        member=name if is_pod else "",
+        text=text,
+        severe=get_text(document, "type") == "Warning" or reason == "Killing",
+        count=count,
+        source="event",
+    )
 
 
 def _describe_event(reason: str, message: str) -> str:

@@ -15,7 +15,6 @@ from msgspec import Struct
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
-from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names, parse_timestamp
 
 
@@ -57,7 +56,8 @@ def _with_distinct_values(template: str, limit: int = 4) -> Callable[[Sequence[s
 
 
 def _describe_expired(values: Sequence[str]) -> str:
-    return f"Expired {format_count(len(set(values)) or 1, 'session')}; ephemeral znodes deleted"
+    sessions = format_count(len(set(values)) or 1, "session")
+    return f"Expired {sessions}; ephemeral znodes deleted"
 
 
 _DURATION_PATTERN = re.compile(r"took (\d{1,12}) ?ms")
@@ -67,14 +67,14 @@ SIGNATURES = (
     LogSignature(
         "stepped-down",
         "Shutdown called. For the reason ",
-        _with_distinct_values("Stepped down as leader: {}", 1),
+        _with_distinct_values("Stepped down as leader: {}", limit=1),
         re.compile(r"For the reason (.{1,120})"),
         severe=True,
     ),
     LogSignature(
         "stepped-down",
         "shutdown Leader! reason: ",
-        _with_distinct_values("Stepped down as leader: {}", 1),
+        _with_distinct_values("Stepped down as leader: {}", limit=1),
         re.compile(r"reason: (.{1,120})"),
         severe=True,
     ),
@@ -169,10 +169,19 @@ class _OpenEvent:
 
     def to_event(self) -> IncidentEvent:
         signature = self.signature
-        lines = (*self.first_lines, *((self.last_line,) if self.last_line is not None else ()))
-        text = signature.describe(self.values)
-        event = IncidentEvent(self.started_at, self.last_seen_at, signature.kind, self.member, text, signature.severe)
-        return replace(event, count=self.count, lines=lines)
+        lines = list(self.first_lines)
+        if self.last_line is not None:
+            lines.append(self.last_line)
+        return IncidentEvent(
+            timestamp=self.started_at,
+            until=self.last_seen_at,
+            kind=signature.kind,
+            member=self.member,
+            text=signature.describe(self.values),
+            severe=signature.severe,
+            count=self.count,
+            lines=tuple(lines),
+        )
 
 
 class IncidentScanner:
@@ -189,12 +198,14 @@ class IncidentScanner:
             timestamp = parse_timestamp(line.stamp)
             if timestamp is None or mentions_own_session(line.text):
                 continue
+
             key = (line.uid, signature.kind)
             open_event = self._open.get(key)
             if open_event is None or timestamp - open_event.last_seen_at > EVENT_GAP:
                 if open_event is not None:
                     self._closed.append(open_event.to_event())
-                open_event = self._open[key] = _OpenEvent(signature, timestamp, timestamp, line.pod)
+                open_event = _OpenEvent(signature, started_at=timestamp, last_seen_at=timestamp, member=line.pod)
+                self._open[key] = open_event
             open_event.add(line, timestamp)
 
     def list_events(self) -> list[IncidentEvent]:

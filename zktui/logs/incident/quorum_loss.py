@@ -7,6 +7,7 @@ leader stepped down, if an election followed, or if too few members were left fo
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -23,15 +24,21 @@ class QuorumLoss(Struct, frozen=True):
     """When the next leader was elected, or None if the logs do not show that."""
 
 
-def list_role_changes(events: Iterable[IncidentEvent]) -> list[tuple[float, str, str]]:
-    """Return the time, kind and member of each role change in order. An event can combine several."""
-    changes: list[tuple[float, str, str]] = []
+class RoleChange(NamedTuple):
+    timestamp: float
+    kind: str
+    member: str
+
+
+def list_role_changes(events: Iterable[IncidentEvent]) -> list[RoleChange]:
+    """Return the role changes in order. An event can combine several."""
+    changes: list[RoleChange] = []
     for event in events:
         if event.source == "server":
-            changes.append((event.timestamp, event.kind, event.member))
+            changes.append(RoleChange(event.timestamp, event.kind, event.member))
         elif event.source == "log" and event.kind in ROLE_KINDS:
             times = [parse_timestamp(line.stamp) or event.timestamp for line in event.lines]
-            changes += [(timestamp, event.kind, event.member) for timestamp in times]
+            changes += [RoleChange(timestamp, event.kind, event.member) for timestamp in times]
     return sorted(changes)
 
 
@@ -46,12 +53,17 @@ def find_quorum_losses(events: Iterable[IncidentEvent], voters: int) -> Iterator
         if kind in ("stepped-down", "leader-lost"):
             lost_at.setdefault(member, timestamp)
             continue
+
         # The new leader's log may have been deleted with its pod, so a new follower also shows an election.
         if lost_at and (kind == "leads" or stepped_down_at is not None or _lacks_quorum(len(lost_at), voters)):
             yield QuorumLoss(stepped_down_at or max(lost_at.values()), timestamp)
-            lost_at, stepped_down_at, leader = {}, None, ""
+            lost_at = {}
+            stepped_down_at = None
+            leader = ""
         lost_at.pop(member, None)
-        leader = member if kind == "leads" else leader
+        if kind == "leads":
+            leader = member
+
     if stepped_down_at is not None or _lacks_quorum(len(lost_at), voters):
         yield QuorumLoss(stepped_down_at or max(lost_at.values()), None)
 

@@ -28,7 +28,7 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     losses = list(find_quorum_losses(evidence.timeline, view.quorum.voters or len(members)))
     elections = sum(event.count for event in severe if event.kind == "leads")
     problems = _group_problems(severe)
-    exits = [f"{e.member} {e.text[0].lower()}{e.text[1:]}" for e in severe if e.kind == EXIT_KIND]
+    exits = [_describe_exit(event) for event in severe if event.kind == EXIT_KIND]
 
     # The gaps and the quotes come first, because a small screen shows only a few rows.
     rows: list[tuple[str, Text]] = []
@@ -38,19 +38,15 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     rows += _iter_note_rows(evidence, elections, format_time)
 
     if severe:
-        start, end = severe[0].timestamp, max(event.until for event in severe)
-        end = max([end, *(loss.ended_at for loss in losses if loss.ended_at is not None)])
-        rows.append(("When", _format_period(start, end, format_time)))
+        end_times = [event.until for event in severe]
+        end_times += [loss.ended_at for loss in losses if loss.ended_at is not None]
+        rows.append(("When", _format_period(severe[0].timestamp, max(end_times), format_time)))
     if affected := sorted({event.member for event in severe} - {""}):
         rows.append(("Members", summarize_names(affected, 4)))
-    if exits[1:]:  # The headline has a single one.
+    if len(exits) > 1:  # The headline has a single one.
         rows += [("Exit", Styled(text, TextStyle.WARNING)) for text in exits[-MAX_EXITS:]]
     if problems:
-        descriptions = [
-            f"{label} ({summarize_names(names, 2)})" if names else label for label, names in problems.items()
-        ]
-        more = [f"{len(problems) - MAX_PROBLEMS} more"] if len(problems) > MAX_PROBLEMS else []
-        rows.append(("Problems", Styled("; ".join([*descriptions[:MAX_PROBLEMS], *more]), TextStyle.WARNING)))
+        rows.append(("Problems", Styled(_describe_problems(problems), TextStyle.WARNING)))
     if severe:
         rows.append(("Elections", _describe_elections(severe, elections)))
         rows.append(("Quorum", _describe_quorum(losses, evidence, format_time)))
@@ -63,7 +59,22 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
         has_events=bool(severe),
         evidence=evidence,
     )
-    return (build_section("", Paragraph(headline), Fields(tuple(rows)) if rows else None),)
+    fields = Fields(tuple(rows)) if rows else None
+    return (build_section("", Paragraph(headline), fields),)
+
+
+def _describe_exit(event: IncidentEvent) -> str:
+    clause = event.text[0].lower() + event.text[1:]
+    return f"{event.member} {clause}"
+
+
+def _describe_problems(problems: dict[str, list[str]]) -> str:
+    descriptions: list[str] = []
+    for label, names in list(problems.items())[:MAX_PROBLEMS]:
+        descriptions.append(f"{label} ({summarize_names(names, 2)})" if names else label)
+    if len(problems) > MAX_PROBLEMS:
+        descriptions.append(f"{len(problems) - MAX_PROBLEMS} more")
+    return "; ".join(descriptions)
 
 
 def _iter_quote_rows(evidence: IncidentEvidence) -> Iterator[tuple[str, Text]]:
@@ -89,14 +100,21 @@ def _group_problems(events: Sequence[IncidentEvent]) -> dict[str, list[str]]:
     for event in events:
         if event.kind not in (*ROLE_KINDS, EXIT_KIND):
             names = problems.setdefault(get_problem_label(event.kind), [])
-            names += [event.member] if event.member and event.member not in names else []
+            if event.member and event.member not in names:
+                names.append(event.member)
     return problems
 
 
 def _describe_cause(exits: Sequence[str], problems: Sequence[str]) -> str:
+    if len(exits) > 1:
+        return f"{len(exits)} container exits."
     if exits:
-        return f"{len(exits)} container exits." if exits[1:] else f"{exits[0]}."
-    return f"{'First problem' if problems[1:] else 'Problem'}: {problems[0]}." if problems else ""
+        return f"{exits[0]}."
+    if len(problems) > 1:
+        return f"First problem: {problems[0]}."
+    if problems:
+        return f"Problem: {problems[0]}."
+    return ""
 
 
 def _build_headline(
@@ -117,6 +135,7 @@ def _build_headline(
     sentences += _iter_state_sentences(evidence)
     if sentences:
         return Styled(" ".join(sentences), style)
+
     if has_events:
         return Styled("A member lost its connection to the leader.", style)
     if evidence.missing:
@@ -155,10 +174,15 @@ def _sum_seconds(losses: Sequence[QuorumLoss]) -> float:
 def _describe_elections(events: Sequence[IncidentEvent], count: int) -> str:
     if not count:
         return "none found"
-    leaders = [name for name, _ in groupby(member for _, kind, member in list_role_changes(events) if kind == "leads")]
-    sequence = " → ".join([*(["…"] if len(leaders) > MAX_LEADERS else []), *leaders[-MAX_LEADERS:]])
+
+    winners = [change.member for change in list_role_changes(events) if change.kind == "leads"]
+    leaders = [name for name, _ in groupby(winners)]
+    if len(leaders) > MAX_LEADERS:
+        leaders = ["…", *leaders[-MAX_LEADERS:]]
+
+    text = f"{count}, won by {' → '.join(leaders)}"
     is_lower_bound = any(event.source == "server" for event in events)
-    return f"{'at least ' if is_lower_bound else ''}{count}, won by {sequence}"
+    return f"at least {text}" if is_lower_bound else text
 
 
 def _describe_quorum(losses: Sequence[QuorumLoss], evidence: IncidentEvidence, format_time: TimeFormatter) -> Text:
@@ -166,17 +190,26 @@ def _describe_quorum(losses: Sequence[QuorumLoss], evidence: IncidentEvidence, f
         return "unknown"
     if not losses:
         return "no loss found in the logs"
-    loss = losses[-1] if losses[-1].ended_at is None else max(losses, key=lambda loss: _sum_seconds([loss]))
+
+    loss = losses[-1]
+    if loss.ended_at is not None:
+        loss = max(losses, key=lambda candidate: _sum_seconds([candidate]))
     if loss.ended_at is None:
-        period, qualifier = f"{format_time(loss.started_at)}, no later election in the logs", "last"
+        period = f"{format_time(loss.started_at)}, no later election in the logs"
+        qualifier = "last"
     else:
-        period, qualifier = _format_period(loss.started_at, loss.ended_at, format_time), "longest"
-    return Styled(f"lost {len(losses)} times; {qualifier} {period}" if losses[1:] else f"lost {period}", TextStyle.BAD)
+        period = _format_period(loss.started_at, loss.ended_at, format_time)
+        qualifier = "longest"
+
+    if len(losses) > 1:
+        return Styled(f"lost {len(losses)} times; {qualifier} {period}", TextStyle.BAD)
+    return Styled(f"lost {period}", TextStyle.BAD)
 
 
 def _format_period(start: float, end: float, format_time: TimeFormatter) -> str:
     """Format a period. `format_time` returns a date and a time, and the end omits the date if it is the same."""
-    first, last = format_time(start), format_time(end)
+    first = format_time(start)
+    last = format_time(end)
     if first == last:
         return first if end == start else f"{first} ({format_duration(end - start)})"
     date = f"{first.partition(' ')[0]} "

@@ -38,7 +38,8 @@ def build_timeline(events: Iterable[IncidentEvent]) -> tuple[IncidentEvent, ...]
     for event in sorted(events, key=attrgetter("timestamp")):
         annotated = event
         if event.kind in _LOSS_KINDS:
-            cause = _find_cause(timeline, leader if event.kind == "leader-lost" else event.member, event.timestamp)
+            lost_leader = leader if event.kind == "leader-lost" else event.member
+            cause = _find_cause(timeline, lost_leader, event.timestamp)
             if cause is not None:
                 delay = format_duration(event.timestamp - cause.timestamp)
                 hint = f"{delay} after {get_problem_label(cause.kind)} on {cause.member}"
@@ -51,19 +52,29 @@ def build_timeline(events: Iterable[IncidentEvent]) -> tuple[IncidentEvent, ...]
 
 def convert_run_steps(run_id: str, user: str, steps: Iterable[JournalEvent]) -> list[IncidentEvent]:
     """Return an incident event for each step of a maintenance run, with the user who ran it."""
-    suffix = f" (maintenance {run_id}{f' by {user}' if user else ''})"
+    run = f"maintenance {run_id} by {user}" if user else f"maintenance {run_id}"
     return [
         IncidentEvent(
-            s.timestamp, s.timestamp, s.kind, s.pod, s.text + suffix, s.kind == JournalKind.EVICT, source="maintenance"
+            timestamp=step.timestamp,
+            until=step.timestamp,
+            kind=step.kind,
+            member=step.pod,
+            text=f"{step.text} ({run})",
+            severe=step.kind == JournalKind.EVICT,
+            source="maintenance",
         )
-        for s in steps
+        for step in steps
     ]
 
 
 def _find_cause(timeline: Sequence[IncidentEvent], member: str, timestamp: float) -> IncidentEvent | None:
+    """Return the member's latest event within `CAUSE_WINDOW` that could have cost it the leadership."""
+    if not member:
+        return None
     for event in reversed(timeline):
-        if event.until < timestamp - CAUSE_WINDOW and event.timestamp < timestamp - 10 * CAUSE_WINDOW:
+        is_recent = event.until >= timestamp - CAUSE_WINDOW
+        if not is_recent and event.timestamp < timestamp - 10 * CAUSE_WINDOW:
             return None
-        if member and event.member == member and event.kind in _CAUSE_KINDS and event.until >= timestamp - CAUSE_WINDOW:
+        if is_recent and event.member == member and event.kind in _CAUSE_KINDS:
             return event
     return None
