@@ -44,13 +44,16 @@ class CompressedQueue:
             raise IndexError(index)
         block_index, offset = divmod(self._dropped + index, BLOCK_SIZE)
         block = self._block_list[block_index]
-        if block is not self._last_read[0]:
-            self._last_read = (block, _decompress(block))
-        return self._last_read[1][offset]
+        last_block, strings = self._last_read
+        if block is not last_block:
+            strings = _decompress(block)
+            self._last_read = (block, strings)
+        return strings[offset]
 
     def slice(self, start: int, end: int) -> Iterator[str]:
         """Return a snapshot of indexes `start` to `end` (exclusive), which can be read later or in another thread."""
-        start, end = self._dropped + max(0, start), self._dropped + min(end, len(self))
+        start = self._dropped + max(0, start)
+        end = self._dropped + min(end, len(self))
         if start >= end:
             return iter(())
         first, offset = divmod(start, BLOCK_SIZE)

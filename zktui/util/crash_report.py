@@ -127,11 +127,13 @@ LIBRARIES = ("textual", "rich", "kubernetes", "kazoo", "urllib3", "msgspec")
 def format_versions() -> str:
     terminal_info = [f"{name}={os.environ[name]!a}" for name in ("TERM", "COLORTERM", "NO_COLOR") if name in os.environ]
     terminal_info += [label for name, label in (("TMUX", "in tmux"), ("SSH_TTY", "over ssh")) if name in os.environ]
+    terminal_info.append(sys.stdout.encoding)
+    libraries = ", ".join(map(_format_library_version, LIBRARIES))
     return (
         f"zktui {__version__}\n"
         f"Python {platform.python_version()} on {platform.system()} {platform.release()}, {platform.machine()}\n"
-        f"{', '.join(map(_format_library_version, LIBRARIES))}\n"
-        f"terminal: {', '.join([*terminal_info, sys.stdout.encoding])}\n"
+        f"{libraries}\n"
+        f"terminal: {', '.join(terminal_info)}\n"
     )
 
 

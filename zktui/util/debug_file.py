@@ -61,11 +61,12 @@ class DebugFileHandler(logging.Handler):
             message = record.getMessage()
         except (TypeError, ValueError):
             message = str(record.msg)
-        timestamp = (
-            datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        )
+        message = sanitize(redact_secrets(message))[:MAX_MESSAGE_CHARS]
+
+        created = datetime.fromtimestamp(record.created, UTC)
+        timestamp = created.isoformat(timespec="milliseconds").replace("+00:00", "Z")
         area = record.name.removeprefix(f"{ROOT_NAME}.")
-        return f"{timestamp} {record.process} {area} {sanitize(redact_secrets(message))[:MAX_MESSAGE_CHARS]}"
+        return f"{timestamp} {record.process} {area} {message}"
 
     def close(self) -> None:
         """Detach, and wait at most `CLOSE_TIMEOUT` for the pending records. A second call does nothing."""
@@ -83,7 +84,8 @@ class DebugFileHandler(logging.Handler):
     def _write_records(self) -> None:
         while (record := self._queue.get()) is not None:
             self._report_drops()
-            self._unwritten += not self._write(record)
+            if not self._write(record):
+                self._unwritten += 1
         self._report_drops()
         with suppress(OSError):
             os.close(self._fd)
@@ -111,7 +113,8 @@ class DebugFileHandler(logging.Handler):
         with suppress(FileNotFoundError):
             if os.path.samestat(opened, self._path.lstat()):  # else another process has already rotated it
                 self._path.replace(f"{self._path}.1")
-        previous, self._fd = self._fd, _open_for_append(self._path)
+        previous = self._fd
+        self._fd = _open_for_append(self._path)
         os.close(previous)
 
 

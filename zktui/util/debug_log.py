@@ -81,10 +81,15 @@ def log_notification(severity: str) -> None:
 def describe_exception(error: BaseException) -> str:
     """Return the types and codes of an error and its causes, and the line that raised it. No message is included."""
     causes = [error]
-    while len(causes) < _MAX_CAUSES and (cause := causes[-1].__cause__ or causes[-1].__context__) is not None:
+    while len(causes) < _MAX_CAUSES:
+        cause = causes[-1].__cause__ or causes[-1].__context__
+        if cause is None:
+            break
         causes.append(cause)
+
+    types = " < ".join(map(_describe_type, causes))
     own_frames = _list_own_frames(traceback.walk_tb(error.__traceback__))
-    return " < ".join(map(_describe_type, causes)) + (f" at {own_frames[-1]}" if own_frames else "")
+    return f"{types} at {own_frames[-1]}" if own_frames else types
 
 
 def _describe_type(error: BaseException) -> str:
@@ -109,4 +114,7 @@ def _format_frames(frames: Iterable[tuple[FrameType, int]]) -> Iterator[str]:
     for frame, line in frames:
         depth = str(frame.f_globals.get("__name__", "")).count(".") + 1
         path = PurePath(frame.f_code.co_filename)
-        yield f"{'/'.join(path.parts[-depth - (path.name == '__init__.py') :])}:{line}"
+        if path.name == "__init__.py":
+            depth += 1
+        file = "/".join(path.parts[-depth:])
+        yield f"{file}:{line}"

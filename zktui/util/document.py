@@ -104,8 +104,13 @@ Document = tuple[Section, ...]
 
 def build_section(title: str, *blocks: Block | Iterable[Block] | None) -> Section:
     """Build a section from blocks and iterables of blocks, leaving out None."""
-    groups = ((item,) if isinstance(item, Block) else item for item in blocks if item is not None)
-    return Section(title, tuple(block for group in groups for block in group))
+    flattened: list[Block] = []
+    for item in blocks:
+        if isinstance(item, Block):
+            flattened.append(item)
+        elif item is not None:
+            flattened.extend(item)
+    return Section(title, tuple(flattened))
 
 
 def split_text(text: Text) -> tuple[Styled, ...]:

@@ -6,8 +6,10 @@ import gc
 import sys
 from contextlib import suppress
 
-STARTUP_THRESHOLD, RUNNING_THRESHOLD = 300_000, 3_000
-"""The allocations between collections. At Python's default of 700, imports trigger a hundred that free nothing."""
+# The allocations between collections. At Python's default of 700, imports trigger a hundred that free nothing.
+STARTUP_THRESHOLD = 300_000
+RUNNING_THRESHOLD = 3_000
+
 _M_ARENA_MAX = -8
 
 

@@ -6,6 +6,7 @@ import heapq
 import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from os.path import commonprefix
 
 SORT_CHUNK_SIZE = 20_000
 """The number of names that are sorted at a time, because one `sort` of a million blocks every other thread.
@@ -38,7 +39,8 @@ def sort_naturally(names: Iterable[str]) -> tuple[str, ...]:
 
 
 def _all_numbers_key(name: str) -> str:
-    return f"{_NUMBER_PATTERN.sub(lambda match: _encode_number(match[0]), name)}\0{name}"
+    encoded = _NUMBER_PATTERN.sub(lambda match: _encode_number(match[0]), name)
+    return f"{encoded}\0{name}"
 
 
 def _last_number_key(name: str) -> str:
@@ -48,8 +50,11 @@ def _last_number_key(name: str) -> str:
 
 def _encode_number(digits: str) -> str:
     """Prefix a number with its digit count, so that it sorts correctly as text."""
+    if not digits:
+        return ""
     significant = digits.lstrip("0")
-    return f"0{chr(0x30 + min(len(significant), 0xD000))}{significant}" if digits else ""
+    length_char = chr(0x30 + min(len(significant), 0xD000))
+    return f"0{length_char}{significant}"
 
 
 def _is_text_order_natural(runs: Sequence[Sequence[str]]) -> bool:
@@ -59,14 +64,19 @@ def _is_text_order_natural(runs: Sequence[Sequence[str]]) -> bool:
     """
     if not runs:
         return True
-    ends = [name for run in runs for name in (run[0], run[-1])]
-    pairs = enumerate(zip(min(ends), max(ends), strict=False))
-    prefix_length = next((i for i, (low, high) in pairs if low != high), len(min(ends)))
     length = len(runs[0][0])
-    numbers = ("".join([name[prefix_length:] for name in run]) for run in runs)
-    return all({len(name) for name in run} == {length} for run in runs) and all(
-        number.isascii() and (number.isdecimal() or not number) for number in numbers
-    )
+    for run in runs:
+        if {len(name) for name in run} != {length}:
+            return False
+
+    lowest = min(run[0] for run in runs)
+    highest = max(run[-1] for run in runs)
+    prefix_length = len(commonprefix([lowest, highest]))  # noqa: RUF071 - names, not paths
+    for run in runs:
+        suffixes = "".join([name[prefix_length:] for name in run])
+        if suffixes and not (suffixes.isascii() and suffixes.isdecimal()):
+            return False
+    return True
 
 
 def _sort_chunks(names: Sequence[str]) -> list[list[str]]:

@@ -10,6 +10,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
+from itertools import pairwise, zip_longest
 from typing import NamedTuple
 
 from zktui.util.terminal import count_cells
@@ -19,6 +20,7 @@ COMPACT_WIDTH = 16
 """The width below which names in a sentence are not shortened. Tables give a column of names at least this much."""
 MIN_KEPT_LENGTH = 10
 """The number of characters to keep while they fit, even if they are common: `…zookeeper-0` rather than `…0`."""
+_MIN_FIT_WIDTH = 4
 
 _WORD_PATTERN = re.compile(r"[^\W_]+")
 _NAME_PATTERN = re.compile(r"\w(?:[\w.-]*\w)?")
@@ -47,10 +49,10 @@ class ShortNames:
     def extend(self, *groups: Iterable[str]) -> ShortNames:
         """Add names to each group, in the constructor's order. Return this object if all of them are known."""
         added = [frozenset(group) for group in groups]
-        known = [*self.groups, *[frozenset[str]()] * (len(added) - len(self.groups))]
-        if all(new <= old for new, old in zip(added, known, strict=False)):
+        pairs = list(zip_longest(added, self.groups, fillvalue=frozenset[str]()))
+        if all(new <= known for new, known in pairs):
             return self
-        return ShortNames(*(new | old for new, old in zip(added, known, strict=False)), *known[len(added) :])
+        return ShortNames(*(new | known for new, known in pairs))
 
     def shorten(self, name: str, width: int = COMPACT_WIDTH) -> str:
         """Return the longest form of a name that fits into `width` cells. An unknown name is returned unchanged."""
@@ -67,20 +69,30 @@ class ShortNames:
         excess = sum(map(count_cells, texts)) - width
         if excess <= 0:
             return list(texts)
+
         line = "\n".join(texts)
-        end = command.start() if (command := _COMMAND_PATTERN.search(line)) else len(line)
-        counts = Counter(name for name in _NAME_PATTERN.findall(line, 0, end) if name in self._all_names)
-        forms = {name: name for name in counts}
-        for limit in range(max(map(len, counts), default=0) - 1, COMPACT_WIDTH - 1 if can_wrap else 3, -1):
-            forms = {name: self.shorten(name, limit) for name in counts}
-            if sum((len(name) - len(forms[name])) * count for name, count in counts.items()) >= excess:
-                break
+        command = _COMMAND_PATTERN.search(line)
+        prose_length = command.start() if command else len(line)
+        counts = Counter(name for name in _NAME_PATTERN.findall(line, 0, prose_length) if name in self._all_names)
+        forms = self._choose_forms(counts, excess, min_width=COMPACT_WIDTH if can_wrap else _MIN_FIT_WIDTH)
+
         shortened: list[str] = []
         for text in texts:
-            prose, rest = text[: max(0, end)], text[max(0, end) :]
-            shortened.append(_NAME_PATTERN.sub(lambda match: forms.get(match[0], match[0]), prose) + rest)
-            end -= len(text) + 1
+            prose = _NAME_PATTERN.sub(lambda match: forms.get(match[0], match[0]), text[:prose_length])
+            shortened.append(prose + text[prose_length:])
+            prose_length = max(0, prose_length - len(text) - 1)
         return shortened
+
+    def _choose_forms(self, counts: Counter[str], excess: int, *, min_width: int) -> dict[str, str]:
+        """Return each name's form at the largest width that saves `excess` characters, or else at `min_width`."""
+        forms = {name: name for name in counts}
+        longest = max(map(len, counts), default=0)
+        for width in reversed(range(min_width, longest)):
+            forms = {name: self.shorten(name, width) for name in counts}
+            saved = sum((len(name) - len(forms[name])) * count for name, count in counts.items())
+            if saved >= excess:
+                break
+        return forms
 
     @cached_property
     def _all_names(self) -> frozenset[str]:
@@ -104,19 +116,35 @@ class ShortNames:
         group = next(group for group in self.groups if name in group)
         if group not in self._word_counts:
             self._word_counts[group] = Counter(word for other in group for word in _split_words(other))
-        counts, words = self._word_counts[group], _split_words(name)
-        order = sorted(range(len(words)), key=lambda i: (-counts[words[i]], -i if words[i].in_domain else i))
-        kept = set(order)
-        forms: list[tuple[_Word, str]] = []
-        for index in order:
-            if len(kept) > 1 and self._is_unambiguous(name, kept - {index}):
-                kept.remove(index)
-                forms.append((words[index], _format_form(name, kept)))
-        for (dropped, form), (next_dropped, next_form) in zip(forms, [*forms[1:], *forms[-1:]], strict=True):
+        counts = self._word_counts[group]
+
+        steps = self._drop_words(name, counts)
+        for (dropped, form), (next_dropped, next_form) in pairwise(steps):
             # Common words go together, so that all rows of a table begin at the same word.
             continues = counts[next_dropped] == len(group) and next_dropped.in_domain == dropped.in_domain
-            if next_form is form or not continues or len(next_form.strip(ELLIPSIS)) < MIN_KEPT_LENGTH:
+            if not continues or len(next_form.strip(ELLIPSIS)) < MIN_KEPT_LENGTH:
                 yield form
+        if steps:
+            _, shortest_form = steps[-1]
+            yield shortest_form
+
+    def _drop_words(self, name: str, counts: Counter[_Word]) -> list[tuple[_Word, str]]:
+        """Drop each word that the name can do without. Return the dropped words, each with the form that remains."""
+        words = _split_words(name)
+
+        def get_drop_order(index: int) -> tuple[int, int]:
+            """Sort the most common words first. Among equals, the domain goes from its end, and then the rest."""
+            word = words[index]
+            position = -index if word.in_domain else index
+            return -counts[word], position
+
+        kept = set(range(len(words)))
+        steps: list[tuple[_Word, str]] = []
+        for index in sorted(range(len(words)), key=get_drop_order):
+            if len(kept) > 1 and self._is_unambiguous(name, kept - {index}):
+                kept.remove(index)
+                steps.append((words[index], _format_form(name, kept)))
+        return steps
 
     def _is_unambiguous(self, name: str, kept: set[int]) -> bool:
         """Return whether no other known name has the kept words in the same order, with gaps in the same places."""
@@ -128,20 +156,26 @@ class ShortNames:
     def _cut_word(self, name: str, width: int) -> str:
         """Return the end or the start of a name whose words are too long, or its number if neither is unique."""
         if name.isascii() and width > 1:
-            head, tail = name[: width - 1], name[1 - width :]
+            head = name[: width - 1]
+            tail = name[1 - width :]
             if sum(other.endswith(tail) for other in self._all_names) == 1:
                 return ELLIPSIS + tail
             if sum(other.startswith(head) for other in self._all_names) == 1:
                 return head + ELLIPSIS
-        number = f"{ELLIPSIS}#{sum(other <= name for other in self._all_names)}"
-        return (name[: max(0, width - len(number))] if name.isascii() else "") + number
+
+        position = sum(other <= name for other in self._all_names)
+        suffix = f"{ELLIPSIS}#{position}"
+        if not name.isascii():
+            return suffix
+        return name[: max(0, width - len(suffix))] + suffix
 
 
 def _split_words(name: str) -> list[_Word]:
     words: list[_Word] = []
-    domain_start = name.find(".") % (len(name) + 1) if name[-1:].isalpha() else len(name)
+    has_domain = "." in name and name[-1].isalpha()
+    domain_start = name.index(".") if has_domain else len(name)
     for match in _WORD_PATTERN.finditer(name):
-        word = _Word(match[0], match.start() > domain_start, 0)
+        word = _Word(match[0], in_domain=match.start() > domain_start, repeat=0)
         while word in words:
             word = _Word(word.text, word.in_domain, word.repeat + 1)
         words.append(word)
@@ -150,7 +184,8 @@ def _split_words(name: str) -> list[_Word]:
 
 def _format_form(name: str, kept: set[int]) -> str:
     """Replace each run of dropped words, and the separators around it, with an ellipsis."""
-    form, end = "", 0
+    form = ""
+    end = 0
     for index, match in enumerate(_WORD_PATTERN.finditer(name)):
         if index in kept:
             form += match[0] if form.endswith(ELLIPSIS) else name[end : match.end()]

@@ -11,8 +11,16 @@ import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-DATA, SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY, HEADERS = 0, 1, 2, 3, 6, 7, 8
-_FIN, _CANCEL = 1, 5
+DATA = 0
+SYN_STREAM = 1
+SYN_REPLY = 2
+RST_STREAM = 3
+PING = 6
+GOAWAY = 7
+HEADERS = 8
+
+_FIN = 1
+_CANCEL = 5
 _MAX_HEADER_BYTES = 65536
 _CONTROL_PREFIX = 0x8003
 """The first two bytes of a control frame: the control bit and version 3."""
@@ -79,13 +87,17 @@ class Framer:
         self._buffer += data
         frames: list[Frame] = []
         while len(self._buffer) >= 8:
-            first, second, length = struct.unpack(">HHI", self._buffer[:8])
-            size = length & 0xFFFFFF
+            # A control frame starts with its version and its type, and a data frame with its stream id.
+            first, second, flags_and_size = struct.unpack(">HHI", self._buffer[:8])
+            flags = flags_and_size >> 24
+            size = flags_and_size & 0xFFFFFF
             if first & 0x8000 and first != _CONTROL_PREFIX:
                 raise MalformedFrameError(f"unsupported SPDY version {first & 0x7FFF}")
             if len(self._buffer) < 8 + size:
                 break
-            body, fin = bytes(self._buffer[8 : 8 + size]), bool(length >> 24 & _FIN)
+
+            body = bytes(self._buffer[8 : 8 + size])
+            fin = bool(flags & _FIN)
             del self._buffer[: 8 + size]
             if first == _CONTROL_PREFIX:
                 frames.append(self._decode_control(second, body, fin))
@@ -121,7 +133,10 @@ class Framer:
             plain = self._inflate.decompress(block, _MAX_HEADER_BYTES)
             if self._inflate.unconsumed_tail:
                 raise MalformedFrameError("SPDY header block too large")
-            (count,), offset, strings = struct.unpack(">I", plain[:4]), 4, list[str]()
+
+            (count,) = struct.unpack(">I", plain[:4])
+            offset = 4
+            strings: list[str] = []
             for _ in range(2 * count):
                 size = struct.unpack(">I", plain[offset : offset + 4])[0]
                 strings.append(plain[offset + 4 : offset + 4 + size].decode())
@@ -132,7 +147,8 @@ class Framer:
 
 
 def encode_data(stream: int, payload: bytes, *, fin: bool = False) -> bytes:
-    return struct.pack(">II", stream, (_FIN if fin else 0) << 24 | len(payload)) + payload
+    flags = _FIN if fin else 0
+    return struct.pack(">II", stream, flags << 24 | len(payload)) + payload
 
 
 def encode_reset(stream: int) -> bytes:

@@ -17,8 +17,10 @@ from typing import TextIO, cast
 
 from zktui.util.errors import UsageError
 
-TEXT_FALLBACK, SCREEN_FALLBACK = "zktui-text", "zktui-screen"
-"""The codec error handlers. One replaces a symbol with readable text, and the other preserves its width."""
+TEXT_FALLBACK = "zktui-text"
+"""The codec error handler that replaces a symbol with readable text."""
+SCREEN_FALLBACK = "zktui-screen"
+"""The codec error handler that replaces a symbol with text of the same width."""
 
 _SYMBOL_FALLBACKS = {
     **dict.fromkeys("–—─━‐‑‒−╸╺╴╶", ("-", "-")),
@@ -43,6 +45,7 @@ _SYMBOL_FALLBACKS = {
     "⏎": ("Enter", "<"),
     "\u00a0": (" ", " "),
 }
+"""Each symbol's replacement as readable text, and as a single cell."""
 
 PLAIN_TRANSLATION = {
     **dict.fromkeys(range(0x2500, 0x25A0), " "),
@@ -52,19 +55,25 @@ PLAIN_TRANSLATION = {
 
 
 def _replace_for_text(error: UnicodeError) -> tuple[str, int]:
-    return _replace_unencodable(error, 0)
+    return _replace_unencodable(error, keep_width=False)
 
 
 def _replace_for_screen(error: UnicodeError) -> tuple[str, int]:
-    return _replace_unencodable(error, 1)
+    return _replace_unencodable(error, keep_width=True)
 
 
-def _replace_unencodable(error: UnicodeError, variant: int) -> tuple[str, int]:
+def _replace_unencodable(error: UnicodeError, *, keep_width: bool) -> tuple[str, int]:
     if not isinstance(error, UnicodeEncodeError):
         raise error
-    unencodable = error.object[error.start : error.end]
-    fallback = (_escape_char, _approximate_char)[variant]
-    replacements = (_SYMBOL_FALLBACKS[c][variant] if c in _SYMBOL_FALLBACKS else fallback(c) for c in unencodable)
+    replacements: list[str] = []
+    for char in error.object[error.start : error.end]:
+        if char in _SYMBOL_FALLBACKS:
+            text, cell = _SYMBOL_FALLBACKS[char]
+            replacements.append(cell if keep_width else text)
+        elif keep_width:
+            replacements.append(_approximate_char(char))
+        else:
+            replacements.append(_escape_char(char))
     return "".join(replacements), error.end
 
 
@@ -96,7 +105,8 @@ STDIN, STDOUT, STDERR = range(3)
 
 _ERASE_LINE = "\r\x1b[K"
 
-_stdout_lost = _plain = False
+_stdout_lost = False
+_plain = False
 _status = ""
 """The updating line that is on the terminal now."""
 
@@ -107,14 +117,18 @@ def init_streams() -> None:
     A closed stream is opened on /dev/null, so that no other file takes its descriptor.
     """
     global _stdout_lost, _plain  # noqa: PLW0603  # there is one standard output
-    _stdout_lost = _plain = False
+    _stdout_lost = False
+    _plain = False
+
     for descriptor, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:
-            devnull = open(os.devnull, "w" if descriptor else "r", encoding="utf-8")  # noqa: PTH123, SIM115
+            mode = "r" if descriptor == STDIN else "w"
+            devnull = open(os.devnull, mode, encoding="utf-8")  # noqa: PTH123, SIM115
             setattr(sys, name, devnull)
             setattr(sys, f"__{name}__", devnull)
             if devnull.fileno() == descriptor:
                 os.set_inheritable(descriptor, True)
+
     for descriptor in (STDOUT, STDERR):
         # Another program may have left the terminal non-blocking, which would lose output that does not fit at once.
         with suppress(OSError):
@@ -188,9 +202,10 @@ def write_stdout(text: str) -> None:
 
     `is_stdout_lost` reports a failure, for commands that print indefinitely and for the exit code.
     """
-    global _status  # there is one standard output
+    global _status  # noqa: PLW0603  # there is one standard output
     if _status:
-        text, _status = _ERASE_LINE + text, ""
+        text = _ERASE_LINE + text
+        _status = ""
     try:
         sys.stdout.write(text.translate(PLAIN_TRANSLATION) if _plain else text)
         sys.stdout.flush()
@@ -284,12 +299,18 @@ def count_cells(text: str) -> int:
     """Return the number of columns that the text occupies in a terminal that can show all of its characters."""
     if text.isascii():
         return len(text)
-    return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)
+    cells = 0
+    for char in text:
+        if not unicodedata.combining(char):
+            cells += 2 if unicodedata.east_asian_width(char) in "WF" else 1
+    return cells
 
 
 def _apply_fallbacks(text: str) -> str:
+    if supports_unicode():
+        return text
     encoding = sys.stdout.encoding or "utf-8"
-    return text.encode(encoding, TEXT_FALLBACK).decode(encoding, "replace") if not supports_unicode() else text
+    return text.encode(encoding, TEXT_FALLBACK).decode(encoding, "replace")
 
 
 def supports_unicode() -> bool:

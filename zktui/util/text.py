@@ -16,7 +16,8 @@ class _EscapeTable(dict[int, str]):
     """A `str.translate` table that computes and caches each code point's replacement on first use."""
 
     def __missing__(self, code: int) -> str:
-        escaped = self[code] = _escape_code_point(code)
+        escaped = _escape_code_point(code)
+        self[code] = escaped
         return escaped
 
 
@@ -29,9 +30,13 @@ def _escape_code_point(code: int) -> str:
     if 0xFE00 <= code <= 0xFE0F:
         # Variation selectors: terminals disagree on the width they give to the character before.
         return ""
-    if unicodedata.category(char) in _INVISIBLE_CATEGORIES:
-        return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
-    return char
+    if unicodedata.category(char) not in _INVISIBLE_CATEGORIES:
+        return char
+    if code < 0x100:
+        return f"\\x{code:02x}"
+    if code < 0x10000:
+        return f"\\u{code:04x}"
+    return f"\\U{code:08x}"
 
 
 _ESCAPE_TABLE = _EscapeTable()
@@ -64,16 +69,19 @@ def format_age(seconds: float) -> str:
     total_seconds = max(0, int(seconds))
     if total_seconds < 120:
         return f"{total_seconds}s"
+
     minutes, rest = divmod(total_seconds, 60)
     if minutes < 10:
         return f"{minutes}m{rest}s" if rest else f"{minutes}m"
     if minutes < 180:
         return f"{minutes}m"
+
     hours, rest = divmod(minutes, 60)
     if hours < 8:
         return f"{hours}h{rest}m" if rest else f"{hours}h"
     if hours < 48:
         return f"{hours}h"
+
     days, rest = divmod(hours, 24)
     return f"{days}d{rest}h" if days < 8 and rest else f"{days}d"
 
@@ -86,16 +94,20 @@ def format_duration(seconds: float) -> str:
     rounded = round(seconds)
     if rounded < 60:
         return f"{rounded}s"
-    if rounded < 3600:
-        return f"{rounded // 60}m{rounded % 60:02d}s"
-    return f"{rounded // 3600}h{rounded % 3600 // 60:02d}m"
+    minutes, rest = divmod(rounded, 60)
+    if minutes < 60:
+        return f"{minutes}m{rest:02d}s"
+    hours, rest = divmod(minutes, 60)
+    return f"{hours}h{rest:02d}m"
 
 
 def format_size(size: float) -> str:
     """Format a number of bytes in KiB, MiB or GiB."""
     if size >= 1 << 30:
         return f"{size / (1 << 30):.1f} GiB"
-    return f"{size / (1 << 20):.0f} MiB" if size >= 1 << 20 else f"{size / 1024:.0f} KiB"
+    if size >= 1 << 20:
+        return f"{size / (1 << 20):.0f} MiB"
+    return f"{size / 1024:.0f} KiB"
 
 
 def format_path(path: Path) -> str:
@@ -108,7 +120,11 @@ def format_path(path: Path) -> str:
 
 def format_count(number: int, singular: str, plural: str = "") -> str:
     """Format a count with its noun: `no nodes`, `1 node`, `2 nodes`."""
-    return f"{number or 'no'} {singular if number == 1 else plural or singular + 's'}"
+    plural = plural or f"{singular}s"
+    if not number:
+        return f"no {plural}"
+    noun = singular if number == 1 else plural
+    return f"{number} {noun}"
 
 
 def to_sentence(text: str) -> str:
@@ -127,15 +143,17 @@ def join_names(names: Iterable[str], empty: str = "–", *, conjunction: str = "
 def summarize_names(names: Iterable[str], limit: int = 3) -> str:
     """Join up to `limit` names, and count the rest: `a, b, c and 27 more`. A single further name is shown."""
     items = list(names)
-    return join_names(items if len(items) <= limit + 1 else [*items[:limit], f"{len(items) - limit} more"])
+    if len(items) <= limit + 1:
+        return join_names(items)
+    return join_names([*items[:limit], f"{len(items) - limit} more"])
 
 
 def group_names(texts: Mapping[str, str]) -> str:
     """Format each distinct text once, followed by the names that it applies to."""
-    return "; ".join(
-        f"{text} ({join_names(name for name in texts if texts[name] == text)})"
-        for text in dict.fromkeys(texts.values())
-    )
+    names_by_text: dict[str, list[str]] = {}
+    for name, text in texts.items():
+        names_by_text.setdefault(text, []).append(name)
+    return "; ".join(f"{text} ({join_names(names)})" for text, names in names_by_text.items())
 
 
 def format_time(timestamp: float, *, seconds: bool = True) -> str:
