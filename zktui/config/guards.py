@@ -22,7 +22,9 @@ _SECTIONS_WITHOUT_GUARDS = ("screen", "keys", "workload")
 
 def split_name(name: str) -> list[str]:
     """Return the patterns that a context's name may be meant to list: its trimmed parts between commas."""
-    return [*filter(None, map(str.strip, _NAME_PART_PATTERN.findall(name)))] or [EVERY_CONTEXT]
+    parts = [part.strip() for part in _NAME_PART_PATTERN.findall(name)]
+    patterns = [part for part in parts if part]
+    return patterns or [EVERY_CONTEXT]
 
 
 def resembles_context(section: str) -> bool:
@@ -57,14 +59,23 @@ def infer_scope_from_text(lines: Sequence[str]) -> str | None:
         return EVERY_CONTEXT if any(map(_resembles_guard, keys)) else None
     if not resembles_context(section):
         return EVERY_CONTEXT
-    name = next((match[1] or match[2] for line in lines if (match := _NAME_LINE_PATTERN.fullmatch(line))), None)
-    return _choose_scope(name, keys)
+    return _choose_scope(_scan_name(lines), keys)
+
+
+def _scan_name(lines: Sequence[str]) -> str | None:
+    for line in lines:
+        if match := _NAME_LINE_PATTERN.fullmatch(line):
+            double_quoted, single_quoted = match.groups()
+            return double_quoted or single_quoted
+    return None
 
 
 def _choose_scope(name: object, keys: Iterable[str]) -> str:
     """Return the section's name if it has just one, else every context. A second name suggests a lost header."""
     is_unique = sum(_resembles(key, "name", cutoff=0.75) for key in keys) == 1
-    return name if isinstance(name, str) and name.strip() and is_unique else EVERY_CONTEXT
+    if isinstance(name, str) and name.strip() and is_unique:
+        return name
+    return EVERY_CONTEXT
 
 
 def _scan_keys(lines: Sequence[str]) -> Iterator[str]:
@@ -79,4 +90,4 @@ def _resembles_guard(key: str) -> bool:
 
 def _resembles(word: str, expected: str, cutoff: float = 0.8) -> bool:
     letters = re.sub(r"[\W_]", "", word.lower())
-    return expected in letters or bool(get_close_matches(letters, [expected], 1, cutoff))
+    return expected in letters or bool(get_close_matches(letters, [expected], n=1, cutoff=cutoff))

@@ -11,7 +11,7 @@ from __future__ import annotations
 import json
 import re
 import tomllib
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from pathlib import Path
@@ -92,14 +92,17 @@ def read_config(path: Path) -> UserConfig:
         return _reject_file(name, error.strerror or str(error), remedy)
     if len(data) > MAX_CONFIG_BYTES:
         return _reject_file(name, "it is larger than 64 KiB", "shorten the file")
+
     try:
         text = data.decode().removeprefix("\ufeff")
     except UnicodeDecodeError as error:
-        offset = error.start
-    else:
-        offset = data.find(b"\0")  # UTF-16 without a byte-order mark is valid UTF-8 that is full of NULs.
-        if offset < 0:
-            return _ConfigParser(name).parse(text)
+        return _reject_encoding(name, data, offset=error.start)
+    if b"\0" in data:  # UTF-16 without a byte-order mark is valid UTF-8 that is full of NULs.
+        return _reject_encoding(name, data, offset=data.index(b"\0"))
+    return _ConfigParser(name).parse(text)
+
+
+def _reject_encoding(name: str, data: bytes, *, offset: int) -> UserConfig:
     line = data.count(b"\n", 0, offset) + 1
     return _reject_file(name, f"line {line} is not UTF-8 text", "save the file as UTF-8")
 
@@ -146,6 +149,7 @@ class _ConfigParser:
         contexts: list[ContextSettings] = []
         screen = ScreenSettings()
         keys: dict[str, str] = {}
+
         for table in self._iter_tables(text):
             is_rejected = table.name != "context" and self._reject_misplaced_guard(table)
             match table.name:
@@ -162,6 +166,7 @@ class _ConfigParser:
                 case name:
                     problem = f"unknown section or key {name}{_format_suggestion(name, _SECTIONS)}"
                     self._warn(table.find_key_line(name), problem)
+
         return UserConfig(
             rules=tuple(rules),
             warnings=tuple(self._warnings),
@@ -200,24 +205,39 @@ class _ConfigParser:
         entry = get_mapping(table.value)
         for line, problem in _find_context_errors(table):
             self._reject(line, problem, infer_scope(entry))
-        valid: dict[str, Any] = {
-            key: entry[key] for key in _CONTEXT_SCHEMA if key in entry and _CONTEXT_SCHEMA[key].accepts(entry[key])
-        }
+
+        valid: dict[str, Any] = {}
+        for key, validator in _CONTEXT_SCHEMA.items():
+            if key in entry and validator.accepts(entry[key]):
+                valid[key] = entry[key]
         if "name" not in valid:
             return
+
         settings = ContextSettings(**valid)
-        if (settings.read_only or settings.confirm) and (parts := split_name(settings.name)) != [settings.name]:
-            problem = "name has a comma, but each context or pattern needs its own [[context]] section"
-            problem = "name starts or ends with a space" if parts == [settings.name.strip()] else problem
-            self._reject(table.find_key_line("name"), problem, settings.name, only_parts=True)
+        if settings.read_only or settings.confirm:
+            self._check_guarded_name(table, settings.name)
         if settings.read_only:
-            line = table.find_key_line("read_only")
-            reason = (
-                f"zktui is read-only because {self._file} line {line} sets read_only for the "
-                f"contexts that match {_format_value(settings.name)}; edit that [[context]] section to make changes."
-            )
-            self._read_only_sections.append(ReadOnlyRule(settings.name, _redact_and_sanitize(reason)))
+            self._add_read_only_section(table, settings.name)
         yield settings
+
+    def _check_guarded_name(self, table: _Table, name: str) -> None:
+        """Reject a name with a comma or outer spaces, which would miss the contexts that it is meant to guard."""
+        parts = split_name(name)
+        if parts == [name]:
+            return
+        if parts == [name.strip()]:
+            problem = "name starts or ends with a space"
+        else:
+            problem = "name has a comma, but each context or pattern needs its own [[context]] section"
+        self._reject(table.find_key_line("name"), problem, name, only_parts=True)
+
+    def _add_read_only_section(self, table: _Table, name: str) -> None:
+        line = table.find_key_line("read_only")
+        reason = (
+            f"zktui is read-only because {self._file} line {line} sets read_only for the "
+            f"contexts that match {_format_value(name)}; edit that [[context]] section to make changes."
+        )
+        self._read_only_sections.append(ReadOnlyRule(name, _redact_and_sanitize(reason)))
 
     def _reject_misplaced_guard(self, table: _Table) -> bool:
         """Reject another table that looks like a context section or holds a guard. Return whether it was rejected."""
@@ -227,15 +247,18 @@ class _ConfigParser:
             return True
         if key := find_guard_key(table.name, table.value):
             self._reject(table.find_key_line(key), f"{key} is outside a [[context]] section", EVERY_CONTEXT)
-        return bool(key)
+            return True
+        return False
 
     def _reject(self, line: int, problem: str, pattern: str, *, only_parts: bool = False) -> None:
         """Warn about an error, and make the contexts that match `pattern` or a part of it read-only."""
         self._warnings.append(self._format_at_line(line, f"{problem}. {_describe_effect(pattern)}"))
         error = self._format_at_line(line, problem)
         reason = f"zktui is read-only because of an error in {error}; fix that line to make changes."
-        patterns = dict.fromkeys(split_name(pattern) + ([] if only_parts else [pattern]))
-        self._guard_errors += [ReadOnlyRule(part, reason) for part in patterns]
+        patterns = split_name(pattern)
+        if not only_parts:
+            patterns.append(pattern)
+        self._guard_errors += [ReadOnlyRule(part, reason) for part in dict.fromkeys(patterns)]
 
     def _format_at_line(self, line: int, message: str) -> str:
         return _redact_and_sanitize(f"{self._file} line {line}: {message}")
@@ -251,6 +274,7 @@ class _ConfigParser:
             problem = f"unknown key {unknown} in [[workload]]{_format_suggestion(unknown, known)}"
             self._warn(table.find_key_line(unknown), problem)
             return
+
         selectors = {
             "name": _as_list(entry.get("name")),
             "namespace": [entry.get("namespace", "*")],
@@ -261,50 +285,49 @@ class _ConfigParser:
                 problem = f"[[workload]] needs a {key} in quotes, such as {_SELECTOR_EXAMPLES[key]}"
                 self._warn(table.find_key_line(key), problem)
                 return
+
         if not any(key in entry for key in OVERRIDE_KEYS):
             name = _format_value(entry["name"])
             self._warn(table.line, f"[[workload]] for {name} has no settings; add one of {', '.join(OVERRIDE_KEYS)}")
             return
+
         override = parse_override(
             entry, lambda key, value: self._format_at_line(table.find_key_line(key), f"{key} = {_format_value(value)}")
         )
         self._warnings += override.errors
-        (namespace,), (context,) = selectors["namespace"], selectors["context"]
-        names = tuple(map(str, selectors["name"]))
-        yield OverrideRule(names, override._replace(errors=()), str(namespace), str(context))
+        yield OverrideRule(
+            names=tuple(map(str, selectors["name"])),
+            override=override._replace(errors=()),
+            namespace=str(selectors["namespace"][0]),
+            context=str(selectors["context"][0]),
+        )
 
     def _iter_tables(self, text: str) -> Iterator[_Table]:
         """Parse each section separately, so that an error in one does not affect the others."""
         lines = text.replace("\r\n", "\n").split("\n")
-        boundaries = [0, *(i for i, line in enumerate(lines) if i and line.lstrip().startswith("[")), len(lines)]
-        index = 0
-        while index < len(boundaries) - 1:
-            start, next_index = boundaries[index], index + 1
-            parsed = first_error = _parse_toml(lines[start : boundaries[next_index]])
-            # A multi-line array or string can contain a line that only looks like a section header.
-            while isinstance(parsed, str) and parsed.endswith(_INCOMPLETE_SUFFIX) and next_index < len(boundaries) - 1:
-                next_index += 1
-                parsed = _parse_toml(lines[start : boundaries[next_index]])
+        headers = [index for index, line in enumerate(lines) if line.lstrip().startswith("[")]
+        boundaries = [*headers, len(lines)]
+
+        start = 0
+        while start < len(lines):
+            possible_ends = boundaries[bisect_right(boundaries, start) :]
+            parsed, end = _parse_section(lines, start, possible_ends)
             if isinstance(parsed, str):
-                next_index = index + 1
-                if self._recover_from_syntax_error(lines, start, boundaries[next_index], str(first_error)):
+                if self._recover_from_syntax_error(lines, start, end, error=parsed):
                     continue
             else:
-                section = lines[start : boundaries[next_index]]
+                section = lines[start:end]
                 for name, value in parsed.items():
                     for entry in _as_list(value):
-                        yield _Table(name, entry, start + 1, section, isinstance(value, list))
-            index = next_index
+                        yield _Table(name, entry, line=start + 1, text=section, is_array=isinstance(value, list))
+            start = end
 
     def _recover_from_syntax_error(self, file_lines: list[str], start: int, end: int, error: str) -> bool:
         """Report a syntax error. Return whether its line was blanked, so that the section can be parsed again."""
         lines = file_lines[start:end]
         message, _, location = error.partition(" (at ")
-        if location.startswith("line "):
-            offset = int(location.removeprefix("line ").partition(",")[0]) - 1
-        else:  # something is unclosed: blame the last assignment that follows valid text
-            starts = [i for i, line in enumerate(lines) if "=" in line] or [0]
-            offset = starts[bisect_left(starts, True, key=lambda stop: isinstance(_parse_toml(lines[:stop]), str)) - 1]
+        offset = _find_error_offset(lines, location)
+
         boolean = _BOOLEAN_PATTERN.search("".join(lines[offset : offset + 1]))
         advice = f"{boolean[1]} must be {boolean[1].lower()}, in lowercase" if boolean else "strings need quotes"
         message = message.replace("Invalid value", f"Invalid value ({advice})")
@@ -313,6 +336,7 @@ class _ConfigParser:
             and bool(lines[offset].strip() and _REPAIRABLE_HEADER_PATTERN.match(lines[0]))
             and len(self._warnings) < _MAX_REPAIRS
         )
+
         if (pattern := infer_scope_from_text(lines)) is not None:
             self._reject(start + offset + 1, message, pattern)
         else:
@@ -321,6 +345,38 @@ class _ConfigParser:
         if is_skippable:
             file_lines[start + offset] = ""
         return is_skippable
+
+
+def _parse_section(
+    lines: Sequence[str], start: int, possible_ends: Sequence[int]
+) -> tuple[Mapping[str, object] | str, int]:
+    """Return the parsed section at `start` and its end, or else the error message for the first end and that end.
+
+    Later ends are tried because a multi-line array or string can contain a line that only looks like a section header.
+    """
+    errors: list[str] = []
+    for end in possible_ends:
+        parsed = _parse_toml(lines[start:end])
+        if not isinstance(parsed, str):
+            return parsed, end
+        errors.append(parsed)
+        if not parsed.endswith(_INCOMPLETE_SUFFIX):
+            break
+    return errors[0], possible_ends[0]
+
+
+def _find_error_offset(lines: Sequence[str], location: str) -> int:
+    """Return the index of the line with a syntax error, given the location in tomllib's message."""
+    if location.startswith("line "):
+        return int(location.removeprefix("line ").partition(",")[0]) - 1
+
+    def follows_invalid_text(index: int) -> bool:
+        return isinstance(_parse_toml(lines[:index]), str)
+
+    # Something is unclosed, so blame the last assignment that follows valid text.
+    assignments = [index for index, line in enumerate(lines) if "=" in line] or [0]
+    first_invalid = bisect_left(assignments, True, key=follows_invalid_text)
+    return assignments[first_invalid - 1]
 
 
 def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:

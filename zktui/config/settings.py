@@ -57,19 +57,26 @@ class Settings:
 
     def restrict(self, reason: str) -> Settings:
         """Return settings that are read-only for `reason`. An empty reason changes nothing, and an earlier one wins."""
-        return replace(self, read_only=True, read_only_reason=reason) if reason and not self.read_only else self
+        if not reason or self.read_only:
+            return self
+        return replace(self, read_only=True, read_only_reason=reason)
 
     def to_flags(self, context: ClusterContext) -> list[str]:
         """Return the flags that point another zktui process at the same target, even if the current context changes."""
+        ensemble_has_namespace = "/" in (self.ensemble or "")
         options = {
             "kubeconfig": context.kubeconfig,
-            "context": context.contexts and context.context,
-            "namespace": None if "/" in (self.ensemble or "") else self.namespace,
+            "context": context.context if context.contexts else None,
+            "namespace": None if ensemble_has_namespace else self.namespace,
             "ensemble": self.ensemble,
             "theme": self.theme,
         }
-        switches = {"--all-namespaces": self.all_namespaces, "--read-only": self.read_only}
-        return [*(f"--{name}={value}" for name, value in options.items() if value), *filter(switches.get, switches)]
+        flags = [f"--{name}={value}" for name, value in options.items() if value]
+        if self.all_namespaces:
+            flags.append("--all-namespaces")
+        if self.read_only:
+            flags.append("--read-only")
+        return flags
 
     @property
     def ensemble_name(self) -> str:
@@ -89,17 +96,26 @@ def resolve_target(settings: Settings, name: str = "") -> Settings:
     if settings.all_namespaces and settings.namespace:
         raise UsageError("--namespace and --all-namespaces cannot be used together.", _CONFLICT_HINT)
     name = re.sub(r"^(statefulset|statefulset\.apps|sts)/(?=.)", "", name)
-    sources = {settings.namespace: f"--namespace {settings.namespace}"} if settings.namespace else {}
+
+    sources_by_namespace: dict[str, str] = {}
+    if settings.namespace:
+        sources_by_namespace[settings.namespace] = f"--namespace {settings.namespace}"
     for label, value in (("--ensemble", settings.ensemble), ("the name", name or None)):
-        if value is None:
-            continue
-        if not (match := re.fullmatch(r"(?:([^/]+)/)?[^/]+", value)):
-            raise UsageError(f"Cannot parse {label} {value!r}.", "Nothing was changed. Use NAME or NAMESPACE/NAME.")
-        if match[1]:
-            sources.setdefault(match[1], f"{label} {value}")
-    if len(sources) > 1:
-        raise UsageError(f"Conflicting namespaces in {' and '.join(sources.values())}.", _CONFLICT_HINT)
-    return replace(settings, namespace=next(iter(sources), None), statefulset=name.rpartition("/")[2])
+        if value is not None and (namespace := _parse_namespace(label, value)):
+            sources_by_namespace.setdefault(namespace, f"{label} {value}")
+    if len(sources_by_namespace) > 1:
+        sources = " and ".join(sources_by_namespace.values())
+        raise UsageError(f"Conflicting namespaces in {sources}.", _CONFLICT_HINT)
+
+    return replace(settings, namespace=next(iter(sources_by_namespace), None), statefulset=name.rpartition("/")[2])
+
+
+def _parse_namespace(label: str, value: str) -> str | None:
+    """Return the namespace in `NAMESPACE/NAME`, or None for `NAME`. Raises UsageError for anything else."""
+    match = re.fullmatch(r"(?:(?P<namespace>[^/]+)/)?[^/]+", value)
+    if match is None:
+        raise UsageError(f"Cannot parse {label} {value!r}.", "Nothing was changed. Use NAME or NAMESPACE/NAME.")
+    return match["namespace"]
 
 
 class ScreenSettings(NamedTuple):
@@ -151,7 +167,8 @@ class UserConfig:
         sections = [section for section in self.contexts if fnmatchcase(context, section.name)]
         banner = next((section.banner for section in sections if section.banner), "")
         confirm = any(section.confirm for section in sections) or bool(self.guard_error_reason(context))
-        return ContextSettings(context, bool(self.read_only_reason(context)), confirm, banner)
+        read_only = bool(self.read_only_reason(context))
+        return ContextSettings(name=context, read_only=read_only, confirm=confirm, banner=banner)
 
     def read_only_reason(self, context: str) -> str:
         """Return why the file makes a context read-only, or "" if it does not."""
@@ -180,9 +197,12 @@ def is_served() -> bool:
 
 def get_config_path(environ: Mapping[str, str] | None = None) -> Path | None:
     """Return `$XDG_CONFIG_HOME/zktui/config.toml`, else `~/.config/zktui/config.toml`, or None without a home."""
-    base = (os.environ if environ is None else environ).get("XDG_CONFIG_HOME", "")
+    env = os.environ if environ is None else environ
+    base = env.get("XDG_CONFIG_HOME", "")
+    if base.startswith("/"):
+        return Path(base) / APP_NAME / "config.toml"
     try:
-        return (Path(base) if base.startswith("/") else Path.home() / ".config") / APP_NAME / "config.toml"
+        return Path.home() / ".config" / APP_NAME / "config.toml"
     except RuntimeError:
         return None
 
