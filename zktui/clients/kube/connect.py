@@ -81,22 +81,28 @@ class ClusterConnection:
             return
         if not isinstance(reply, Rejection):
             raise ConnectionFailedError(f"{_capitalize(reply.error)}.", self._build_connection_hint())
+        raise self._make_rejection_error(reply)
+
+    def _make_rejection_error(self, reply: Rejection) -> Exception:
+        """Return the error for a rejected request for the server's version."""
         if reply.code == 401:
-            raise CredentialsRejectedError(
-                f"{self.context.server} rejected the credentials of user {self.context.user or '(none)'} (401).",
+            user = self.context.user or "(none)"
+            return CredentialsRejectedError(
+                f"{self.context.server} rejected the credentials of user {user} (401).",
                 self._endpoint.renewal_error or "Log in again, or select another context with --context.",
             )
         if reply.code == 403:
-            raise NotPermittedError(
-                f"User {self.context.user or '(anonymous)'} is forbidden to get /version (403): {reply.message}.",
+            user = self.context.user or "(anonymous)"
+            return NotPermittedError(
+                f"User {user} is forbidden to get /version (403): {reply.message}.",
                 "Ask a cluster administrator for access.",
             )
         if reply.code == 429 or reply.code >= 500:
-            raise ConnectionFailedError(
+            return ConnectionFailedError(
                 f"{self.context.server} is overloaded or unhealthy (HTTP {reply.code}: {reply.message[:200]}).",
                 "Nothing was changed. Try again later.",
             )
-        raise ConnectionFailedError(
+        return ConnectionFailedError(
             f"{self.context.server} is not a Kubernetes API server (HTTP {reply.code}: {reply.message[:200]}).",
             self._build_connection_hint(),
         )
@@ -131,7 +137,13 @@ class ClusterConnection:
         self, kind: SourceKind, resource: Resource[Any, Any], namespace: str, version: str = ""
     ) -> DeltaSource:
         return WatchSource(
-            self._transport, self._heartbeat, kind, resource, namespace or None, self._intervals, version
+            self._transport,
+            self._heartbeat,
+            kind=kind,
+            resource=resource,
+            namespace=namespace or None,
+            intervals=self._intervals,
+            version=version,
         )
 
     def close(self) -> None:
@@ -161,7 +173,11 @@ def connect(
     """
     endpoint = ApiEndpoint.from_kubeconfig(kubeconfig, context, namespace)
     return ClusterConnection(
-        endpoint, clock or ClusterClock(), timeouts or Timeouts(), intervals or WatchIntervals(), rules
+        endpoint,
+        clock=clock or ClusterClock(),
+        timeouts=timeouts or Timeouts(),
+        intervals=intervals or WatchIntervals(),
+        rules=rules,
     )
 
 

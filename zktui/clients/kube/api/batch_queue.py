@@ -44,7 +44,8 @@ class BatchQueue(Generic[T]):
         await self._not_empty.wait()
         self._not_empty.clear()
         with self._not_full:
-            items, self._items = self._items, []
+            items = self._items
+            self._items = []
             self._signalled = False
             self._not_full.notify_all()
         return items

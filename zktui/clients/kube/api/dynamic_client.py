@@ -57,8 +57,10 @@ class HttpDynamicClient:
         self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
         query = {**_build_write_query(dry_run=dry_run), "force": force}
-        namespace, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
-        return await self._write("PATCH", _build_path(resource, namespace, name), document, APPLY_PATCH, query)
+        namespace = get_text(document, "metadata", "namespace")
+        name = get_text(document, "metadata", "name")
+        path = _build_path(resource, namespace, name)
+        return await self._write("PATCH", path, document, content_type=APPLY_PATCH, query=query)
 
     async def patch(
         self,
@@ -71,11 +73,13 @@ class HttpDynamicClient:
     ) -> Reply[Document]:
         content_type = STRATEGIC_PATCH if isinstance(patch, Mapping) else JSON_PATCH
         path = _build_path(resource, namespace, name)
-        return await self._write("PATCH", path, patch, content_type, _build_write_query(dry_run=dry_run))
+        query = _build_write_query(dry_run=dry_run)
+        return await self._write("PATCH", path, patch, content_type=content_type, query=query)
 
     async def create(self, resource: ApiResource, document: Document, *, dry_run: bool = False) -> Reply[Document]:
         path = _build_path(resource, get_text(document, "metadata", "namespace"))
-        return await self._write("POST", path, document, "application/json", _build_write_query(dry_run=dry_run))
+        query = _build_write_query(dry_run=dry_run)
+        return await self._write("POST", path, document, content_type="application/json", query=query)
 
     async def delete(
         self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
@@ -86,7 +90,8 @@ class HttpDynamicClient:
             "preconditions": {"uid": uid},
             "propagationPolicy": "Orphan" if orphan else "Background",
         }
-        return await self._write("DELETE", _build_path(resource, namespace, name), options, "application/json", {})
+        path = _build_path(resource, namespace, name)
+        return await self._write("DELETE", path, options, content_type="application/json", query={})
 
     def close(self) -> None:
         self._workers.close()
@@ -94,9 +99,12 @@ class HttpDynamicClient:
     def _list(self, path: str, selector: str, fields: str, retry_budget: RetryBudget) -> Reply[tuple[Document, ...]]:
         sent_at = self._transport.clock.now()
         documents: list[Document] = []
-        query: dict[str, str | int | bool] = {"limit": PAGE_SIZE} | ({"labelSelector": selector} if selector else {})
+        query: dict[str, str | int | bool] = {"limit": PAGE_SIZE}
+        if selector:
+            query["labelSelector"] = selector
         if fields:
             query["fieldSelector"] = fields
+
         while isinstance(reply := self._transport.get(path, _PAGE_DECODER.decode, query, retry_budget), Success):
             documents.extend(reply.value.items or ())
             if not reply.value.metadata.continue_:
@@ -111,17 +119,20 @@ class HttpDynamicClient:
         finally:
             retry_budget.cancel()
 
-    async def _write(self, method: str, path: str, body: object, content_type: str, query: Query) -> Reply[Document]:
+    async def _write(self, method: str, path: str, body: object, *, content_type: str, query: Query) -> Reply[Document]:
         return await self._run(
             lambda retry_budget: self._transport.write_with_retry(
-                method, path, body, _decode_document, retry_budget, content_type, query
+                method, path, body, _decode_document, retry_budget=retry_budget, content_type=content_type, query=query
             )
         )
 
 
 def _build_path(resource: ApiResource, namespace: str = "", name: str = "") -> str:
-    scope = ["namespaces", namespace] if resource.namespaced and namespace else []
-    return resource.root + join_path(*scope, resource.plural, *([name] if name else []))
+    segments = ["namespaces", namespace] if resource.namespaced and namespace else []
+    segments.append(resource.plural)
+    if name:
+        segments.append(name)
+    return resource.root + join_path(*segments)
 
 
 def _build_write_query(*, dry_run: bool) -> Query:

@@ -79,14 +79,15 @@ class Heartbeat:
         failure = self._transport.probe(self.PROBE_PATH, self._intervals.timeout)
         if failure is None:
             return ""
-        if isinstance(failure, Rejection) and failure.code == 401:
+        if not isinstance(failure, Rejection):
+            return failure.error
+
+        if failure.code == 401:
             # The credentials are at fault only if a path that accepted them at startup rejects them too.
             version_failure = self._transport.probe("/version", self._intervals.timeout)
             if isinstance(version_failure, Rejection) and version_failure.code == 401:
                 return errors.describe_unauthorized(version_failure.message)
             return ""
-        if isinstance(failure, Rejection):
-            # Any status below 500 shows that the server is up. It may forbid /livez or not serve it.
-            code = failure.code
-            return f"the API server is unhealthy (HTTP {code} on {self.PROBE_PATH})" if code >= 500 else ""
-        return failure.error
+        if failure.code < 500:  # The server is up. It may forbid /livez or not serve it.
+            return ""
+        return f"the API server is unhealthy (HTTP {failure.code} on {self.PROBE_PATH})"

@@ -66,18 +66,24 @@ class ListCache:
         Return None on the first request, so that a one-time caller gets a plain list, and when `MAX_WATCHES` is
         reached. `make_source` takes the resourceVersion to start from, or "".
         """
-        if path not in self._watches:
-            result = self._recent_lists.pop(path, None)
-            if result is not None and self._clock.now() - result.at > MAX_LIST_AGE:
-                result = None
-            if (result is None and path not in self._requested) or len(self._watches) >= MAX_WATCHES:
-                self._requested.add(path)
-                return None
-            watched = WatchedList(self._clock, result)
-            task = spawn_task(watched.follow(make_source(result.version if result else "")), "list watch")
-            task.add_done_callback(lambda _: self._watches.pop(path, None))
-            self._watches[path] = watched, task
-        return self._watches[path][0]
+        if path in self._watches:
+            watched, _ = self._watches[path]
+            return watched
+
+        recent = self._recent_lists.pop(path, None)
+        if recent is not None and self._clock.now() - recent.at > MAX_LIST_AGE:
+            recent = None
+        is_first_request = recent is None and path not in self._requested
+        if is_first_request or len(self._watches) >= MAX_WATCHES:
+            self._requested.add(path)
+            return None
+
+        watched = WatchedList(self._clock, recent)
+        source = make_source(recent.version if recent else "")
+        task = spawn_task(watched.follow(source), "list watch")
+        task.add_done_callback(lambda _: self._watches.pop(path, None))
+        self._watches[path] = watched, task
+        return watched
 
     def close(self) -> None:
         for _, task in self._watches.values():
@@ -93,7 +99,8 @@ class _SharedSource:
         self._clock = clock
 
     async def open(self) -> AsyncGenerator[Batch]:
-        watched = self._shared[self._path] = WatchedList(self._clock)
+        watched = WatchedList(self._clock)
+        self._shared[self._path] = watched
         try:
             async with aclosing(watched.apply_batches(self._source)) as batches:
                 async for batch in batches:
@@ -127,19 +134,23 @@ class WatchedList:
         `read_since` takes the time of the list and returns those objects. Return None if the watch is disconnected,
         behind or forbidden.
         """
+
+        def has_caught_up() -> bool:
+            return all(self._has_seen(item) for item in read_since(self._listed_at))
+
         async with self._changed:
             try:
                 async with asyncio.timeout(CATCH_UP_TIMEOUT):
-                    await self._changed.wait_for(
-                        lambda: not self._live or all(map(self._has_seen, read_since(self._listed_at)))
-                    )
+                    await self._changed.wait_for(lambda: not self._live or has_caught_up())
             except TimeoutError:
                 return None
             return tuple(self._items.values()) if self._live else None
 
     def _has_seen(self, item: Pod | Node) -> bool:
         cached = self._items.get(item.uid)
-        return item.uid in self._deleted_uids if cached is None else _parse_version(cached) >= _parse_version(item)
+        if cached is None:
+            return item.uid in self._deleted_uids
+        return _parse_version(cached) >= _parse_version(item)
 
     async def follow(self, source: DeltaSource) -> None:
         """Apply the source's batches until the list has not been requested for `IDLE_TIMEOUT`."""
@@ -160,7 +171,8 @@ class WatchedList:
                     yield batch
         finally:
             async with self._changed:
-                self._started, self._live = True, False
+                self._started = True
+                self._live = False
                 self._changed.notify_all()
 
     def _apply(self, delta: Delta) -> None:

@@ -64,16 +64,21 @@ class LogLineDecoder:
         return self._decode_lines(block) if block else ()
 
     def _decode_lines(self, block: bytes) -> tuple[LogLine, ...]:
-        pod_name, uid = self._pod_name, self._uid
+        pod_name = self._pod_name
+        uid = self._uid
         lines: list[LogLine] = []
         for raw in block.decode("utf-8", "replace").split("\n"):
             stamp, _, text = raw.partition(" ")
             # The kubelet's own error messages have no timestamp.
             if stamp[10:11] != "T":
-                stamp, text = "", raw
+                stamp = ""
+                text = raw
             lines.append(LogLine(pod_name, uid, stamp, text))
+
         last = lines[-1]
-        self._error = last.text if not last.stamp and _KUBELET_ERROR_PATTERN.match(last.text) else ""
+        is_kubelet_error = not last.stamp and _KUBELET_ERROR_PATTERN.match(last.text)
+        self._error = last.text if is_kubelet_error else ""
+
         if self._resume_cursor is not None:
             lines = self._drop_seen(lines, self._resume_cursor)
         self._advance_cursor(lines)
@@ -104,12 +109,14 @@ class LogLineDecoder:
         last_stamp = next((line.stamp for line in reversed(lines) if line.stamp), None)
         if last_stamp is None:
             return
+
         same_stamp_count = 0
         for line in reversed(lines):
-            if line.stamp and line.stamp != last_stamp:
+            if line.stamp == last_stamp:
+                same_stamp_count += 1
+            elif line.stamp:
                 break
-            same_stamp_count += line.stamp == last_stamp
-        else:
+        else:  # The lines with this timestamp may have begun in an earlier chunk.
             if self.cursor is not None and self.cursor.stamp == last_stamp:
                 same_stamp_count += self.cursor.skip
         self.cursor = LogCursor(last_stamp, same_stamp_count)
@@ -124,6 +131,10 @@ def to_since_time(stamp: str) -> str:
 def _parse_instant(stamp: str) -> tuple[float, int] | None:
     """Parse a timestamp into whole seconds and nanoseconds, because one float cannot hold both."""
     seconds = parse_timestamp(to_since_time(stamp))
+    if seconds is None:
+        return None
     _, _, fraction = stamp.partition(".")
-    digits = fraction[: len(fraction) - len(fraction.lstrip("0123456789"))]
-    return None if seconds is None else (seconds, int(digits.ljust(9, "0")[:9]))
+    time_zone = fraction.lstrip("0123456789")
+    digits = fraction.removesuffix(time_zone)
+    nanoseconds = int(digits.ljust(9, "0")[:9])
+    return seconds, nanoseconds

@@ -30,7 +30,9 @@ class ContainerLifetime(Struct, frozen=True):
 
     def may_lack_lines(self, since: float, first_stamp: str) -> bool:
         """Return whether lines between `since` and a line with this timestamp (empty for no line) may be missing."""
-        return (parse_timestamp(first_stamp) or self.ended) > max(since, self.started + START_GRACE)
+        first_line_at = parse_timestamp(first_stamp) or self.ended
+        expected_by = max(since, self.started + START_GRACE)
+        return first_line_at > expected_by
 
 
 def find_lifetime(status: structs.ContainerStatus | None, now: float, *, previous: bool) -> ContainerLifetime | None:
@@ -43,14 +45,20 @@ def find_lifetime(status: structs.ContainerStatus | None, now: float, *, previou
     state = status.state
     if previous or state is None or (state.running or state.terminated) is None:
         state = status.last_state or structs.ContainerState()
+
     if state.running is not None:
-        started, finished = state.running.started_at, None
+        started = state.running.started_at
+        finished = None
     elif state.terminated is not None:
-        started, finished = state.terminated.started_at, state.terminated.finished_at
+        started = state.terminated.started_at
+        finished = state.terminated.finished_at
     else:
         return None
+
     started_at = parse_timestamp(started)
-    return ContainerLifetime(started_at, parse_timestamp(finished) or now) if started_at else None
+    if not started_at:
+        return None
+    return ContainerLifetime(started=started_at, ended=parse_timestamp(finished) or now)
 
 
 def describe_rotation(head: str, lifetime: ContainerLifetime, since: float) -> str:

@@ -85,7 +85,7 @@ class PodLogSource:
         self, follower_type: type[_LogFollower], pod: PodKey, query: Query, cursor: LogCursor | None
     ) -> AsyncGenerator[LogBatch]:
         queue: BatchQueue[LogBatch] = BatchQueue(MAX_PENDING_BATCHES)
-        follower = follower_type(self._transport, self._intervals, queue, pod, query, cursor)
+        follower = follower_type(self._transport, self._intervals, queue, pod=pod, query=query, cursor=cursor)
         threading.Thread(target=follower.run, name=f"zktui-log-{pod.name}", daemon=True).start()
         try:
             end_reason = ""
@@ -157,25 +157,34 @@ class _LogFollower:
                 self._stream.close()
 
     def run(self) -> None:
-        end_reason, complete, denied = "", False, False
+        end_reason = ""
+        complete = False
+        denied = False
         while not end_reason and not self._closed.is_set():
             try:
                 self._stream_once()
             except _LogEndedError as end:
                 end_reason = str(end)
-                complete, denied = isinstance(end, _LogCompleteError), isinstance(end, _LogDeniedError)
+                complete = isinstance(end, _LogCompleteError)
+                denied = isinstance(end, _LogDeniedError)
             except _TransientError as failure:
                 end_reason = self._give_up_reason(failure)
                 if not end_reason:
                     self._back_off()
             except Exception as error:  # noqa: BLE001 - the reader would otherwise wait forever
                 end_reason = report_handled_error(error, f"the log of {self._pod.name}")
-        self._queue.put((LogBatch((), self._lines.cursor, end_reason, complete, denied),))
+
+        last_batch = LogBatch(
+            lines=(), cursor=self._lines.cursor, end_reason=end_reason, complete=complete, denied=denied
+        )
+        self._queue.put((last_batch,))
 
     def _give_up_reason(self, failure: _TransientError) -> str:
         """Return why there will be no retry after this failure, or ""."""
         failing_for = self._transport.clock.now() - self._last_success_at
-        return f"gave up after {failing_for:.0f}s: {failure}" if failing_for > self._intervals.retry_timeout else ""
+        if failing_for > self._intervals.retry_timeout:
+            return f"gave up after {failing_for:.0f}s: {failure}"
+        return ""
 
     def _open_stream(self, query: Query) -> ResponseStream | Rejection | NoResponse:
         return self._transport.open_stream(self._path + "/log", query, self._intervals.idle_timeout)
@@ -194,6 +203,7 @@ class _LogFollower:
         stream = self._open()
         if stream is None:
             return
+
         start_cursor = self._lines.cursor
         try:
             ended = self._read(stream)
@@ -201,6 +211,7 @@ class _LogFollower:
             with self._lock:
                 self._stream = None
             stream.release()
+
         if self._closed.is_set() or not ended:
             return
         if error := self._lines.find_kubelet_error():
@@ -231,21 +242,29 @@ class _LogFollower:
             raise _TransientError(reply.error)
         if isinstance(reply, Rejection):
             raise self._classify_rejection(reply)
+
         pod = reply.value
         if pod.metadata.uid != self._pod.uid:
             raise _LogEndedError(f"pod {self._pod.name} was deleted and recreated")
         containers = (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
         if all(container.name != self._container for container in containers):
             raise _LogEndedError(f"pod {self._pod.name} has no container {self._container}")
+
         statuses = (*(pod.status.container_statuses or ()), *(pod.status.init_container_statuses or ()))
         self._status = next((status for status in statuses if status.name == self._container), None)
+        return self._not_running_reason()
+
+    def _not_running_reason(self) -> str:
+        """Return why the container was not running when the pod was last read, or ""."""
         state = self._status.state if self._status is not None else None
         if state is None or state.running is not None:
             return ""
         if (terminated := state.terminated) is not None:
-            return f"container {self._container} exited ({terminated.reason or 'exit'}, code {terminated.exit_code})"
+            reason = terminated.reason or "exit"
+            return f"container {self._container} exited ({reason}, code {terminated.exit_code})"
         waiting = state.waiting or structs.ContainerStateWaiting()
-        return f"container {self._container} is waiting ({waiting.reason or 'not started'})"
+        reason = waiting.reason or "not started"
+        return f"container {self._container} is waiting ({reason})"
 
     def _open(self) -> ResponseStream | None:
         query = dict(self._query)
@@ -253,6 +272,7 @@ class _LogFollower:
             if cursor.skip:  # otherwise nothing has been read yet
                 query.pop("tailLines", None)
             query["sinceTime"] = to_since_time(cursor.stamp)
+
         reply = self._open_stream(query)
         if isinstance(reply, NoResponse):
             # The pod was just read, so the server is healthy. A log with no lines yet sends no response headers.
@@ -260,6 +280,7 @@ class _LogFollower:
             raise _TransientError(reply.error)
         if isinstance(reply, Rejection):
             raise self._classify_rejection(reply)
+
         with self._lock:
             self._stream = reply
         if self._closed.is_set():
@@ -354,17 +375,18 @@ class _LogRangeReader(_LogFollower):
         return True
 
     def _emit(self, lines: tuple[LogLine, ...]) -> None:
+        first_stamp = next((line.stamp for line in lines if line.stamp), "")
         # The check comes before the first lines, because the caller may stop reading at any of them.
-        if first := next((line.stamp for line in lines if line.stamp), ""):
+        if first_stamp:
             self._has_lines = True
-            self._check_rotation(first)
+            self._check_rotation(first_stamp)
         super()._emit(lines)
-        if first:
+        if first_stamp:
             self._progress_at = self._transport.clock.now()
 
     def _handle_end(self, start_cursor: LogCursor | None) -> None:  # noqa: ARG002  # overrides
         self._emit(self._lines.finish())
-        self._check_rotation("")
+        self._check_rotation(first_stamp="")
         raise _LogCompleteError("end of log")
 
     def _check_rotation(self, first_stamp: str) -> None:
@@ -372,24 +394,28 @@ class _LogRangeReader(_LogFollower):
 
         `first_stamp` is the first line's timestamp, or "" if there is no line.
         """
-        since, self._since = self._since, None
+        since = self._since
+        self._since = None
         now = self._transport.clock.timestamp()
         lifetime = find_lifetime(self._status, now, previous=bool(self._query["previous"]))
         if since is None or lifetime is None or not lifetime.may_lack_lines(since, first_stamp):
             return
+
         try:
             reason = describe_rotation(self._read_head(), lifetime, since)
         except _TransientError as error:
             reason = f"cannot check whether the log was rotated ({error})"
         if reason:
-            self._queue.put((LogBatch((), None, truncation_reason=reason),))
+            self._queue.put((LogBatch(lines=(), cursor=None, truncation_reason=reason),))
 
     def _read_head(self) -> str:
         """Return the beginning of the log, regardless of the requested time. Raises `_TransientError`."""
-        query = {key: value for key, value in self._query.items() if key != "tailLines"} | {"limitBytes": HEAD_BYTES}
+        query = {**self._query, "limitBytes": HEAD_BYTES}
+        query.pop("tailLines", None)
         reply = self._open_stream(query)
         if not isinstance(reply, ResponseStream):
             raise _TransientError(reply.message if isinstance(reply, Rejection) else reply.error)
+
         head = b""
         try:
             while len(head) < HEAD_BYTES and (data := reply.read(HEAD_BYTES)):

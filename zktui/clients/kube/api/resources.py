@@ -42,7 +42,9 @@ class Resource(Struct, Generic[W, F_co], frozen=True):
     def build_path(self, namespace: str | None = None, name: str = "") -> str:
         """Return the path of an object, or of a collection if `name` is empty. No namespace means all namespaces."""
         segments = ["namespaces", namespace, self.plural] if self.namespaced and namespace else [self.plural]
-        return self.root + join_path(*segments, *([name] if name else []))
+        if name:
+            segments.append(name)
+        return self.root + join_path(*segments)
 
 
 CORE_API = "/api/v1"

@@ -40,9 +40,10 @@ def _build_add_ops(node: Node, taint: Taint) -> list[PatchOperation]:
 
 def _build_remove_ops(node: Node, taint: Taint) -> list[PatchOperation]:
     """Return operations that remove the matching taints, last first, so that the other indexes stay valid."""
-    test_uid: PatchOperation = {"op": "test", "path": "/metadata/uid", "value": node.uid}
-    indexes = reversed(_find_indexes(node, taint))
-    return [test_uid, *(operation for index in indexes for operation in _build_remove_at(index, taint))]
+    operations: list[PatchOperation] = [{"op": "test", "path": "/metadata/uid", "value": node.uid}]
+    for index in reversed(_find_indexes(node, taint)):
+        operations += _build_remove_at(index, taint)
+    return operations
 
 
 def _build_remove_at(index: int, taint: Taint) -> list[PatchOperation]:
@@ -66,13 +67,17 @@ def _build_annotation_ops(node: Node, annotations: Mapping[str, str | None]) -> 
     to_set = {key: value for key, value in annotations.items() if value is not None}
     if to_set and not node.annotations:
         return [{"op": "add", "path": "/metadata/annotations", "value": to_set}]
-    added: list[PatchOperation] = [
-        {"op": "add", "path": _to_annotation_pointer(key), "value": value} for key, value in to_set.items()
-    ]
-    to_remove = [key for key, value in annotations.items() if value is None and key in node.annotations]
-    return [*added, *({"op": "remove", "path": _to_annotation_pointer(key)} for key in to_remove)]
+
+    operations: list[PatchOperation] = []
+    for key, value in to_set.items():
+        operations.append({"op": "add", "path": _to_annotation_pointer(key), "value": value})
+    for key, value in annotations.items():
+        if value is None and key in node.annotations:
+            operations.append({"op": "remove", "path": _to_annotation_pointer(key)})
+    return operations
 
 
 def _to_annotation_pointer(key: str) -> str:
     """Return the JSON pointer of an annotation, with `/` and `~` escaped as in RFC 6901."""
-    return f"/metadata/annotations/{key.replace('~', '~0').replace('/', '~1')}"
+    escaped = key.replace("~", "~0").replace("/", "~1")
+    return f"/metadata/annotations/{escaped}"

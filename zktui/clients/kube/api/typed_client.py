@@ -11,7 +11,7 @@ from typing import Any, TypeVar, cast
 
 import msgspec
 
-from zktui.clients.kube.api.list_cache import ListCache, ListResult
+from zktui.clients.kube.api.list_cache import ListCache, ListResult, WatchedList
 from zktui.clients.kube.api.resources import (
     BUDGETS,
     CLAIMS,
@@ -70,6 +70,11 @@ _NODE_PODS_KEY = ("", "spec.nodeName")
 """Stands for the latest uncached list of any node's pods among the lists by namespace and selector."""
 
 
+class _ServerProbe(msgspec.Struct, frozen=True):
+    sent_at: float
+    failure: asyncio.Future[Rejection | NoResponse | None]
+
+
 class HttpKubeClient:
     """The implementation of `KubeClient`. Use it from one event loop at a time.
 
@@ -95,7 +100,7 @@ class HttpKubeClient:
         """The UIDs of pods that were missing from a later list with the same namespace and selector."""
         self._latest_nodes: dict[str, Node] = {}
         """Each node as it was last read or written, by name."""
-        self._pending_probe: tuple[float, asyncio.Future[Rejection | NoResponse | None]] | None = None
+        self._pending_probe: _ServerProbe | None = None
         self._readers = DaemonThreadPool("zktui-read", READ_THREADS)
         self._writers = DaemonThreadPool("zktui-change", WRITE_THREADS)
         self._discovered: dict[str, Mapping[str, structs.ApiResource]] = {}
@@ -110,13 +115,14 @@ class HttpKubeClient:
         return self._list_cache.share(_make_cache_key(resource, namespace), source)
 
     async def get_node(self, name: str) -> Reply[Node]:
-        return self._remember_node(await self._get(NODES, "", name))
+        return self._remember_node(await self._get(NODES, namespace="", name=name))
 
     async def list_nodes(self) -> Reply[tuple[Node, ...]]:
         reply = await self._list_cached(SourceKind.NODES, NODES, read_since=lambda _: self._latest_nodes.values())
         if isinstance(reply, Success):
             current_uids = {node.uid for node in reply.value}
-            for name in [name for name, node in self._latest_nodes.items() if node.uid not in current_uids]:
+            deleted_names = [name for name, node in self._latest_nodes.items() if node.uid not in current_uids]
+            for name in deleted_names:
                 del self._latest_nodes[name]
         return reply
 
@@ -126,25 +132,28 @@ class HttpKubeClient:
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
     ) -> Reply[tuple[Pod, ...]]:
-        resource, key = replace(self._pods, label_selector=selector), (namespace, selector)
+        resource = replace(self._pods, label_selector=selector)
+        key = (namespace, selector)
         if allow_cached:
             cached = await self._list_cached(
-                SourceKind.PODS, resource, namespace, lambda since: self._get_pods_read_since(since, key)
+                SourceKind.PODS, resource, namespace, read_since=lambda since: self._get_pods_read_since(since, key)
             )
             if isinstance(cached, Success):  # the watch may lag behind a later direct list
                 return replace(cached, value=tuple(pod for pod in cached.value if pod.uid not in self._deleted_uids))
             return cached
+
         reply = await self._list(resource, namespace)
         if isinstance(reply, Success):
             current_uids = {pod.uid for pod in reply.value}
-            self._deleted_uids |= {pod.uid for pod in self._get_pods_read_since(0.0, key)} - current_uids
+            previous_uids = {pod.uid for pod in self._get_pods_read_since(0.0, key)}
+            self._deleted_uids |= previous_uids - current_uids
             self._pod_lists[key] = reply
         return reply
 
     async def list_pods_on_node(self, node: str, *, allow_cached: bool = True) -> Reply[tuple[Pod, ...]]:
         resource = with_node_name(self._pods, node)
         if not allow_cached:
-            reply = await self._list(resource, "")
+            reply = await self._list(resource)
             if isinstance(reply, Success):  # a later cached list must catch up with it, or a new pod would look deleted
                 self._pod_lists[_NODE_PODS_KEY] = reply
             return reply
@@ -157,7 +166,7 @@ class HttpKubeClient:
             ip = ipaddress.ip_address(address)  # validated, because it comes from a server and goes into a query
         except ValueError:
             return Success((), self._transport.clock.now())
-        return await self._list(replace(self._pods, field_selector=f"status.podIP={ip}"), "")
+        return await self._list(replace(self._pods, field_selector=f"status.podIP={ip}"))
 
     async def _list_cached(
         self,
@@ -170,10 +179,7 @@ class HttpKubeClient:
 
         A watched list counts as current at the send time of a probe that the server answers during this call.
         """
-        make_watch, key = self._make_watch, _make_cache_key(resource, namespace)
-        watched = self._list_cache.get_shared(key) or self._list_cache.get_shared(_make_cache_key(resource, ""))
-        if watched is None and make_watch is not None:
-            watched = self._list_cache.ensure_watch(key, lambda version: make_watch(kind, resource, namespace, version))
+        watched = self._find_or_start_watch(kind, resource, namespace)
         if watched is not None:
             with suppress(TimeoutError):
                 async with asyncio.timeout(READ_TIMEOUT):
@@ -186,23 +192,37 @@ class HttpKubeClient:
                         return Success(cast("tuple[T, ...]", items), confirmed_at)
         return await self._list(resource, namespace)
 
+    def _find_or_start_watch(self, kind: SourceKind, resource: Resource[W, T], namespace: str) -> WatchedList | None:
+        key = _make_cache_key(resource, namespace)
+        all_namespaces_key = _make_cache_key(resource, namespace="")
+        shared = self._list_cache.get_shared(key) or self._list_cache.get_shared(all_namespaces_key)
+        if shared is not None:
+            return shared
+
+        make_watch = self._make_watch
+        if make_watch is None:
+            return None
+        return self._list_cache.ensure_watch(key, lambda version: make_watch(kind, resource, namespace, version))
+
     async def _probe_server(self) -> float | None:
         """Return the send time of a successful probe, or None if it failed. Concurrent callers share one probe."""
-        if self._pending_probe is None or self._pending_probe[1].done():
-            probe = self._readers.submit(lambda: self._transport.probe("/version", PROBE_TIMEOUT))
-            self._pending_probe = self._transport.clock.now(), probe
-        sent_at, probe = self._pending_probe
-        failure = await asyncio.shield(probe)
-        return sent_at if failure is None else None
+        if self._pending_probe is None or self._pending_probe.failure.done():
+            future = self._readers.submit(lambda: self._transport.probe("/version", PROBE_TIMEOUT))
+            self._pending_probe = _ServerProbe(sent_at=self._transport.clock.now(), failure=future)
+        probe = self._pending_probe
+        failure = await asyncio.shield(probe.failure)
+        return probe.sent_at if failure is None else None
 
     def _get_pods_read_since(self, since: float, key: tuple[str, str]) -> Iterable[Pod]:
         reply = self._pod_lists.get(key)
         return reply.value if reply is not None and reply.at > since else ()
 
     def _get_pods_read_on_node(self, node: str, since: float) -> Iterable[Pod]:
-        pods = (pod for key in self._pod_lists for pod in self._get_pods_read_since(since, key))
-        # An unscheduled pod may have been bound before the watch began, which would then never see it.
-        return (pod for pod in pods if pod.node and pod.node == node)
+        for key in self._pod_lists:
+            for pod in self._get_pods_read_since(since, key):
+                # An unscheduled pod may have been bound before the watch began, which would then never see it.
+                if pod.node and pod.node == node:
+                    yield pod
 
     async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
         if allow_cached:
@@ -309,12 +329,14 @@ class HttpKubeClient:
         return await self._get(LEASES, namespace, name)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
-        path, decode = LEASES.build_path(lease.namespace), _make_decoder(structs.Lease, codec.decode_lease)
+        path = LEASES.build_path(lease.namespace)
+        decode = _make_decoder(structs.Lease, codec.decode_lease)
         body = codec.encode_lease(lease)
         return await self._writers.run(lambda: self._transport.write("POST", path, body, decode))
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
-        path, decode = LEASES.build_path(lease.namespace, lease.name), _make_decoder(structs.Lease, codec.decode_lease)
+        path = LEASES.build_path(lease.namespace, lease.name)
+        decode = _make_decoder(structs.Lease, codec.decode_lease)
         body = codec.encode_lease(lease)
         return await self._writers.run(lambda: self._transport.write("PUT", path, body, decode))
 
@@ -322,14 +344,21 @@ class HttpKubeClient:
         self, verb: str, resource: str, namespace: str = "", subresource: str = "", name: str = ""
     ) -> Reply[bool]:
         plural, _, group = resource.partition(".")
-        fields = {"verb": verb, "group": group, "resource": plural, "namespace": namespace, "subresource": subresource}
-        attributes = {key: value for key, value in {**fields, "name": name}.items() if value}
-        version = "authorization.k8s.io/v1"
+        fields = {
+            "verb": verb,
+            "group": group,
+            "resource": plural,
+            "namespace": namespace,
+            "subresource": subresource,
+            "name": name,
+        }
+        attributes = {key: value for key, value in fields.items() if value}
         body = {
-            "apiVersion": version,
+            "apiVersion": "authorization.k8s.io/v1",
             "kind": "SelfSubjectAccessReview",
             "spec": {"resourceAttributes": attributes},
         }
+
         path = join_path("apis", "authorization.k8s.io", "v1", "selfsubjectaccessreviews")
         decode = _make_decoder(structs.AccessReview, lambda review: review.status.allowed)
         # This POST changes nothing, so it is sent as a read.
@@ -356,22 +385,23 @@ class HttpKubeClient:
         path = resource.build_path(namespace)
         reply = await self._read(
             lambda retry_budget: self._transport.list_all(
-                path, resource.wire_type, resource.convert, resource.selector_query, retry_budget
+                path, resource.wire_type, resource.convert, query=resource.selector_query, retry_budget=retry_budget
             )
         )
         if not isinstance(reply, Success):
             return reply
-        items, version = tuple(reply.value[0]), reply.value[1]
-        self._list_cache.record_list(
-            _make_cache_key(resource, namespace),
-            ListResult(cast("tuple[WatchedObject, ...]", items), version, reply.at),
-        )
+
+        listed, version = reply.value
+        items = tuple(listed)
+        result = ListResult(cast("tuple[WatchedObject, ...]", items), version, reply.at)
+        self._list_cache.record_list(_make_cache_key(resource, namespace), result)
         return Success(items, reply.at)
 
     async def _patch_node(
         self, node: Node, body: object, content_type: str = MERGE_PATCH, *, retry_unauthorized: bool = False
     ) -> Reply[Node]:
-        path, decode = NODES.build_path(name=node.name), _make_decoder(structs.Node, codec.decode_node)
+        path = NODES.build_path(name=node.name)
+        decode = _make_decoder(structs.Node, codec.decode_node)
         query = {"fieldManager": FIELD_MANAGER}  # the default comes from the User-Agent, which a proxy may replace
         send = partial(
             self._transport.write,
@@ -405,7 +435,8 @@ class HttpKubeClient:
     def _object_exists(
         self, namespace: str, kind: str, api_version: str, name: str, retry_budget: RetryBudget
     ) -> Reply[bool]:
-        root = join_path(*(["apis", *api_version.split("/")] if "/" in api_version else ["api", api_version]))
+        has_group = "/" in api_version
+        root = join_path("apis" if has_group else "api", *api_version.split("/"))
         resources_by_kind = self._discovered.get(root)
         if resources_by_kind is None:
             discovery = self._transport.get(
@@ -416,15 +447,20 @@ class HttpKubeClient:
             # Skip subresources such as deployments/scale, which have kinds of their own.
             resources_by_kind = {item.kind: item for item in discovery.value.resources or () if "/" not in item.name}
             self._discovered[root] = resources_by_kind
-        if kind not in resources_by_kind:
+
+        resource = resources_by_kind.get(kind)
+        if resource is None:
             return NoResponse(f"the API server has no {kind} in {api_version}", self._transport.clock.now())
-        scope = ["namespaces", namespace] if resources_by_kind[kind].namespaced and namespace else []
-        path = root + join_path(*scope, resources_by_kind[kind].name, name)
+        scope = ["namespaces", namespace] if resource.namespaced and namespace else []
+        path = root + join_path(*scope, resource.name, name)
+        return self._path_exists(path, retry_budget)
+
+    def _path_exists(self, path: str, retry_budget: RetryBudget) -> Reply[bool]:
         decode = structs.get_decoder(structs.KubeObject).decode
         reply = self._transport.get(path, decode, retry_budget=retry_budget, accept=METADATA_CONTENT_TYPE)
         if isinstance(reply, Success):
             return Success(True, reply.at)
-        if not isinstance(reply, NoResponse) and reply.is_not_found:
+        if isinstance(reply, Rejection) and reply.is_not_found:
             return Success(False, reply.at)
         return reply
 

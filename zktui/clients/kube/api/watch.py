@@ -226,6 +226,7 @@ class _WatchThread:
             if self._live:
                 self._queue.put((SourceHeartbeat(self._kind, seen_at),))
             return
+
         with self._lock:
             reported = not self._live  # a watch that is not live has already reported a failure, or never started
             self._live = False
@@ -253,7 +254,8 @@ class _WatchThread:
         if failure.transient:
             retry_timeout = max(self._intervals.retry_timeout, RETRY_TIMEOUT if failure.retry_after else 0.0)
         now = self._transport.clock.now()
-        self._queue.put((SourceFailure(self._kind, failure.reason, now, failure.permanent, retry_timeout),))
+        delta = SourceFailure(self._kind, failure.reason, now, permanent=failure.permanent, grace_period=retry_timeout)
+        self._queue.put((delta,))
         self._back_off(failure)
 
     def _back_off(self, failure: _WatchError) -> None:
@@ -272,7 +274,8 @@ class _WatchThread:
                 self._wakeup.wait(self._next_backoff())
 
     def _next_backoff(self) -> float:
-        delay, self._backoff = self._backoff, min(self._intervals.max_backoff, self._backoff * 2)
+        delay = self._backoff
+        self._backoff = min(self._intervals.max_backoff, self._backoff * 2)
         return delay * random.uniform(0.5, 1)  # noqa: S311 - jitter, not a secret
 
     def _list(self) -> None:
@@ -294,6 +297,7 @@ class _WatchThread:
         if not self._live:  # resumed after a disconnect; the missed changes arrive as events
             self._live = True
             self._queue.put((SourceHeartbeat(self._kind, started),))
+
         decoder = WatchEventDecoder(self._kind, self._resource, self._version)
         try:
             self._follow(stream, decoder)
@@ -301,15 +305,18 @@ class _WatchThread:
             with self._lock:
                 self._stream = None
             stream.release()
+
         progressed = decoder.version != self._version
         self._version = decoder.version
         if self._abort_reason:
-            reason, self._abort_reason = self._abort_reason, ""
+            reason = self._abort_reason
+            self._abort_reason = ""
             raise _WatchError(reason)
         if decoder.error is not None:
             self._handle_rejection(decoder.error)
         elif progressed:
-            self._backoff, self._relisted = self._intervals.initial_backoff, False
+            self._backoff = self._intervals.initial_backoff
+            self._relisted = False
         elif self._transport.clock.now() - started < MIN_WATCH_DURATION:
             self._closed.wait(self._next_backoff())
 
@@ -330,6 +337,7 @@ class _WatchThread:
             return None
         if isinstance(reply, NoResponse):
             raise _to_watch_error(reply)
+
         with self._lock:
             self._stream = reply
         if self._closed.is_set():

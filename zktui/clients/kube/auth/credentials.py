@@ -28,31 +28,34 @@ class Credentials:
     def __init__(self, context: ResolvedContext, *, foreground: bool, refresh_margin: float) -> None:
         """With `foreground`, a plugin may use the terminal. `refresh_margin` is how many seconds early to renew."""
         self._user_label = context.user_label
-        self._user = user = context.user
+        self._user = context.user
         self._read_at = float("-inf")
         self._token = ""
         self.plugin_credential: exec_plugin.PluginCredential | None = None
         """The exec plugin's result, if it was run."""
         self.expires_at: float | None = None
         """The expiry in seconds since the epoch, or None if it is unknown."""
-        register_secrets(user.token, user.password)
+        register_secrets(context.user.token, context.user.password)
         self._secure = context.uses_tls
-        has_static = bool(user.token or user.token_file or user.username)
-        if self._secure and user.auth_provider is not None:
+        if self._secure:
+            self._log_in(context, foreground=foreground, refresh_margin=refresh_margin)
+        self.build_headers()  # Fail now if the token is unusable.
+
+    def _log_in(self, context: ResolvedContext, *, foreground: bool, refresh_margin: float) -> None:
+        """Get credentials from the auth-provider or the exec plugin, unless the user entry has its own."""
+        user = context.user
+        has_static_login = bool(user.token or user.token_file or user.username)
+        has_certificate = bool(user.client_certificate or user.client_certificate_data)
+        if user.auth_provider is not None:
             from zktui.clients.kube.auth import oidc  # noqa: PLC0415 - rarely needed
 
             oidc.validate_provider(user.auth_provider, self._user_label)
-            if not has_static:
+            if not has_static_login:
                 self._token, self.expires_at = oidc.get_id_token(context, user.auth_provider, refresh_margin)
-        elif (
-            self._secure
-            and not has_static
-            and user.exec is not None
-            and not (user.client_certificate or user.client_certificate_data)
-        ):
+        elif user.exec is not None and not has_static_login and not has_certificate:
             self.plugin_credential = exec_plugin.run_plugin(context, user.exec, foreground=foreground)
-            self._token, self.expires_at = self.plugin_credential.token, self.plugin_credential.expires_at
-        self.build_headers()
+            self._token = self.plugin_credential.token
+            self.expires_at = self.plugin_credential.expires_at
 
     def build_headers(self) -> list[tuple[str, str]]:
         """Return the impersonation and Authorization headers. Certificate and anonymous users have no Authorization.
@@ -73,7 +76,8 @@ class Credentials:
         if token := user.token or self._token:
             return f"Bearer {token}"
         if user.username:
-            return f"Basic {base64.b64encode(f'{user.username}:{user.password}'.encode()).decode()}"
+            login = f"{user.username}:{user.password}".encode()
+            return "Basic " + base64.b64encode(login).decode()
         return ""
 
     def _encode_header(self, name: str, value: str) -> str:
@@ -92,6 +96,7 @@ class Credentials:
         """Return the file's token. If it is unreadable or empty, return the last token and let the server reject it."""
         if time.monotonic() - self._read_at < TOKEN_FILE_TTL:
             return self._token
+
         last_token = self._token or self._user.token
         try:
             token = Path(path).read_text(encoding="utf-8").strip()
@@ -106,8 +111,10 @@ class Credentials:
             if last_token:
                 return last_token
             raise CredentialsRejectedError(f"The token file {path} is empty.", self._token_file_hint)
+
         register_secrets(token)
-        self._token, self._read_at = token, time.monotonic()
+        self._token = token
+        self._read_at = time.monotonic()
         return token
 
 
@@ -120,6 +127,11 @@ def _build_impersonation_headers(user: UserEntry) -> list[tuple[str, str]]:
         headers.append(("Impersonate-Uid", user.as_uid))
     headers += [("Impersonate-Group", group) for group in user.as_groups]
     for key, values in user.as_user_extra.items():
-        name = "".join(chr(byte) if byte in _HEADER_NAME_BYTES else f"%{byte:02X}" for byte in key.encode())
+        name = _escape_header_name(key)
         headers += [(f"Impersonate-Extra-{name}", value) for value in values]
     return headers
+
+
+def _escape_header_name(text: str) -> str:
+    """Percent-encode the bytes that a header name cannot hold."""
+    return "".join(chr(byte) if byte in _HEADER_NAME_BYTES else f"%{byte:02X}" for byte in text.encode())

@@ -68,7 +68,20 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
 
     Raises `CredentialsRejectedError` if the plugin fails or returns no credential, and `UsageError` if it cannot start.
     """
-    command, mode = spec.command, spec.interactive_mode
+    process = _start_plugin(context, spec, foreground=foreground)
+    output, stderr = _wait_for_plugin(process, spec.command, foreground=foreground)
+    if process.returncode != 0:
+        reason = f"The credential plugin {spec.command} failed with exit code {process.returncode}"
+        # The plugin's stderr is meant for the user and often has the command to type: nothing is appended to it.
+        if stderr:
+            raise CredentialsRejectedError(f"{reason}: {stderr}")
+        raise CredentialsRejectedError(f"{reason}.", _LOGIN_HINT)
+    return _parse_credential(spec.command, spec.api_version, output)
+
+
+def _start_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> subprocess.Popen[bytes]:
+    command = spec.command
+    mode = spec.interactive_mode
     has_terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
     if mode == "Always" and not has_terminal:
         raise CredentialsRejectedError(
@@ -76,12 +89,13 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
             "Log in from another terminal, then try again.",
         )
     interactive = has_terminal and mode != "Never"
+
     # Search our own $PATH, even if the plugin's `env` sets another.
     executable = command if os.sep in command else shutil.which(command)
     try:
         if executable is None:
             raise FileNotFoundError(2, "not found in $PATH")
-        process = subprocess.Popen(  # noqa: S603 - the command comes from the user's own kubeconfig
+        return subprocess.Popen(  # noqa: S603 - the command comes from the user's own kubeconfig
             [executable, *spec.args],
             env=_build_environment(context, spec, interactive),
             stdin=None if interactive else subprocess.DEVNULL,
@@ -94,28 +108,21 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
         reason = error.strerror if isinstance(error, OSError) else "args or env contain a null character"
         hint = _sanitize(spec.install_hint) or "Install the plugin, or fix its command in the kubeconfig."
         raise UsageError(f"Cannot run the credential plugin {command}: {reason}.", hint) from None
-    output, stderr = _wait_for_plugin(process, command, foreground=foreground)
-    if process.returncode != 0:
-        reason = f"The credential plugin {command} failed with exit code {process.returncode}"
-        # The plugin's stderr is meant for the user and often has the command to type: nothing is appended to it.
-        if stderr:
-            raise CredentialsRejectedError(f"{reason}: {stderr}")
-        raise CredentialsRejectedError(f"{reason}.", _LOGIN_HINT)
-    return _parse_credential(command, spec.api_version, output)
 
 
 def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foreground: bool) -> tuple[bytes, str]:
     """Wait for the plugin, and return its stdout and its complete, sanitized stderr."""
-    shown, waited = 0, 0.0
+    shown = 0
+    waited = 0.0
     try:
         while True:
             exited = process.poll() is not None  # check first, so that its last output is read during the wait
             try:
                 output, stderr = process.communicate(timeout=STDERR_POLL_INTERVAL)
-                return output, _sanitize((stderr or b"").decode("utf-8", "replace"))
+                return output, _decode_stderr(stderr)
             except subprocess.TimeoutExpired as expired:
                 if exited:  # a child process still holds the pipes open
-                    return expired.output or b"", _sanitize((expired.stderr or b"").decode("utf-8", "replace"))
+                    return expired.output or b"", _decode_stderr(expired.stderr)
                 waited += STDERR_POLL_INTERVAL
                 if foreground:
                     shown = _echo_stderr(expired.stderr or b"", shown)
@@ -123,25 +130,37 @@ def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foregrou
                     reason = f"The credential plugin {command} timed out after {BACKGROUND_TIMEOUT:g}s."
                     raise CredentialsRejectedError(reason, "Run the plugin in a terminal to see why.") from None
     finally:
-        if process.returncode is None:
-            with suppress(ProcessLookupError):
-                process.kill() if foreground else os.killpg(process.pid, signal.SIGKILL)
-        with process:  # closes its pipes
-            pass
+        _stop_plugin(process, foreground=foreground)
+
+
+def _stop_plugin(process: subprocess.Popen[bytes], *, foreground: bool) -> None:
+    if process.returncode is None:
+        with suppress(ProcessLookupError):
+            if foreground:
+                process.kill()
+            else:
+                os.killpg(process.pid, signal.SIGKILL)
+    with process:  # closes its pipes
+        pass
+
+
+def _decode_stderr(stderr: bytes | None) -> str:
+    return _sanitize((stderr or b"").decode("utf-8", "replace"))
 
 
 def _echo_stderr(stderr: bytes, shown: int) -> int:
     """Print the complete lines after offset `shown` to the terminal, and return the new offset."""
     end = stderr.rfind(b"\n") + 1
     for line in stderr[shown:end].splitlines():
-        sys.stderr.write(_sanitize(line.decode("utf-8", "replace")) + "\n")
+        sys.stderr.write(_decode_stderr(line) + "\n")
     sys.stderr.flush()
     return max(shown, end)
 
 
 def _sanitize(text: str) -> str:
     """Return the text as one line, without colors, control characters or secrets."""
-    return redact_secrets(sanitize(" ".join(_ESCAPE_SEQUENCE_PATTERN.sub("", text).split())))
+    words = _ESCAPE_SEQUENCE_PATTERN.sub("", text).split()
+    return redact_secrets(sanitize(" ".join(words)))
 
 
 def _build_environment(context: ResolvedContext, spec: ExecConfig, interactive: bool) -> dict[str, str]:
@@ -149,8 +168,13 @@ def _build_environment(context: ResolvedContext, spec: ExecConfig, interactive: 
     if spec.provide_cluster_info:
         request["cluster"] = _build_cluster_info(context.context.server, context.cluster)
     exec_info = {"kind": "ExecCredential", "apiVersion": spec.api_version, "spec": request}
-    extra = dict(f"{variable.name}={variable.value}".split("=", 1) for variable in spec.env)
-    return {**os.environ, **extra, "KUBERNETES_EXEC_INFO": json.dumps(exec_info)}
+
+    environment = dict(os.environ)
+    for variable in spec.env:
+        name, value = f"{variable.name}={variable.value}".split("=", 1)  # The name may itself contain "=".
+        environment[name] = value
+    environment["KUBERNETES_EXEC_INFO"] = json.dumps(exec_info)
+    return environment
 
 
 def _build_cluster_info(server: str, cluster: ClusterEntry) -> dict[str, Any]:
@@ -162,6 +186,7 @@ def _build_cluster_info(server: str, cluster: ClusterEntry) -> dict[str, Any]:
         except OSError as error:
             reason = f"Cannot read the CA file {cluster.certificate_authority}: {error.strerror}."
             raise CredentialsRejectedError(reason, "Check certificate-authority in the kubeconfig.") from error
+
     fields = {
         "tls-server-name": cluster.tls_server_name,
         "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
@@ -170,7 +195,8 @@ def _build_cluster_info(server: str, cluster: ClusterEntry) -> dict[str, Any]:
         "disable-compression": cluster.disable_compression,
     }
     config = next((item.extension for item in cluster.extensions if item.name == _EXEC_EXTENSION), None)
-    return {"server": server, **{key: value for key, value in fields.items() if value}, "config": config}
+    set_fields = {key: value for key, value in fields.items() if value}
+    return {"server": server, **set_fields, "config": config}
 
 
 def _parse_output(output: bytes) -> _ExecCredential | None:
@@ -201,20 +227,24 @@ def _parse_credential(command: str, version: str, output: bytes) -> PluginCreden
     response = _parse_output(output)
     if response is None:
         raise make_error("did not return an ExecCredential")
-    if (response.kind or "ExecCredential", response.api_version) != ("ExecCredential", version):
+    kind = response.kind or "ExecCredential"
+    if kind != "ExecCredential" or response.api_version != version:
         raise make_error(
             f"did not return an ExecCredential of {version}", "Fix apiVersion in the kubeconfig's exec entry."
         )
+
     status = response.status or _ExecCredentialStatus()
-    token, certificate, key = status.token or "", status.client_certificate_data or "", status.client_key_data or ""
+    token = status.token or ""
+    certificate = status.client_certificate_data or ""
+    key = status.client_key_data or ""
     register_secrets(token, key)
     if bool(certificate) != bool(key):
         raise make_error("returned only one of clientCertificateData and clientKeyData", _LOGIN_HINT)
     if not token and not certificate:
         raise make_error("returned no token or client certificate", _LOGIN_HINT)
-    expires_at = parse_timestamp(status.expiration_timestamp)
-    if status.expiration_timestamp is not None and (
-        expires_at is None or not _RFC3339_PATTERN.fullmatch(status.expiration_timestamp)
-    ):
+
+    expiry = status.expiration_timestamp
+    expires_at = parse_timestamp(expiry)
+    if expiry is not None and (expires_at is None or not _RFC3339_PATTERN.fullmatch(expiry)):
         raise make_error("returned an expirationTimestamp that is not in RFC 3339 format")
     return PluginCredential(token, certificate, key, expires_at)

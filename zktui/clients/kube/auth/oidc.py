@@ -49,10 +49,17 @@ class _IssuerResponse(NamedTuple):
     """The Location header of a redirect, or ""."""
 
 
+class _Origin(NamedTuple):
+    scheme: str
+    host: str | None
+    port: int
+
+
 def validate_provider(provider: AuthProvider, user_label: str) -> None:
     """Raise `UsageError` for an auth-provider that kubectl rejects, even if it would not be used."""
     if provider.name != "oidc":
-        reason = f"The auth-provider {provider.name or '(none)'} of {user_label} is not supported."
+        provider_name = provider.name or "(none)"
+        reason = f"The auth-provider {provider_name} of {user_label} is not supported."
         raise UsageError(reason, _REMOVED_PROVIDER_HINTS.get(provider.name, "Use an exec plugin instead."))
     for name in ("idp-issuer-url", "client-id"):
         if not provider.config.get(name):
@@ -64,12 +71,14 @@ def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margi
 
     Raises `UsageError` or `CredentialsRejectedError`.
     """
-    config, user_label = provider.config, context.user_label
+    config = provider.config
+    user_label = context.user_label
     register_secrets(*(config.get(name, "") for name in ("id-token", "refresh-token", "client-secret")))
     token = config.get("id-token", "")
     expires_at = _parse_expiry(token, user_label) if token else 0.0
     if expires_at - time.time() > max(refresh_margin, EXPIRY_LEEWAY):
         return token, expires_at
+
     try:
         if not config.get("refresh-token"):
             problem = "has expired" if token else "is missing"
@@ -80,6 +89,7 @@ def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margi
         if expires_at - time.time() > EXPIRY_LEEWAY:
             return token, expires_at
         raise
+
     register_secrets(*new_tokens.values())
     if context.user_file is not None:
         # If the kubeconfig has changed or is not writable, this session still uses the new tokens.
@@ -92,7 +102,9 @@ def _parse_expiry(token: str, user_label: str) -> float:
     """Return the token's `exp` claim. The signature is not checked, since the API server does that."""
     try:
         _, claims, _ = token.split(".")
-        return float(json.loads(base64.urlsafe_b64decode(claims + "=" * (-len(claims) % 4)))["exp"])
+        padding = "=" * (-len(claims) % 4)
+        payload = json.loads(base64.urlsafe_b64decode(claims + padding))
+        return float(payload["exp"])
     except (ValueError, KeyError, TypeError, OverflowError):
         reason = f"The id-token of {user_label} is not a valid JWT with an exp claim."
         raise CredentialsRejectedError(reason, _LOGIN_HINT) from None
@@ -100,28 +112,43 @@ def _parse_expiry(token: str, user_label: str) -> float:
 
 def _refresh_tokens(config: Mapping[str, str], user_label: str) -> dict[str, str]:
     """Refresh the tokens at the issuer, and return the auth-provider config fields to update."""
+    endpoint = _discover_token_endpoint(config, user_label)
+    payload = _parse_response(_request_tokens(config, user_label, endpoint), user_label)
+
+    token = payload.get("id_token")
+    if not isinstance(token, str) or not token:
+        raise _make_refresh_error(user_label, endpoint, "returned no id_token (the login needs the openid scope)")
+    new_tokens = {"id-token": token}
+    refresh_token = payload.get("refresh_token")
+    if isinstance(refresh_token, str) and refresh_token:
+        new_tokens["refresh-token"] = refresh_token
+    return new_tokens
+
+
+def _discover_token_endpoint(config: Mapping[str, str], user_label: str) -> str:
     issuer = config["idp-issuer-url"]
     discovery = _request(config, user_label, issuer.removesuffix("/") + "/.well-known/openid-configuration")
     endpoint = _parse_response(discovery, user_label).get("token_endpoint")
     if not isinstance(endpoint, str) or not endpoint:
         raise _make_refresh_error(user_label, issuer, "has no token_endpoint")
-    client_id, secret = config["client-id"], config.get("client-secret", "")
+    return endpoint
+
+
+def _request_tokens(config: Mapping[str, str], user_label: str, endpoint: str) -> _IssuerResponse:
+    client_id = config["client-id"]
+    secret = config.get("client-secret", "")
     form = {"grant_type": "refresh_token", "refresh_token": config["refresh-token"]}
     basic_auth = base64.b64encode(f"{quote_plus(client_id)}:{quote_plus(secret)}".encode()).decode()
+
     # Try both, like kubectl: some issuers accept the client secret only in a header, others only in the form. A request
     # without a response is not repeated, because an issuer may revoke the login if a refresh token is used twice.
-    response = _request(config, user_label, endpoint, form, {"Authorization": f"Basic {basic_auth}"})
-    if response.status != 200:
-        client_fields = {"client_id": client_id, **({"client_secret": secret} if secret else {})}
-        response = _request(config, user_label, endpoint, {**form, **client_fields})
-    payload = _parse_response(response, user_label)
-    token, refresh_token = payload.get("id_token"), payload.get("refresh_token")
-    if not isinstance(token, str) or not token:
-        raise _make_refresh_error(user_label, endpoint, "returned no id_token (the login needs the openid scope)")
-    return {
-        "id-token": token,
-        **({"refresh-token": refresh_token} if isinstance(refresh_token, str) and refresh_token else {}),
-    }
+    response = _request(config, user_label, endpoint, form=form, headers={"Authorization": f"Basic {basic_auth}"})
+    if response.status == 200:
+        return response
+    form["client_id"] = client_id
+    if secret:
+        form["client_secret"] = secret
+    return _request(config, user_label, endpoint, form=form)
 
 
 def _request(
@@ -138,11 +165,12 @@ def _request(
         raise CredentialsRejectedError(
             f"Cannot refresh the OIDC token of {user_label}: the issuer's URL is invalid.", _LOGIN_HINT
         )
+
     deadline = time.monotonic() + ISSUER_TIMEOUT
     for _ in range(MAX_REDIRECTS + 1):
         try:
             with _create_pool(config, url, user_label) as pool:
-                response = _send(pool, url, form, headers or {}, deadline)
+                response = _send(pool, url, form=form, headers=headers or {}, deadline=deadline)
         except (exceptions.HTTPError, OSError) as error:
             raise _make_refresh_error(user_label, url, _describe_error(error, is_write=form is not None)) from None
         if not response.location:
@@ -158,9 +186,14 @@ def _send(
 ) -> _IssuerResponse:
     from urllib3 import Timeout  # noqa: PLC0415
 
-    method, body = ("GET", None) if form is None else ("POST", urlencode(form))
-    if form is not None:
+    if form is None:
+        method = "GET"
+        body = None
+    else:
+        method = "POST"
+        body = urlencode(form)
         headers = {"Content-Type": "application/x-www-form-urlencoded", **headers}
+
     timeout = Timeout(total=get_remaining_time(deadline))
     with (
         log_request(kube_log, f"{method} OIDC issuer {urlsplit(url).hostname}") as record,
@@ -168,7 +201,8 @@ def _send(
     ):
         record.outcome = str(response.status)
         location = response.get_redirect_location() or ""
-        return _IssuerResponse(url, response.status, b"" if location else response.read(MAX_RESPONSE_BYTES), location)
+        content = b"" if location else response.read(MAX_RESPONSE_BYTES)
+        return _IssuerResponse(url, response.status, content, location)
 
 
 def _find_redirect_error(response: _IssuerResponse, *, has_secrets: bool) -> str:
@@ -179,8 +213,10 @@ def _find_redirect_error(response: _IssuerResponse, *, has_secrets: bool) -> str
         url = ""
     if not _is_url(url):
         return "redirected to an invalid URL"
-    source, target = _get_origin(response.url), _get_origin(url)
-    if (source[0], target[0]) == ("https", "http"):
+
+    source = _get_origin(response.url)
+    target = _get_origin(url)
+    if source.scheme == "https" and target.scheme == "http":
         return "redirected from https to http, which is not secure"
     if has_secrets and source != target:
         return "redirected the token request to another server, which must not receive the refresh token"
@@ -189,9 +225,10 @@ def _find_redirect_error(response: _IssuerResponse, *, has_secrets: bool) -> str
     return ""
 
 
-def _get_origin(url: str) -> tuple[str, str | None, int]:
+def _get_origin(url: str) -> _Origin:
     parts = urlsplit(url)
-    return parts.scheme, parts.hostname, parts.port or (443 if parts.scheme == "https" else 80)
+    default_port = 443 if parts.scheme == "https" else 80
+    return _Origin(parts.scheme, parts.hostname, parts.port or default_port)
 
 
 def _describe_error(error: Exception, *, is_write: bool) -> str:
@@ -244,7 +281,9 @@ def _create_pool(config: Mapping[str, str], url: str, user_label: str) -> urllib
     except (OSError, ValueError):
         reason = f"Cannot read the idp-certificate-authority of {user_label}."
         raise UsageError(reason, "Fix the kubeconfig.") from None
-    ssl_context = create_ssl_context(TlsMaterial(True, authority), cluster_label=f"the issuer of {user_label}")
+
+    material = TlsMaterial(verify=True, ca_bundle=authority)
+    ssl_context = create_ssl_context(material, cluster_label=f"the issuer of {user_label}")
     return create_pool_manager(find_proxy(url), {"ssl_context": ssl_context, "retries": False}, DeadlineConnection)
 
 
@@ -264,6 +303,7 @@ def _save_tokens(file: Path, user: str, new_tokens: Mapping[str, str]) -> None:
         for entry in document["users"]:
             if entry.get("name") == user:
                 entry["user"]["auth-provider"]["config"].update(new_tokens)
+
         temp_path = file.with_name(f".{file.name}.{os.getpid()}")
         fd = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         try:

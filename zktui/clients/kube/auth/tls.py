@@ -31,22 +31,35 @@ class TlsMaterial:
 
 def load_tls_material(context: ResolvedContext, plugin_credential: PluginCredential | None) -> TlsMaterial:
     """Load the CA, client certificate and key. Raises `CredentialsRejectedError` if a file is missing or unreadable."""
-    cluster, user, user_label = context.cluster, context.user, context.user_label
+    cluster = context.cluster
     ca_bundle = cluster.certificate_authority_data or _read_file(
         cluster.certificate_authority, f"certificate-authority of {context.cluster_label}"
     )
     if plugin_credential is not None:
-        certificate, key = plugin_credential.certificate.encode(), plugin_credential.key.encode()
+        certificate = plugin_credential.certificate.encode()
+        key = plugin_credential.key.encode()
     else:
-        certificate = user.client_certificate_data or _read_file(
-            user.client_certificate, f"client-certificate of {user_label}"
-        )
-        key = user.client_key_data or _read_file(user.client_key, f"client-key of {user_label}") if certificate else b""
-        if user.client_certificate and not certificate:
-            raise CredentialsRejectedError(
-                f"The client-certificate of {user_label} is empty: {user.client_certificate}.", _LOGIN_HINT
-            )
-    return TlsMaterial(not cluster.insecure_skip_tls_verify, bytes(ca_bundle), bytes(certificate), bytes(key))
+        certificate, key = _read_certificate_and_key(context)
+    return TlsMaterial(
+        verify=not cluster.insecure_skip_tls_verify,
+        ca_bundle=bytes(ca_bundle),
+        certificate=bytes(certificate),
+        key=bytes(key),
+    )
+
+
+def _read_certificate_and_key(context: ResolvedContext) -> tuple[bytes, bytes]:
+    """Return the user entry's client certificate and key. Both are empty if it has no certificate."""
+    user = context.user
+    label = context.user_label
+    certificate = user.client_certificate_data or _read_file(user.client_certificate, f"client-certificate of {label}")
+    if certificate:
+        key = user.client_key_data or _read_file(user.client_key, f"client-key of {label}")
+        return certificate, key
+    if user.client_certificate:
+        reason = f"The client-certificate of {label} is empty: {user.client_certificate}."
+        raise CredentialsRejectedError(reason, _LOGIN_HINT)
+    return b"", b""
 
 
 def create_ssl_context(material: TlsMaterial, user_label: str = "", cluster_label: str = "") -> ssl.SSLContext:
@@ -59,6 +72,7 @@ def create_ssl_context(material: TlsMaterial, user_label: str = "", cluster_labe
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     # Go trusts any CA in the kubeconfig, even an intermediate one. OpenSSL would otherwise look for its root.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+
     if not material.verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
@@ -108,6 +122,7 @@ def _as_temp_file(content: bytes) -> Generator[str]:
                 raise UsageError(reason, "Look at ulimit -f.") from error
             yield f"/proc/self/fd/{file.fileno()}"
         return
+
     try:
         temp_file = tempfile.NamedTemporaryFile(prefix="zktui-")  # noqa: SIM115  # readable only by the user
         temp_file.write(content)

@@ -11,6 +11,7 @@ from zktui.clients.kube.codec.pod import (
     decode_pod_spec,
     decode_selector,
     find_condition,
+    find_true_condition,
     find_unfinished_init_container,
     summarize_status,
 )
@@ -56,18 +57,21 @@ MIGRATED_CSI_DRIVERS = {
 
 
 def decode_pod(item: structs.Pod) -> Pod:
-    meta, status = item.metadata, item.status
+    meta = item.metadata
+    status = item.status
     labels = meta.labels or NO_LABELS
-    ready = find_condition(status.conditions, "Ready")
-    target = find_condition(status.conditions, "DisruptionTarget")
-    is_ready = ready is not None and ready.status == "True"
-    reason, message = summarize_status(item)
-    statuses = status.container_statuses or ()
     spec = decode_pod_spec(item.spec, labels, meta.name)
-    sidecars = (s for s in status.init_container_statuses or () if any(c.name == s.name for c in spec.sidecars))
-    long_running = (*statuses, *sidecars)
+    ready = find_true_condition(status.conditions, "Ready")
+    target = find_true_condition(status.conditions, "DisruptionTarget")
+    reason, message = summarize_status(item)
     grace = meta.deletion_grace_period_seconds or 0
     deletion_time = parse_timestamp(meta.deletion_timestamp)
+
+    statuses = status.container_statuses or ()
+    sidecar_names = {sidecar.name for sidecar in spec.sidecars}
+    sidecar_statuses = [init for init in status.init_container_statuses or () if init.name in sidecar_names]
+    long_running = (*statuses, *sidecar_statuses)
+
     return Pod(
         namespace=meta.namespace,
         name=meta.name,
@@ -75,13 +79,13 @@ def decode_pod(item: structs.Pod) -> Pod:
         resource_version=meta.resource_version,
         node=item.spec.node_name,
         phase=status.phase or "Unknown",
-        ready=is_ready,
-        ready_since=parse_timestamp(ready.last_transition_time) if ready is not None and is_ready else None,
-        containers_ready=sum(s.ready for s in statuses),
-        restarts=sum(s.restart_count for s in statuses),
+        ready=ready is not None,
+        ready_since=parse_timestamp(ready.last_transition_time) if ready is not None else None,
+        containers_ready=sum(container.ready for container in statuses),
+        restarts=sum(container.restart_count for container in statuses),
         start_times=_decode_start_times(long_running),
-        exits=_decode_exits((s.name, s.last_state) for s in long_running),
-        terminated=_decode_exits((s.name, s.state) for s in long_running),
+        exits=_decode_exits((container.name, container.last_state) for container in long_running),
+        terminated=_decode_exits((container.name, container.state) for container in long_running),
         container_id=statuses[0].container_id if statuses else "",
         created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the end of the grace period.
@@ -93,7 +97,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         mirror=MIRROR_ANNOTATION in (meta.annotations or {}),
         reason=reason,
         message=message,
-        disruption_target=(target.reason or "DisruptionTarget") if target and target.status == "True" else "",
+        disruption_target=(target.reason or "DisruptionTarget") if target is not None else "",
         spec=spec,
         override=parse_override_annotations(meta.annotations),
         nominated_node=status.nominated_node_name,
@@ -106,31 +110,41 @@ def decode_pod(item: structs.Pod) -> Pod:
 
 def may_run_server(item: structs.Pod) -> bool:
     """Return whether the pod could run a ZooKeeper server. This cheap check avoids decoding thousands of other pods."""
-    meta, spec, override = item.metadata, item.spec, parse_override_annotations(item.metadata.annotations)
-    containers = map(decode_container, (*(spec.containers or ()), *(spec.init_containers or ())))
-    candidates = (
-        container for container in containers if override.zookeeper is not None or not is_idle_container(container)
-    )
-    return detect_server_container(candidates, meta.labels or NO_LABELS, override) is not None
+    override = parse_override_annotations(item.metadata.annotations)
+    containers = (*(item.spec.containers or ()), *(item.spec.init_containers or ()))
+    candidates = map(decode_container, containers)
+    if override.zookeeper is None:
+        candidates = (container for container in candidates if not is_idle_container(container))
+    return detect_server_container(candidates, item.metadata.labels or NO_LABELS, override) is not None
 
 
 def _decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, float], ...]:
-    running = ((s.name, s.state.running) for s in statuses if s.state is not None)
-    return tuple(
-        (name, started_at)
-        for name, state in running
-        if state is not None and (started_at := parse_timestamp(state.started_at)) is not None
-    )
+    start_times: list[tuple[str, float]] = []
+    for status in statuses:
+        if status.state is None or status.state.running is None:
+            continue
+        started_at = parse_timestamp(status.state.running.started_at)
+        if started_at is not None:
+            start_times.append((status.name, started_at))
+    return tuple(start_times)
 
 
 def _decode_exits(states: Iterable[tuple[str, structs.ContainerState | None]]) -> tuple[ContainerExit, ...]:
-    return tuple(
-        ContainerExit(
-            name, s.exit_code, parse_timestamp(s.started_at) or 0.0, parse_timestamp(s.finished_at) or 0.0, s.reason
+    exits: list[ContainerExit] = []
+    for name, state in states:
+        if state is None or state.terminated is None:
+            continue
+        terminated = state.terminated
+        exits.append(
+            ContainerExit(
+                container=name,
+                code=terminated.exit_code,
+                started_at=parse_timestamp(terminated.started_at) or 0.0,
+                finished_at=parse_timestamp(terminated.finished_at) or 0.0,
+                reason=terminated.reason,
+            )
         )
-        for name, state in states
-        if state is not None and (s := state.terminated) is not None
-    )
+    return tuple(exits)
 
 
 def _find_controller(references: Iterable[structs.OwnerReference] | None) -> OwnerReference | None:
@@ -141,20 +155,19 @@ def _find_controller(references: Iterable[structs.OwnerReference] | None) -> Own
 
 
 def decode_node(item: structs.Node) -> Node:
-    meta, status = item.metadata, item.status
+    meta = item.metadata
+    status = item.status
     allocatable = status.allocatable or {}
-    ready = find_condition(status.conditions, "Ready")
     info = status.node_info or structs.NodeSystemInfo()
-    addresses = (a.address for kind in ("InternalIP", "ExternalIP") for a in status.addresses or () if a.type == kind)
     return Node(
         name=meta.name,
         uid=meta.uid,
         resource_version=meta.resource_version,
         unschedulable=item.spec.unschedulable,
-        ready={"True": True, "False": False}.get(ready.status) if ready is not None else None,
+        ready=_decode_node_readiness(status),
         labels=meta.labels or NO_LABELS,
         annotations=meta.annotations or NO_LABELS,
-        taints=tuple(Taint(t.key, t.effect, t.value) for t in item.spec.taints or ()),
+        taints=tuple(Taint(taint.key, taint.effect, taint.value) for taint in item.spec.taints or ()),
         cpu=parse_millicores(allocatable.get("cpu", "0")),
         memory=parse_int_quantity(allocatable.get("memory", "0")),
         pod_limit=parse_int_quantity(allocatable.get("pods", "0")),
@@ -166,20 +179,39 @@ def decode_node(item: structs.Node) -> Node:
         created_at=parse_timestamp(meta.creation_timestamp),
         pressures=tuple(c.type for c in status.conditions or () if c.status == "True" and c.type != "Ready"),
         info=NodeInfo(info.boot_id, info.kernel_version, info.kubelet_version),
-        address=next(addresses, ""),
+        address=_find_node_address(status),
         provider_id=item.spec.provider_id,
-        cordon_managers=tuple(
-            entry.manager
-            for entry in meta.managed_fields or ()
-            if entry.fields_v1 and entry.fields_v1.spec and entry.fields_v1.spec.unschedulable is not None
-        ),
+        cordon_managers=tuple(entry.manager for entry in meta.managed_fields or () if _manages_cordon(entry)),
         volumes_in_use=tuple(status.volumes_in_use or ()),
     )
 
 
+def _decode_node_readiness(status: structs.NodeStatus) -> bool | None:
+    """Return whether the node is Ready, or None if that is unknown."""
+    ready = find_condition(status.conditions, "Ready")
+    if ready is None or ready.status not in ("True", "False"):
+        return None
+    return ready.status == "True"
+
+
+def _find_node_address(status: structs.NodeStatus) -> str:
+    for address_type in ("InternalIP", "ExternalIP"):
+        for entry in status.addresses or ():
+            if entry.type == address_type:
+                return entry.address
+    return ""
+
+
+def _manages_cordon(entry: structs.NodeManagedFieldsEntry) -> bool:
+    fields = entry.fields_v1
+    return fields is not None and fields.spec is not None and fields.spec.unschedulable is not None
+
+
 def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
-    meta, spec, status = item.metadata, item.spec, item.status
-    rolling = spec.update_strategy.rolling_update
+    meta = item.metadata
+    spec = item.spec
+    status = item.status
+    rolling = spec.update_strategy.rolling_update or structs.RollingUpdate()
     template_labels = spec.template.metadata.labels or NO_LABELS
     return StatefulSet(
         namespace=meta.namespace,
@@ -198,7 +230,7 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         update_revision=status.update_revision,
         pod_management=spec.pod_management_policy,
         update_strategy=spec.update_strategy.type,
-        partition=(rolling.partition if rolling else None) or 0,
+        partition=rolling.partition or 0,
         min_ready_seconds=spec.min_ready_seconds,
         service=spec.service_name,
         selector=decode_selector(spec.selector),
@@ -215,14 +247,20 @@ def decode_daemonset_template(item: structs.DaemonSet) -> PodSpec:
 
 def decode_replica_counts(item: structs.Replicated) -> ReplicaCounts:
     desired = 1 if item.spec.replicas is None else item.spec.replicas
-    return ReplicaCounts(desired, item.status.replicas, item.status.ready_replicas, decode_selector(item.spec.selector))
+    return ReplicaCounts(
+        desired=desired,
+        created=item.status.replicas,
+        ready=item.status.ready_replicas,
+        selector=decode_selector(item.spec.selector),
+    )
 
 
 def decode_budget(item: structs.PodDisruptionBudget) -> DisruptionBudget:
-    meta, spec, status = item.metadata, item.spec, item.status
-    evictions = ((name, parse_timestamp(at)) for name, at in (status.disrupted_pods or {}).items())
-    allowed_condition = find_condition(status.conditions, "DisruptionAllowed")
-    failed = allowed_condition is not None and allowed_condition.reason == "SyncFailed"
+    meta = item.metadata
+    spec = item.spec
+    status = item.status
+    disrupted_pods = status.disrupted_pods or {}
+    eviction_times = {name: parse_timestamp(stamp) for name, stamp in disrupted_pods.items()}
     return DisruptionBudget(
         namespace=meta.namespace,
         name=meta.name,
@@ -238,9 +276,17 @@ def decode_budget(item: structs.PodDisruptionBudget) -> DisruptionBudget:
         current_healthy=status.current_healthy,
         desired_healthy=status.desired_healthy,
         expected_pods=status.expected_pods,
-        disrupted_pods={name: at for name, at in evictions if at is not None},
-        error=(allowed_condition.message or "SyncFailed") if allowed_condition is not None and failed else "",
+        disrupted_pods={name: at for name, at in eviction_times.items() if at is not None},
+        error=_find_sync_error(status),
     )
+
+
+def _find_sync_error(status: structs.PodDisruptionBudgetStatus) -> str:
+    """Return why the disruption controller could not compute the PDB's status, or ""."""
+    condition = find_condition(status.conditions, "DisruptionAllowed")
+    if condition is None or condition.reason != "SyncFailed":
+        return ""
+    return condition.message or "SyncFailed"
 
 
 def decode_claim(item: structs.PersistentVolumeClaim) -> VolumeClaim:
@@ -257,11 +303,12 @@ def decode_claim(item: structs.PersistentVolumeClaim) -> VolumeClaim:
 
 
 def decode_volume(item: structs.PersistentVolume) -> PersistentVolume:
-    meta, spec = item.metadata, item.spec
+    meta = item.metadata
+    spec = item.spec
     return PersistentVolume(
-        meta.name,
-        meta.uid,
-        decode_node_terms(spec.node_affinity.required) if spec.node_affinity else None,
+        name=meta.name,
+        uid=meta.uid,
+        node_affinity=decode_node_terms(spec.node_affinity.required) if spec.node_affinity else None,
         topology=_decode_zones(meta.labels or NO_LABELS),
         driver=_find_csi_driver(spec),
         claim=(spec.claim_ref.namespace, spec.claim_ref.name) if spec.claim_ref else ("", ""),
@@ -271,25 +318,37 @@ def decode_volume(item: structs.PersistentVolume) -> PersistentVolume:
 
 def _decode_zones(labels: Labels) -> tuple[Requirement, ...]:
     """Return the requirements from a volume's zone labels. Like the scheduler, ignore a label with an empty zone."""
-    split = ((key, labels[key].split(ZONE_SEPARATOR)) for key in ZONE_LABELS if key in labels)
-    stripped = ((key, tuple(zone.strip() for zone in zones)) for key, zones in split)
-    return tuple(Requirement(key, "In", zones) for key, zones in stripped if all(zones))
+    requirements: list[Requirement] = []
+    for key in ZONE_LABELS:
+        if key not in labels:
+            continue
+        zones = tuple(zone.strip() for zone in labels[key].split(ZONE_SEPARATOR))
+        if all(zones):
+            requirements.append(Requirement(key, "In", zones))
+    return tuple(requirements)
 
 
 def _find_csi_driver(spec: structs.PersistentVolumeSpec) -> str:
     if spec.csi is not None:
         return spec.csi.driver
-    return next((driver for source, driver in MIGRATED_CSI_DRIVERS.items() if getattr(spec, source) is not None), "")
+    for source, driver in MIGRATED_CSI_DRIVERS.items():
+        if getattr(spec, source) is not None:
+            return driver
+    return ""
 
 
 def decode_attach_limits(item: structs.CsiNode) -> AttachLimits:
     """Return the node's volume attach limit for each CSI driver. A driver without a count has no limit."""
-    limits = ((d.name, d.allocatable.count if d.allocatable else None) for d in item.spec.drivers or ())
-    return AttachLimits(item.metadata.name, {name: count for name, count in limits if count is not None})
+    limits: dict[str, int] = {}
+    for driver in item.spec.drivers or ():
+        if driver.allocatable is not None and driver.allocatable.count is not None:
+            limits[driver.name] = driver.allocatable.count
+    return AttachLimits(item.metadata.name, limits)
 
 
 def decode_lease(item: structs.Lease) -> Lease:
-    meta, spec = item.metadata, item.spec
+    meta = item.metadata
+    spec = item.spec
     return Lease(
         namespace=meta.namespace,
         name=meta.name,
@@ -314,6 +373,7 @@ def encode_lease(lease: Lease) -> dict[str, object]:
         meta["uid"] = lease.uid
     if lease.resource_version:
         meta["resourceVersion"] = lease.resource_version
+
     spec: dict[str, object] = {"holderIdentity": lease.holder, "leaseTransitions": lease.transitions}
     if lease.duration:  # the field may be absent, but not 0
         spec["leaseDurationSeconds"] = lease.duration
@@ -328,12 +388,18 @@ def encode_budget(budget: DisruptionBudget) -> dict[str, object]:
     """Return the policy/v1 JSON for creating the PodDisruptionBudget."""
     requirements = budget.selector.requirements if budget.selector is not None else ()
     expressions = [{"key": r.key, "operator": r.operator, "values": list(r.values)} for r in requirements]
-    name, value = (
-        ("minAvailable", budget.min_available) if budget.min_available else ("maxUnavailable", budget.max_unavailable)
-    )
+    spec: dict[str, object] = {"selector": {"matchExpressions": expressions}}
+    if budget.min_available:
+        spec["minAvailable"] = _encode_int_or_string(budget.min_available)
+    else:
+        spec["maxUnavailable"] = _encode_int_or_string(budget.max_unavailable)
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
         "metadata": {"namespace": budget.namespace, "name": budget.name},
-        "spec": {"selector": {"matchExpressions": expressions}, name: int(value) if value.isdecimal() else value},
+        "spec": spec,
     }
+
+
+def _encode_int_or_string(value: str) -> int | str:
+    return int(value) if value.isdecimal() else value

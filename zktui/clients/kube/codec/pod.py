@@ -26,6 +26,7 @@ from zktui.util.text import parse_timestamp
 
 DEFAULT_GRACE_SECONDS = 30
 """The API server's default for terminationGracePeriodSeconds, used if the object lacks the field."""
+_DEFAULT_HOST_IP = HostPort(0).ip
 
 
 def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name: str = "") -> PodSpec:
@@ -33,14 +34,15 @@ def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name:
 
     `labels` and `pod_name` belong to the pod itself. Spread constraints (matchLabelKeys) and ephemeral PVCs need them.
     """
-    containers = spec.containers or ()
+    containers = tuple(decode_container(container) for container in spec.containers or ())
     volumes = spec.volumes or ()
-    claim_volumes = tuple((v.name, claim) for v in volumes if (claim := _get_claim_name(v, pod_name)))
+    claim_volumes = _list_claim_volumes(volumes, pod_name)
     affinity = spec.affinity or structs.Affinity()
     grace = spec.termination_grace_period_seconds
+
     return PodSpec(
-        containers=tuple(decode_container(c) for c in containers),
-        tolerations=tuple(Toleration(t.key, t.operator or "Equal", t.value, t.effect) for t in spec.tolerations or ()),
+        containers=containers,
+        tolerations=tuple(_decode_toleration(toleration) for toleration in spec.tolerations or ()),
         node_selector=spec.node_selector or NO_LABELS,
         node_affinity=_decode_node_affinity(affinity.node_affinity),
         anti_affinity=_decode_pod_affinity(affinity.pod_anti_affinity),
@@ -51,52 +53,80 @@ def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name:
         other_requests=_decode_other_requests(spec),
         host_ports=_decode_host_ports(spec),
         claims=tuple(claim for _, claim in claim_volumes),
-        empty_dirs=tuple(v.name for v in volumes if v.empty_dir is not None),
-        host_paths=tuple(v.name for v in volumes if v.host_path is not None),
-        mounts=tuple((m.name, m.mount_path) for c in containers for m in c.volume_mounts or ()),
+        empty_dirs=tuple(volume.name for volume in volumes if volume.empty_dir is not None),
+        host_paths=tuple(volume.name for volume in volumes if volume.host_path is not None),
+        mounts=tuple(mount for container in containers for mount in container.mounts or ()),
         claim_volumes=claim_volumes,
-        durable_volumes=tuple(v.name for v in volumes if _outlives_pod(v)),
+        durable_volumes=tuple(volume.name for volume in volumes if _outlives_pod(volume)),
         grace_period=DEFAULT_GRACE_SECONDS if grace is None else grace,
-        sidecars=tuple(decode_container(c) for c in spec.init_containers or () if c.restart_policy == "Always"),
+        sidecars=tuple(decode_container(sidecar) for sidecar in _list_sidecars(spec)),
         required_objects=_list_required_objects(spec),
-        config_map_volumes=tuple((v.name, str(v.config_map.get("name", ""))) for v in volumes if v.config_map),
+        config_map_volumes=tuple(
+            (volume.name, str(volume.config_map.get("name", ""))) for volume in volumes if volume.config_map
+        ),
         priority=spec.priority or 0,
         can_preempt=spec.preemption_policy != "Never",
     )
 
 
+def _list_sidecars(spec: structs.PodSpec) -> list[structs.Container]:
+    return [container for container in spec.init_containers or () if container.restart_policy == "Always"]
+
+
+def _decode_toleration(item: structs.Toleration) -> Toleration:
+    return Toleration(item.key, item.operator or "Equal", item.value, item.effect)
+
+
+def _list_claim_volumes(volumes: Iterable[structs.PodVolume], pod_name: str) -> tuple[tuple[str, str], ...]:
+    """Return the name of each volume that has a PVC, with the name of that PVC."""
+    claim_volumes: list[tuple[str, str]] = []
+    for volume in volumes:
+        if claim := _get_claim_name(volume, pod_name):
+            claim_volumes.append((volume.name, claim))
+    return tuple(claim_volumes)
+
+
 def _list_required_objects(spec: structs.PodSpec) -> tuple[RequiredObject, ...]:
-    """The kubelet skips a volume that no container mounts. Every new pod gets a service account volume of its own."""
-    containers = (*(spec.init_containers or ()), *(spec.containers or ()))
-    mounted = {m.name for c in containers for m in c.volume_mounts or () if not m.name.startswith("kube-api-access-")}
-    volumes = [
-        {"configMap": v.config_map, "secret": v.secret, "projected": v.projected}
-        for v in spec.volumes or ()
-        if v.name in mounted and (v.config_map or v.secret or v.projected)
-    ]
-    sources = (source for container in containers for source in _list_env_sources(container))
-    return tuple(dict.fromkeys(iter_required_objects(*volumes, *sources)))
+    """Return the ConfigMaps and Secrets that the pod's volumes and environment need."""
+    mounted: set[str] = set()
+    env_sources: list[dict[str, Any]] = []
+    for container in (*(spec.init_containers or ()), *(spec.containers or ())):
+        for mount in container.volume_mounts or ():
+            mounted.add(mount.name)
+        env_sources += _list_env_sources(container)
+
+    volume_sources: list[dict[str, Any]] = []
+    for volume in spec.volumes or ():
+        # The kubelet skips a volume that no container mounts. Every new pod gets a service account volume of its own.
+        if volume.name not in mounted or volume.name.startswith("kube-api-access-"):
+            continue
+        if volume.config_map or volume.secret or volume.projected:
+            volume_sources.append(
+                {"configMap": volume.config_map, "secret": volume.secret, "projected": volume.projected}
+            )
+    return tuple(dict.fromkeys(iter_required_objects(*volume_sources, *env_sources)))
 
 
 def _list_env_sources(item: structs.Container) -> list[dict[str, Any]]:
-    sources = (e.value_from for e in item.env or () if e.value_from and "fieldRef" not in e.value_from)
-    return [*(item.env_from or ()), *sources]
+    sources = list(item.env_from or ())
+    for variable in item.env or ():
+        if variable.value_from and "fieldRef" not in variable.value_from:
+            sources.append(variable.value_from)
+    return sources
 
 
 def decode_container(item: structs.Container) -> Container:
     liveness = item.liveness_probe.exec if item.liveness_probe is not None else None
+    probes = (item.startup_probe, item.readiness_probe, item.liveness_probe)
     return Container(
         name=item.name,
         image=item.image,
         command=(*(item.command or ()), *(item.args or ())),
-        ports=tuple((p.name, p.container_port) for p in item.ports or ()),
-        env=tuple((e.name, e.value) for e in item.env or () if e.value),
+        ports=tuple((port.name, port.container_port) for port in item.ports or ()),
+        env=tuple((variable.name, variable.value) for variable in item.env or () if variable.value),
         readiness=_describe_probe(item.readiness_probe),
-        mounts=tuple((m.name, m.mount_path) for m in item.volume_mounts or ()),
-        has_exec_probe=any(
-            probe is not None and probe.exec is not None
-            for probe in (item.startup_probe, item.readiness_probe, item.liveness_probe)
-        ),
+        mounts=tuple((mount.name, mount.mount_path) for mount in item.volume_mounts or ()),
+        has_exec_probe=any(probe is not None and probe.exec is not None for probe in probes),
         liveness_command=tuple(liveness.command or ()) if liveness is not None else (),
         required_objects=tuple(iter_required_objects(*_list_env_sources(item))),
     )
@@ -118,15 +148,16 @@ def decode_node_terms(item: structs.NodeSelector | None) -> tuple[tuple[Requirem
     """
     if item is None:
         return None
-    terms = (
-        (*_decode_requirements(term.match_expressions), *_decode_requirements(term.match_fields))
-        for term in item.node_selector_terms or ()
-    )
-    return tuple(term for term in terms if term)
+    terms: list[tuple[Requirement, ...]] = []
+    for term in item.node_selector_terms or ():
+        requirements = _decode_requirements(term.match_expressions) + _decode_requirements(term.match_fields)
+        if requirements:
+            terms.append(requirements)
+    return tuple(terms)
 
 
 def _decode_requirements(items: Iterable[structs.SelectorRequirement] | None) -> tuple[Requirement, ...]:
-    return tuple(Requirement(e.key, e.operator, tuple(e.values or ())) for e in items or ())
+    return tuple(Requirement(item.key, item.operator, tuple(item.values or ())) for item in items or ())
 
 
 def _decode_node_affinity(item: structs.NodeAffinity | None) -> tuple[tuple[Requirement, ...], ...] | None:
@@ -134,20 +165,21 @@ def _decode_node_affinity(item: structs.NodeAffinity | None) -> tuple[tuple[Requ
 
 
 def _decode_pod_affinity(item: structs.PodAffinity | None) -> tuple[AffinityTerm, ...]:
-    required = (item.required_during_scheduling_ignored_during_execution if item else None) or ()
+    if item is None:
+        return ()
+    required = item.required_during_scheduling_ignored_during_execution or ()
     return tuple(_decode_affinity_term(term) for term in required)
 
 
 def _decode_affinity_term(term: structs.PodAffinityTerm) -> AffinityTerm:
     namespace_selector = decode_selector(term.namespace_selector)
     all_namespaces = namespace_selector is not None and not namespace_selector.requirements
-    selector = decode_selector(term.label_selector)
     return AffinityTerm(
-        term.topology_key,
-        selector,
-        tuple(term.namespaces or ()),
-        all_namespaces,
-        None if all_namespaces else namespace_selector,
+        topology_key=term.topology_key,
+        selector=decode_selector(term.label_selector),
+        namespaces=tuple(term.namespaces or ()),
+        all_namespaces=all_namespaces,
+        namespace_selector=None if all_namespaces else namespace_selector,
     )
 
 
@@ -165,10 +197,10 @@ def _decode_spread_constraints(
             selector = Selector((*selector.requirements, *Selector.from_labels(own_labels).requirements))
         constraints.append(
             SpreadConstraint(
-                item.max_skew,
-                item.topology_key,
-                selector,
-                item.min_domains or 1,
+                max_skew=item.max_skew,
+                topology_key=item.topology_key,
+                selector=selector,
+                min_domains=item.min_domains or 1,
                 honors_affinity=item.node_affinity_policy != "Ignore",
                 honors_taints=item.node_taints_policy == "Honor",
             )
@@ -178,22 +210,26 @@ def _decode_spread_constraints(
 
 def _decode_host_ports(spec: structs.PodSpec) -> tuple[HostPort, ...]:
     """Return the host ports of the containers and sidecars. Other init containers release theirs when they exit."""
-    running = (*(spec.containers or ()), *(c for c in spec.init_containers or () if c.restart_policy == "Always"))
-    ports = (port for container in running for port in container.ports or () if port.host_port)
-    return tuple(HostPort(p.host_port, p.protocol or "TCP", p.host_ip or HostPort(0).ip) for p in ports)
+    host_ports: list[HostPort] = []
+    for container in (*(spec.containers or ()), *_list_sidecars(spec)):
+        for port in container.ports or ():
+            if port.host_port:
+                host_ports.append(HostPort(port.host_port, port.protocol or "TCP", port.host_ip or _DEFAULT_HOST_IP))
+    return tuple(host_ports)
 
 
 def _decode_other_requests(spec: structs.PodSpec) -> tuple[tuple[str, int], ...]:
     """Return the pod's requests for resources other than CPU and memory."""
-    names = {
-        name
-        for item in (spec, *(spec.containers or ()), *(spec.init_containers or ()))
-        if item.resources is not None
-        for name in item.resources.requests or ()
-    }
-    names.update(spec.overhead or ())
-    requests = ((name, _compute_pod_request(spec, name)) for name in sorted(names - {"cpu", "memory"}))
-    return tuple((name, amount) for name, amount in requests if amount)
+    names = set(spec.overhead or ())
+    for item in (spec, *(spec.containers or ()), *(spec.init_containers or ())):
+        if item.resources is not None:
+            names.update(item.resources.requests or ())
+
+    requests: list[tuple[str, int]] = []
+    for name in sorted(names - {"cpu", "memory"}):
+        if amount := _compute_pod_request(spec, name):
+            requests.append((name, amount))
+    return tuple(requests)
 
 
 def _compute_pod_request(spec: structs.PodSpec, resource: str) -> int:
@@ -203,19 +239,21 @@ def _compute_pod_request(spec: structs.PodSpec, resource: str) -> int:
     replaces that amount. Overhead is added on top.
     """
     parse = parse_millicores if resource == "cpu" else parse_int_quantity
-    if spec.resources and (pod_level := (spec.resources.requests or {}).get(resource)):
-        total = parse(pod_level)
-    else:
-        total = sum(_parse_container_request(c, resource) for c in spec.containers or ())
-        sidecars = peak = 0
-        for init in spec.init_containers or ():
-            if init.restart_policy == "Always":
-                sidecars += _parse_container_request(init, resource)
-                peak = max(peak, sidecars)
-            else:
-                peak = max(peak, sidecars + _parse_container_request(init, resource))
-        total = max(total + sidecars, peak)
-    return total + parse((spec.overhead or {}).get(resource, "0"))
+    overhead = parse((spec.overhead or {}).get(resource, "0"))
+    pod_requests = spec.resources.requests if spec.resources else None
+    if pod_requests and pod_requests.get(resource):
+        return parse(pod_requests[resource]) + overhead
+
+    sidecars = 0
+    init_peak = 0
+    for init in spec.init_containers or ():
+        request = _parse_container_request(init, resource)
+        init_peak = max(init_peak, sidecars + request)
+        if init.restart_policy == "Always":
+            sidecars += request
+
+    containers = sum(_parse_container_request(container, resource) for container in spec.containers or ())
+    return max(containers + sidecars, init_peak) + overhead
 
 
 def _parse_container_request(item: structs.Container, resource: str) -> int:
@@ -243,34 +281,42 @@ def _describe_probe(item: structs.Probe | None) -> str:
     if item.exec is not None:
         text = " ".join(item.exec.command or ())
     elif item.http_get is not None:
-        text = f"GET {item.http_get.path or '/'} on port {item.http_get.port}"
+        path = item.http_get.path or "/"
+        text = f"GET {path} on port {item.http_get.port}"
     elif item.tcp_socket is not None:
         text = f"TCP port {item.tcp_socket.port}"
     elif item.grpc is not None:
         text = f"gRPC port {item.grpc.port}"
     else:
         return ""
-    return f"{' '.join(text.split())} every {item.period_seconds}s"
+    one_line = " ".join(text.split())
+    return f"{one_line} every {item.period_seconds}s"
 
 
 def summarize_status(pod: structs.Pod) -> tuple[str, str]:
     """Return the pod's status reason and message. The reason is "" if it only repeats the phase."""
     status = pod.status
-    reason, message = status.reason, status.message
+    is_initialized = find_true_condition(status.conditions, "Initialized") is not None
+    if not is_initialized and (init_summary := _summarize_init_containers(pod)) is not None:
+        return init_summary
+
+    reason = status.reason
+    message = status.message
     scheduled = find_condition(status.conditions, "PodScheduled")
     if scheduled is not None and scheduled.status == "False" and scheduled.reason:
-        reason, message = scheduled.reason, scheduled.message or ""
-    initialized = find_condition(status.conditions, "Initialized")
-    init_summary = None if initialized is not None and initialized.status == "True" else _summarize_init_containers(pod)
-    if init_summary is not None:
-        return init_summary
+        reason = scheduled.reason
+        message = scheduled.message or ""
+
     container_summary = _summarize_containers(status.container_statuses or ())
     if container_summary is not None:
         reason, message = container_summary
         if reason == "Completed" and _has_ready_container(status.container_statuses or ()):
-            ready = find_condition(status.conditions, "Ready")
-            reason = "" if ready is not None and ready.status == "True" else "NotReady"
-    return ("" if reason == status.phase else reason), message
+            is_ready = find_true_condition(status.conditions, "Ready") is not None
+            reason = "" if is_ready else "NotReady"
+
+    if reason == status.phase:
+        reason = ""
+    return reason, message
 
 
 def find_condition(conditions: Sequence[structs.Condition] | None, condition_type: str) -> structs.Condition | None:
@@ -280,9 +326,17 @@ def find_condition(conditions: Sequence[structs.Condition] | None, condition_typ
     return None
 
 
+def find_true_condition(
+    conditions: Sequence[structs.Condition] | None, condition_type: str
+) -> structs.Condition | None:
+    condition = find_condition(conditions, condition_type)
+    return condition if condition is not None and condition.status == "True" else None
+
+
 def _summarize_init_containers(pod: structs.Pod) -> tuple[str, str] | None:
+    """Return the reason and message of the first unfinished init container, if there is one."""
     statuses = pod.status.init_container_statuses or ()
-    sidecars = {c.name for c in pod.spec.init_containers or () if c.restart_policy == "Always"}
+    sidecars = {sidecar.name for sidecar in _list_sidecars(pod.spec)}
     for index, status in enumerate(statuses):
         state = status.state or structs.ContainerState()
         if status.name in sidecars and status.started:
@@ -290,10 +344,11 @@ def _summarize_init_containers(pod: structs.Pod) -> tuple[str, str] | None:
         if (terminated := state.terminated) is not None:
             if terminated.exit_code == 0:
                 continue
-            return f"Init:{terminated.reason or _format_exit_status(terminated)}", terminated.message
+            return f"Init:{_format_exit_status(terminated)}", terminated.message
         if (waiting := state.waiting) is not None and waiting.reason not in ("", "PodInitializing"):
             return f"Init:{waiting.reason}", waiting.message
-        return f"Init:{index}/{len(pod.spec.init_containers or statuses)}", ""
+        total = len(pod.spec.init_containers or statuses)
+        return f"Init:{index}/{total}", ""
     return None
 
 
@@ -301,7 +356,7 @@ def find_unfinished_init_container(pod: structs.Pod) -> InitContainer | None:
     """Return the init container that holds up the pod, if it has run and so has a log."""
     if not pod.status.init_container_statuses:
         return None
-    sidecars = {c.name for c in pod.spec.init_containers or () if c.restart_policy == "Always"}
+    sidecars = {sidecar.name for sidecar in _list_sidecars(pod.spec)}
     for status in pod.status.init_container_statuses:
         state = status.state or structs.ContainerState()
         if status.name in sidecars:
@@ -325,11 +380,13 @@ def _summarize_containers(statuses: Sequence[structs.ContainerStatus]) -> tuple[
         if (waiting := state.waiting) is not None and waiting.reason:
             return waiting.reason, waiting.message
         if (terminated := state.terminated) is not None:
-            return terminated.reason or _format_exit_status(terminated), terminated.message
+            return _format_exit_status(terminated), terminated.message
     return None
 
 
 def _format_exit_status(terminated: structs.ContainerStateTerminated) -> str:
+    if terminated.reason:
+        return terminated.reason
     return f"Signal:{terminated.signal}" if terminated.signal else f"ExitCode:{terminated.exit_code}"
 
 

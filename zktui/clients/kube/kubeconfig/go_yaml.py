@@ -33,8 +33,10 @@ _RESOLVERS = (
 """The implicit type resolvers. Dates, and times such as 12:30:45, remain strings."""
 
 
-MAX_DEPTH, MAX_ALIASED_VALUES = 100, 400_000
-"""The limits on nesting depth and on the number of values that aliases stand for, both after alias expansion."""
+MAX_DEPTH = 100
+"""The limit on nesting depth, after alias expansion."""
+MAX_ALIASED_VALUES = 400_000
+"""The limit on the number of values that aliases stand for, after alias expansion."""
 _COMPOSER: Any = Composer
 
 
@@ -59,28 +61,38 @@ class _Composer(_COMPOSER):
 
     def compose_node(self, parent: Any, index: Any) -> Any:
         event = self._parser.peek_event()
-        is_alias = isinstance(event, yaml.AliasEvent)
-        if not is_alias:
-            self.anchors.pop(event.anchor, None)
+        if isinstance(event, yaml.AliasEvent):
+            node = _COMPOSER.compose_node(self, parent, index)
+            self._count_alias(node)
+            return node
+
+        self.anchors.pop(event.anchor, None)
         node = _COMPOSER.compose_node(self, parent, index)
-        if not is_alias:
-            self._extents[id(node)] = self._measure_extent(node)
-        elif id(node) not in self._extents:
-            raise UnsupportedYamlError("an anchor contains itself")
-        else:
-            self._aliased_values += self._extents[id(node)][0]
-            if self._aliased_values > MAX_ALIASED_VALUES:
-                raise UnsupportedYamlError("aliases expand to too many values")
+        self._extents[id(node)] = self._measure_extent(node)
         return node
 
+    def _count_alias(self, target: Any) -> None:
+        if id(target) not in self._extents:
+            raise UnsupportedYamlError("an anchor contains itself")
+        value_count, _ = self._extents[id(target)]
+        self._aliased_values += value_count
+        if self._aliased_values > MAX_ALIASED_VALUES:
+            raise UnsupportedYamlError("aliases expand to too many values")
+
     def _measure_extent(self, node: Any) -> tuple[int, int]:
+        """Return the node's value count and depth. Raises `RecursionError` beyond `MAX_DEPTH`."""
         if node.id == "scalar" or not node.value:
             return 1, 1
         children = node.value if node.id == "sequence" else [part for pair in node.value for part in pair]
-        counts, depths = zip(*(self._extents[id(child)] for child in children), strict=True)
-        if max(depths) >= MAX_DEPTH:
+        value_count = 1
+        depth = 1
+        for child in children:
+            child_count, child_depth = self._extents[id(child)]
+            value_count += child_count
+            depth = max(depth, 1 + child_depth)
+        if depth > MAX_DEPTH:
             raise RecursionError
-        return 1 + sum(counts), 1 + max(depths)
+        return value_count, depth
 
 
 class _Loader(_LOADER):
@@ -109,8 +121,9 @@ def _construct_bool(loader: Any, node: Any) -> bool:
 
 def _construct_int(loader: Any, node: Any) -> int | float:
     text = loader.construct_scalar(node).replace("_", "")
+    is_octal = re.match(r"[-+]?0[0-7]+$", text)
     try:
-        return int(text, 8 if re.match(r"[-+]?0[0-7]+$", text) else 0)
+        return int(text, base=8 if is_octal else 0)
     except ValueError:
         return float(text)  # 0999 is not octal
 
@@ -126,7 +139,7 @@ def _construct_float(loader: Any, node: Any) -> float | str:
 
 def _construct_timestamp(loader: Any, node: Any) -> str:
     text = loader.construct_scalar(node)
-    datetime.fromisoformat(text)
+    datetime.fromisoformat(text)  # Raises ValueError if the text is no timestamp.
     return text
 
 
@@ -171,7 +184,10 @@ def load(data: bytes) -> Any:
 
 def _is_simple(data: bytes) -> bool:
     """Return whether libyaml's faster composer is safe: no anchors, and too little nesting to overflow the C stack."""
-    return b"&" not in data and sum(map(data.count, b"[{-:?")) < 4000
+    if b"&" in data:
+        return False
+    max_nesting = sum(data.count(indicator) for indicator in b"[{-:?")
+    return max_nesting < 4000
 
 
 def dump(document: Any) -> str:

@@ -7,7 +7,7 @@ import re
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 from zktui.clients.kube.kubeconfig.schema import (
     ClusterEntry,
@@ -74,12 +74,13 @@ def load_context(path: str | None, context: str | None, namespace: str | None) -
         except FileNotFoundError:
             if path:
                 raise _make_missing_error(file) from None
+
     in_pod = not path and bool(os.environ.get("KUBERNETES_SERVICE_HOST"))
-    if files and not (in_pod and not any(file.contexts for file in files)):
+    if in_pod and not any(file.contexts for file in files):
+        return _load_in_cluster(context, namespace)
+    if files:
         explicit = bool(path) and paths != _expand_paths(default_paths)
         return _resolve_context(files, context, namespace, explicit=explicit)
-    if in_pod:
-        return _load_in_cluster(context, namespace)
     raise _make_missing_error(paths[0] if paths else Path(default_paths))
 
 
@@ -88,13 +89,23 @@ def find_default_server() -> str:
     paths = os.environ.get("KUBECONFIG") or "~/.kube/config"
     with suppress(UsageError, OSError):
         files = [read_kubeconfig(file) for file in _expand_paths(paths) if file.is_file()]  # a pipe would block
-        current = next((file.current_context for file in files if file.current_context), "")
-        if not current:
-            return _load_in_cluster(None, None).context.server if os.environ.get("KUBERNETES_SERVICE_HOST") else ""
-        name = next((file.contexts[current].cluster for file in files if current in file.contexts), "")
-        server = next((file.clusters[name].server for file in files if name in file.clusters), "")
-        return _parse_server_url(server, name)[0]
+        if current := _find_current_context(files):
+            return _find_server(files, current)
+        if os.environ.get("KUBERNETES_SERVICE_HOST"):
+            return _load_in_cluster(context=None, namespace=None).context.server
     return ""
+
+
+def _find_current_context(files: list[KubeconfigFile]) -> str:
+    return next((file.current_context for file in files if file.current_context), "")
+
+
+def _find_server(files: list[KubeconfigFile], context: str) -> str:
+    """Return the base URL of a context's server. Raises `UsageError` if it has none."""
+    cluster = next((file.contexts[context].cluster for file in files if context in file.contexts), "")
+    server = next((file.clusters[cluster].server for file in files if cluster in file.clusters), "")
+    url, _ = _parse_server_url(server, cluster)
+    return url
 
 
 def _make_missing_error(file: Path) -> UsageError:
@@ -109,9 +120,11 @@ def _expand_paths(path_list: str, *, allow_literal: bool = False) -> list[Path]:
 
     With `allow_literal`, the name of an existing file is one path, even if it contains the list separator.
     """
-    parts = [path_list] if allow_literal and os.path.exists(path_list) else path_list.split(os.pathsep)  # noqa: PTH110
+    is_one_path = allow_literal and os.path.exists(path_list)  # noqa: PTH110
+    parts = [path_list] if is_one_path else path_list.split(os.pathsep)
     # Unlike `Path.expanduser`, this does not fail for a user without a home directory.
-    return list(dict.fromkeys(Path(os.path.expanduser(part)).absolute() for part in parts if part))  # noqa: PTH111
+    paths = [Path(os.path.expanduser(part)).absolute() for part in parts if part]  # noqa: PTH111
+    return list(dict.fromkeys(paths))
 
 
 def can_reread(paths: str) -> bool:
@@ -129,24 +142,23 @@ def _resolve_context(
     contexts: dict[str, ContextEntry] = {}
     for file in reversed(files):
         contexts.update(file.contexts)
-    current = next((file.current_context for file in files if file.current_context), "")
-    name = context or current
-    if not name:
-        raise UsageError("The kubeconfig has no current context.", _build_context_hint([*contexts]))
-    if name not in contexts:
-        label = "Context" if context else "The current context"
-        raise UsageError(f"{label} {name} does not exist in the kubeconfig.", _build_context_hint([*contexts]))
+    current = _find_current_context(files)
+    name = _select_context(list(contexts), requested=context, current=current)
     entry = contexts[name]
+
     cluster_file = next((file for file in files if entry.cluster in file.clusters), None)
     if cluster_file is None:
         reason = f"Context {name} refers to cluster {entry.cluster}, which is not in the kubeconfig."
         raise UsageError(reason, FIX_KUBECONFIG_HINT)
     cluster = _resolve_cluster(cluster_file, entry.cluster)
     server, login = _parse_server_url(cluster.server, f"cluster {entry.cluster} in {cluster_file.path}")
+
     user_file = next((file for file in files if entry.user in file.users), None)
     user = _resolve_user(user_file, entry.user) if user_file is not None else UserEntry()
     if login is not None:
-        user = UserEntry(username=login[0], password=login[1], as_user=user.as_user)
+        username, password = login
+        user = UserEntry(username=username, password=password, as_user=user.as_user)
+
     paths = os.pathsep.join(str(file.path) for file in files)
     default_namespace = entry.namespace or "default"
     cluster_context = ClusterContext(
@@ -159,20 +171,40 @@ def _resolve_context(
         demo=name in DEMO_CONTEXTS,
         contexts=tuple(sorted(contexts)),
     )
-    connection_flags = ConnectionFlags("" if name == current else name, paths if explicit else "", default_namespace)
+    connection_flags = ConnectionFlags(
+        context="" if name == current else name,
+        kubeconfig=paths if explicit else "",
+        namespace=default_namespace,
+    )
     resolved = ResolvedContext(
-        cluster_context,
-        user,
-        cluster,
-        user_file.path if user_file is not None else None,
-        connection_flags,
-        cluster_file.path,
+        context=cluster_context,
+        user=user,
+        cluster=cluster,
+        user_file=user_file.path if user_file is not None else None,
+        connection_flags=connection_flags,
+        cluster_file=cluster_file.path,
     )
     if resolved.uses_tls and not has_credentials(user):
-        missing = user_file is None and entry.user
-        reason = "which is not in the kubeconfig" if missing else "which has no credentials"
-        raise UsageError(f"Context {name} refers to user {entry.user or '(none)'}, {reason}.", FIX_KUBECONFIG_HINT)
+        raise _make_no_credentials_error(resolved)
     return resolved
+
+
+def _select_context(names: list[str], *, requested: str | None, current: str) -> str:
+    """Return the name of the context to use. Raises `UsageError` unless it is one of `names`."""
+    name = requested or current
+    if not name:
+        raise UsageError("The kubeconfig has no current context.", _build_context_hint(names))
+    if name not in names:
+        label = "Context" if requested else "The current context"
+        raise UsageError(f"{label} {name} does not exist in the kubeconfig.", _build_context_hint(names))
+    return name
+
+
+def _make_no_credentials_error(resolved: ResolvedContext) -> UsageError:
+    is_undefined = resolved.user_file is None and resolved.context.user
+    reason = "which is not in the kubeconfig" if is_undefined else "which has no credentials"
+    user = resolved.context.user or "(none)"
+    return UsageError(f"Context {resolved.context.context} refers to user {user}, {reason}.", FIX_KUBECONFIG_HINT)
 
 
 def has_credentials(user: UserEntry) -> bool:
@@ -187,18 +219,34 @@ def _parse_server_url(server: str, label: str) -> tuple[str, tuple[str, str] | N
         raise UsageError(f"No server is set for {label}.", FIX_KUBECONFIG_HINT)
     if server.startswith(" ") or not server.isprintable():
         raise UsageError(f"The server of {label} is not a valid URL.", "Remove any spaces and line breaks.")
-    try:
-        parts = urlsplit(server if "://" in server else f"http://{server}")
-        host = parts.hostname if parts.port != 0 else None
-    except ValueError:  # the port is invalid
-        parts, host = urlsplit(""), None
-    if parts.scheme not in ("http", "https") or not is_valid_host(host or "") or re.search(r"[\s\\]", parts.netloc):
+
+    has_scheme = "://" in server
+    parts = _split_http_url(server if has_scheme else f"http://{server}")
+    if parts is None:
         raise UsageError(f"The server of {label} is not a valid URL.", "Use https://HOST:PORT.")
     path = parts.path.rstrip("/")
-    if path and "://" not in server:
+    if path and not has_scheme:
         raise UsageError(f"The server of {label} has a path but no scheme.", "Use https://HOST:PORT/PATH.")
-    login = (unquote(parts.username or ""), unquote(parts.password or "")) if "@" in parts.netloc else None
-    return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{path}", login
+
+    _, has_login, address = parts.netloc.rpartition("@")
+    url = f"{parts.scheme}://{address}{path}"
+    if not has_login:
+        return url, None
+    return url, (unquote(parts.username or ""), unquote(parts.password or ""))
+
+
+def _split_http_url(url: str) -> SplitResult | None:
+    """Return the parts of an http or https URL, or None if it is invalid."""
+    try:
+        parts = urlsplit(url)
+        port = parts.port
+    except ValueError:
+        return None
+    if parts.scheme not in ("http", "https") or port == 0:
+        return None
+    if not is_valid_host(parts.hostname or "") or re.search(r"[\s\\]", parts.netloc):
+        return None
+    return parts
 
 
 def _resolve_cluster(file: KubeconfigFile, name: str) -> ClusterEntry:
@@ -219,23 +267,8 @@ def _resolve_cluster(file: KubeconfigFile, name: str) -> ClusterEntry:
 def _resolve_user(file: KubeconfigFile, name: str) -> UserEntry:
     """Return the user entry with its paths resolved. Raises `UsageError` for conflicting settings."""
     user = file.users[name]
-    has_certificate = bool(user.client_certificate or user.client_certificate_data)
-    has_key = bool(user.client_key or user.client_key_data)
-    impersonated = user.as_uid or user.as_groups or user.as_user_extra
-    for invalid, reason in (
-        (user.token and (user.username or user.password), "both a token and a password"),
-        (user.token_file and user.username, "both a tokenFile and a username"),
-        (
-            user.client_certificate and user.client_certificate_data,
-            "both client-certificate and client-certificate-data",
-        ),
-        (has_certificate and user.client_key and user.client_key_data, "both client-key and client-key-data"),
-        (has_certificate and not has_key, "a client-certificate without a client-key"),
-        (user.exec and user.auth_provider, "both exec and auth-provider"),
-        (impersonated and not user.as_user, "as-uid, as-groups or as-user-extra without `as`"),
-    ):
-        if invalid:
-            raise UsageError(f"User {name} in {file.path} has {reason}.", FIX_KUBECONFIG_HINT)
+    if error := _find_user_error(user):
+        raise UsageError(f"User {name} in {file.path} has {error}.", FIX_KUBECONFIG_HINT)
     return replace(
         user,
         client_certificate=_resolve_path(file, user.client_certificate),
@@ -245,25 +278,52 @@ def _resolve_user(file: KubeconfigFile, name: str) -> UserEntry:
     )
 
 
+def _find_user_error(user: UserEntry) -> str:
+    """Return the settings of a user entry that conflict, or ""."""
+    if user.token and (user.username or user.password):
+        return "both a token and a password"
+    if user.token_file and user.username:
+        return "both a tokenFile and a username"
+
+    if user.client_certificate and user.client_certificate_data:
+        return "both client-certificate and client-certificate-data"
+    if user.client_certificate or user.client_certificate_data:
+        if user.client_key and user.client_key_data:
+            return "both client-key and client-key-data"
+        if not (user.client_key or user.client_key_data):
+            return "a client-certificate without a client-key"
+
+    if user.exec and user.auth_provider:
+        return "both exec and auth-provider"
+    if (user.as_uid or user.as_groups or user.as_user_extra) and not user.as_user:
+        return "as-uid, as-groups or as-user-extra without `as`"
+    return ""
+
+
 _INTERACTIVE_MODES = ("Never", "IfAvailable", "Always")
-_EXEC_API_PREFIX = "client.authentication.k8s.io/"
+_EXEC_V1 = "client.authentication.k8s.io/v1"
+_EXEC_V1BETA1 = "client.authentication.k8s.io/v1beta1"
 
 
 def _resolve_exec(file: KubeconfigFile, user: str, spec: ExecConfig) -> ExecConfig:
-    mode = spec.interactive_mode or ("IfAvailable" if spec.api_version == f"{_EXEC_API_PREFIX}v1beta1" else "")
-    for invalid, reason in (
-        (not spec.command, "has no command"),
-        (
-            spec.api_version not in (f"{_EXEC_API_PREFIX}v1", f"{_EXEC_API_PREFIX}v1beta1"),
-            f"needs apiVersion {_EXEC_API_PREFIX}v1 or {_EXEC_API_PREFIX}v1beta1",
-        ),
-        (mode not in _INTERACTIVE_MODES, f"needs interactiveMode set to one of {', '.join(_INTERACTIVE_MODES)}"),
-        (any(not variable.name for variable in spec.env), "has an env variable without a name"),
-    ):
-        if invalid:
-            raise UsageError(f"The exec entry of user {user} in {file.path} {reason}.", FIX_KUBECONFIG_HINT)
+    if not spec.interactive_mode and spec.api_version == _EXEC_V1BETA1:
+        spec = replace(spec, interactive_mode="IfAvailable")
+    if error := _find_exec_error(spec):
+        raise UsageError(f"The exec entry of user {user} in {file.path} {error}.", FIX_KUBECONFIG_HINT)
     command = _resolve_path(file, spec.command) if os.sep in spec.command else spec.command
-    return replace(spec, command=command, interactive_mode=mode)
+    return replace(spec, command=command)
+
+
+def _find_exec_error(spec: ExecConfig) -> str:
+    if not spec.command:
+        return "has no command"
+    if spec.api_version not in (_EXEC_V1, _EXEC_V1BETA1):
+        return f"needs apiVersion {_EXEC_V1} or {_EXEC_V1BETA1}"
+    if spec.interactive_mode not in _INTERACTIVE_MODES:
+        return "needs interactiveMode set to one of " + ", ".join(_INTERACTIVE_MODES)
+    if any(not variable.name for variable in spec.env):
+        return "has an env variable without a name"
+    return ""
 
 
 def _resolve_path(file: KubeconfigFile, name: str) -> str:
@@ -284,15 +344,22 @@ def _build_context_hint(names: list[str]) -> str:
 def _load_in_cluster(context: str | None, namespace: str | None) -> ResolvedContext:
     if context:
         raise UsageError(f"Cannot use context {context}: no kubeconfig found.", "Set --kubeconfig.")
+
     default_namespace = os.environ.get("POD_NAMESPACE", "")
     if not default_namespace:
         with suppress(OSError):
             default_namespace = (SERVICE_ACCOUNT_DIR / "namespace").read_text().strip()
     default_namespace = default_namespace or "default"
-    host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ.get("KUBERNETES_SERVICE_PORT", "443")
+
+    host = os.environ["KUBERNETES_SERVICE_HOST"]
+    port = os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
     cluster_context = ClusterContext(
-        IN_CLUSTER_CONTEXT, IN_CLUSTER_CONTEXT, server, "service account", namespace or default_namespace
+        context=IN_CLUSTER_CONTEXT,
+        cluster=IN_CLUSTER_CONTEXT,
+        server=server,
+        user="service account",
+        namespace=namespace or default_namespace,
     )
     user = UserEntry(token_file=str(SERVICE_ACCOUNT_DIR / "token"))
     cluster = ClusterEntry(certificate_authority=str(SERVICE_ACCOUNT_DIR / "ca.crt"))

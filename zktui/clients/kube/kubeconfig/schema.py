@@ -126,6 +126,25 @@ class KubeconfigFile(msgspec.Struct, frozen=True):
 
 def read_kubeconfig(path: Path) -> KubeconfigFile:
     """Read one file. Raises `FileNotFoundError` if it is missing, and `UsageError` if kubectl would reject it."""
+    document = _read_document(path)
+    try:
+        config = msgspec.convert(_drop_nulls(document), _Config, dec_hook=_decode_base64, str_keys=True)
+    except msgspec.ValidationError as error:
+        raise _to_usage_error(path, document, str(error)) from None
+    if config.kind not in ("", "Config") or config.api_version not in ("", "v1"):
+        reason = f"{path} is not a kubeconfig: expected kind Config and apiVersion v1."
+        raise UsageError(reason, "Select another file with --kubeconfig.")
+
+    return KubeconfigFile(
+        path=path,
+        current_context=config.current_context,
+        clusters=_index_by_name(path, "cluster", [(item.name, item.cluster) for item in config.clusters]),
+        users=_index_by_name(path, "user", [(item.name, item.user) for item in config.users]),
+        contexts=_index_by_name(path, "context", [(item.name, item.context) for item in config.contexts]),
+    )
+
+
+def _read_document(path: Path) -> dict[str, Any]:
     from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415 - a pod's service account needs no YAML
 
     try:
@@ -143,24 +162,12 @@ def read_kubeconfig(path: Path) -> KubeconfigFile:
         # The original error quotes the file, which contains secrets.
         detail = _describe_yaml_error(path, error)
         raise UsageError(f"The kubeconfig is not valid YAML ({detail}).", _YAML_HINT) from None
+
     if document is None:
-        document = {}
+        return {}
     if not isinstance(document, dict):
         raise UsageError(f"{path} is not a kubeconfig.", "Select another file with --kubeconfig.")
-    try:
-        config = msgspec.convert(_drop_nulls(document), _Config, dec_hook=_decode_base64, str_keys=True)
-    except msgspec.ValidationError as error:
-        raise _to_usage_error(path, cast("dict[str, Any]", document), str(error)) from None
-    if config.kind not in ("", "Config") or config.api_version not in ("", "v1"):
-        reason = f"{path} is not a kubeconfig: expected kind Config and apiVersion v1."
-        raise UsageError(reason, "Select another file with --kubeconfig.")
-    return KubeconfigFile(
-        path,
-        config.current_context,
-        _index_by_name(path, "cluster", [(item.name, item.cluster) for item in config.clusters]),
-        _index_by_name(path, "user", [(item.name, item.user) for item in config.users]),
-        _index_by_name(path, "context", [(item.name, item.context) for item in config.contexts]),
-    )
+    return cast("dict[str, Any]", document)
 
 
 _STRING_LIST_KEYS = ("args", "as-groups", "as-user-extra")
@@ -180,13 +187,16 @@ def _describe_yaml_error(path: Path, error: Any) -> str:
 def _drop_nulls(node: Any, *, in_string_list: bool = False) -> Any:
     """Remove null fields and list items. In a list of strings, null becomes an empty string instead."""
     if isinstance(node, dict):
-        return {
-            str(key): value
-            if key == "extension"
-            else _drop_nulls(value, in_string_list=in_string_list or key in _STRING_LIST_KEYS)
-            for key, value in cast("dict[Any, Any]", node).items()
-            if value is not None
-        }
+        fields: dict[str, Any] = {}
+        for key, value in cast("dict[Any, Any]", node).items():
+            if value is None:
+                continue
+            if key == "extension":  # An exec plugin may receive this, so it stays as it was written.
+                fields[key] = value
+            else:
+                fields[str(key)] = _drop_nulls(value, in_string_list=in_string_list or key in _STRING_LIST_KEYS)
+        return fields
+
     if isinstance(node, list):
         items = cast("list[Any]", node)
         if in_string_list:
@@ -213,13 +223,15 @@ _VALIDATION_ERROR_PATTERN = re.compile(r"^(.*?)(?: - at `\$(.*)`)?$", re.DOTALL)
 def _to_usage_error(path: Path, document: dict[str, Any], message: str) -> UsageError:
     """Rephrase a msgspec validation error, which has types and a path like `$.users[0].user.token`, but no values."""
     match = _VALIDATION_ERROR_PATTERN.match(message)
-    problem, json_path = (match[1], match[2] or "") if match else (message, "")
+    problem, json_path = match.groups(default="") if match else (message, "")
     field = _describe_field(document, json_path)
     if "base64" in problem:
         reason = "is not valid base64"
         hint = "Encode the value (base64 -w0 FILE), or put the file's path in the field without -data."
     else:
-        expected, actual = (*re.findall(r"`(\w+)`", problem), "", "")[:2]
+        quoted_types = iter(re.findall(r"`(\w+)`", problem))
+        expected = next(quoted_types, "")
+        actual = next(quoted_types, "")
         actual_name = _ACTUAL_TYPE_NAMES.get(actual, "another type")
         expected_name = _EXPECTED_TYPE_NAMES.get(expected, "another type")
         reason = f"must be {expected_name}, but is {actual_name}"
@@ -232,11 +244,14 @@ def _describe_field(document: dict[str, Any], json_path: str) -> str:
     match = re.match(r"\.(cluster|user|context)s\[(\d+)\](?:\.(?:cluster|user|context))?(?:\.(.+))?$", json_path)
     if match is None:
         return json_path.removeprefix(".") or "the file"
-    present = [item for item in document[f"{match[1]}s"] if item is not None]
-    item = present[int(match[2])]
-    name = get_string(item, "name")
-    label = f"{match[1]} {name}" if name else f"{match[1]} no. {int(match[2]) + 1}"
-    return f"{match[3]} of {label}" if match[3] else label
+    kind, index_text, field = match.groups()
+    index = int(index_text)
+
+    # The index counts the entries that `_drop_nulls` has left.
+    entries = [entry for entry in document[f"{kind}s"] if entry is not None]
+    name = get_string(entries[index], "name")
+    label = f"{kind} {name}" if name else f"{kind} no. {index + 1}"
+    return f"{field} of {label}" if field else label
 
 
 def _index_by_name(path: Path, kind: str, items: list[tuple[str, T]]) -> dict[str, T]:

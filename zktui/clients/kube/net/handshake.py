@@ -26,7 +26,8 @@ def take_socket(response: BaseHTTPResponse) -> tuple[socket.socket, bytes]:
     The caller still closes the response, which no longer affects the socket.
     """
     connection = cast("UpgradeConnection", response.connection)
-    sock, connection.sock = connection.sock, None
+    sock = connection.sock
+    connection.sock = None
     return cast("socket.socket", sock), connection.response.read_buffered()
 
 

@@ -36,16 +36,19 @@ def read_status(sock: socket.socket, deadline: float) -> tuple[int, str]:
     """
     data = bytearray()
     while b"\r\n\r\n" not in data:
-        if len(data) > MAX_HEADER_BYTES or not b"HTTP/".startswith(data[:5]):
+        may_be_http = b"HTTP/".startswith(data[:5])
+        if len(data) > MAX_HEADER_BYTES or not may_be_http:
             raise InvalidResponseError
         sock.settimeout(get_remaining_time(deadline))
         chunk = sock.recv(MAX_HEADER_BYTES)
         if not chunk:
             raise ConnectionResetError
         data += chunk
+
     status_line = data.partition(b"\r\n")[0].decode("latin-1")
     _, _, rest = status_line.partition(" ")
     code, _, reason = rest.partition(" ")
-    if not (status_line.startswith("HTTP/") and len(code) == 3 and code.isascii() and code.isdigit()):
+    is_valid_code = len(code) == 3 and code.isascii() and code.isdigit()
+    if not (status_line.startswith("HTTP/") and is_valid_code):
         raise InvalidResponseError
     return int(code), reason

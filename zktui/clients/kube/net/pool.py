@@ -39,18 +39,22 @@ def create_pool_manager(
     As with kubectl, `ssl_context` and `server_hostname` also apply to an HTTPS proxy. Every connection inherits from
     `mixin`, which decides how responses are read (see `net.deadline` and `net.handshake`).
     """
-    classes: ConnectionClasses = HTTPConnection, HTTPSConnection
-    if proxy is not None:
-        classes = _make_proxy_classes(
+    if proxy is None:
+        plain = HTTPConnection
+        secure = HTTPSConnection
+    else:
+        plain, secure = _make_proxy_classes(
             proxy, options["ssl_context"], options.get("server_hostname", ""), upgrade=mixin is UpgradeConnection
         )
-    plain, secure = (type(base.__name__, (mixin, base), {}) for base in classes)
+
+    def add_mixin(base: type[HTTPConnection]) -> type:
+        return type(base.__name__, (mixin, base), {})
 
     class PlainPool(HTTPConnectionPool):
-        ConnectionCls: Any = plain
+        ConnectionCls: Any = add_mixin(plain)
 
     class SecurePool(HTTPSConnectionPool):
-        ConnectionCls: Any = secure
+        ConnectionCls: Any = add_mixin(secure)
 
     manager = _PoolManager(**options)
     pool_classes: dict[str, Any] = {"http": PlainPool, "https": SecurePool}
@@ -70,7 +74,7 @@ def _make_proxy_classes(
         try:
             if tunnel:
                 connection.sock = proxy_tunnel.open_tunnel(
-                    connection.host, connection.port, proxy, tls, server_name, deadline
+                    connection.host, connection.port, proxy, ssl_context=tls, server_name=server_name, deadline=deadline
                 )
             else:
                 connection.sock = proxy_tunnel.connect_to_proxy(proxy, tls, server_name, deadline)
@@ -104,7 +108,10 @@ def _make_proxy_classes(
             response = super().getresponse()
             if response.status == 407:
                 target = format_authority(self.host, self.port)
-                raise NewConnectionError(self, "407") from proxy_tunnel.make_status_error(proxy, 407, "", target)
+                cause = proxy_tunnel.make_status_error(proxy, status=407, reason="", target=target)
+                raise NewConnectionError(self, "407") from cause
             return response
 
-    return PlainTunnel if proxy.is_socks or upgrade else ForwardedConnection, SecureTunnel
+    if proxy.is_socks or upgrade:
+        return PlainTunnel, SecureTunnel
+    return ForwardedConnection, SecureTunnel

@@ -61,15 +61,16 @@ def find_proxy(server: str, proxy_url: object = None) -> Proxy | None:
     if not text or _is_unparsable(text) or _bypasses_proxy(target):
         return None
     # As in Go, a value without a scheme or host is tried as the address of an HTTP proxy.
-    return _parse_proxy_url(text if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", text) else f"http://{text}", name)
+    has_scheme = re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", text)
+    return _parse_proxy_url(text if has_scheme else f"http://{text}", source=name)
 
 
 def _get_env(name: str) -> tuple[str, str]:
     """Return the name and value of the variable, trying upper case and then lower case."""
-    return next(
-        ((variant, os.environ[variant]) for variant in (name.upper(), name.lower()) if os.environ.get(variant)),
-        (name, ""),
-    )
+    for variant in (name.upper(), name.lower()):
+        if value := os.environ.get(variant):
+            return variant, value
+    return name, ""
 
 
 def _is_unparsable(text: str) -> bool:
@@ -83,18 +84,25 @@ def _parse_proxy_url(text: str, source: str) -> Proxy:
         f"{label} is not a valid proxy URL. Expected http://host:port, https://host:port or socks5://host:port.",
         "In a username or password, write %25 for %, %2F for /, %23 for # and %3F for ?.",
     )
-    if any(char <= " " or char == "\x7f" for char in text) or _BAD_ESCAPE_PATTERN.search(text):
+
+    has_space_or_control = any(char <= " " or char == "\x7f" for char in text)
+    if has_space_or_control or _BAD_ESCAPE_PATTERN.search(text):
         raise unusable
     try:
         parts = urlsplit(text)
-        host, port = parts.hostname, parts.port
+        host = parts.hostname
+        port = parts.port
     except ValueError:
         raise unusable from None
     if not host or parts.scheme not in DEFAULT_PORTS:
         raise unusable
-    user, password = unquote(parts.username or ""), unquote(parts.password or "")
+
+    user = unquote(parts.username or "")
+    password = unquote(parts.password or "")
     register_secrets(password, parts.password or "")
-    return Proxy(parts.scheme, host, DEFAULT_PORTS[parts.scheme] if port is None else port, source, user, password)
+    if port is None:
+        port = DEFAULT_PORTS[parts.scheme]
+    return Proxy(scheme=parts.scheme, host=host, port=port, source=source, user=user, password=password)
 
 
 def _bypasses_proxy(target: SplitResult) -> bool:
@@ -104,7 +112,9 @@ def _bypasses_proxy(target: SplitResult) -> bool:
     address = _parse_address(host)
     if host == "localhost" or (address is not None and address.is_loopback):
         return True
-    rules = [rule.strip().lower() for rule in _get_env("no_proxy")[1].split(",")]
+
+    _, no_proxy = _get_env("no_proxy")
+    rules = [rule.strip().lower() for rule in no_proxy.split(",")]
     return "*" in rules or any(_matches_rule(rule, host, port, address) for rule in rules if rule)
 
 
@@ -115,13 +125,26 @@ def _matches_rule(rule: str, host: str, port: str, address: _Address | None) -> 
     """Return whether a NO_PROXY rule matches the server."""
     if (network := _parse_network(rule)) is not None:
         return address is not None and address in network
+
     name, rule_port = _split_host_port(rule)
     if rule_port not in ("", port):
         return False
-    if (rule_address := _parse_address(name)) is not None or address is not None:
+    rule_address = _parse_address(name)
+    if rule_address is not None or address is not None:
         return rule_address == address
-    name = _to_ascii(name[1:] if name.startswith("*.") else name)
-    return bool(name) and (host.endswith(name) if name.startswith(".") else f".{host}".endswith(f".{name}"))
+    return _matches_domain(name, host)
+
+
+def _matches_domain(pattern: str, host: str) -> bool:
+    """Return whether the host is in a domain. A pattern that starts with "." or "*." matches only subdomains."""
+    if pattern.startswith("*."):
+        pattern = pattern.removeprefix("*")
+    domain = _to_ascii(pattern)
+    if not domain:
+        return False
+    if domain.startswith("."):
+        return host.endswith(domain)
+    return host == domain or host.endswith(f".{domain}")
 
 
 def _split_host_port(rule: str) -> tuple[str, str]:
@@ -131,7 +154,9 @@ def _split_host_port(rule: str) -> tuple[str, str]:
         return rule, ""
     if host.startswith("[") and host.endswith("]"):
         return host[1:-1], port
-    return (rule, "") if ":" in host else (host, port)
+    if ":" in host:  # an IPv6 address without a port
+        return rule, ""
+    return host, port
 
 
 def _parse_network(rule: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
@@ -152,7 +177,9 @@ def _parse_address(text: str) -> _Address | None:
         address = ipaddress.ip_address(text)
     except ValueError:
         return None
-    return (address.ipv4_mapped or address) if isinstance(address, ipaddress.IPv6Address) else address
+    if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped:
+        return address.ipv4_mapped
+    return address
 
 
 def _to_ascii(name: str) -> str:

@@ -12,6 +12,14 @@ from zktui.clients.kube.net.http1 import get_remaining_time
 from zktui.clients.kube.net.proxy import Proxy, ProxyError, format_authority
 from zktui.util.text import sanitize
 
+_SOCKS_VERSION = 5
+_SOCKS_CONNECT = 1
+_METHOD_NO_LOGIN = 0
+_METHOD_PASSWORD = 2
+_PASSWORD_LOGIN_VERSION = 1
+_ADDRESS_IPV4 = 1
+_ADDRESS_NAME = 3
+_ADDRESS_IPV6 = 4
 _SOCKS_ERROR_MESSAGES = {
     1: "reported a general failure",
     2: "does not allow a connection to {}",
@@ -121,29 +129,47 @@ def _handshake_http(sock: socket.socket, proxy: Proxy, target: str, deadline: fl
 
 def _handshake_socks(sock: socket.socket, proxy: Proxy, host: str, port: int, deadline: float) -> None:
     """Perform the SOCKS5 handshake (RFC 1928 and 1929). As with kubectl, the proxy resolves the host name."""
-    credentials = [text.encode() for text in (proxy.user, proxy.password)]
-    sock.sendall(b"\x05\x02\x00\x02" if proxy.user else b"\x05\x01\x00")
-    version, method = _recv_exactly(sock, 2, deadline)
-    if version != 5:
-        raise http1.InvalidResponseError
-    if method == 2 and proxy.user:
-        if any(not 0 < len(part) < 256 for part in credentials):
-            raise ProxyError(f"the {proxy} needs a username and a password of 1 to 255 bytes each")
-        sock.sendall(b"\x01" + b"".join(bytes([len(part)]) + part for part in credentials))
-        if _recv_exactly(sock, 2, deadline)[1]:
-            raise ProxyError(f"the {proxy} rejected the username and password")
-    elif method:
-        problem = "offers no supported login method" if proxy.user else "requires a username and password"
-        raise ProxyError(f"the {proxy} {problem}; set them as {proxy.scheme}://user:password@host")
-    sock.sendall(b"\x05\x01\x00" + _encode_socks_address(host) + port.to_bytes(2, "big"))
+    _log_in_socks(sock, proxy, deadline)
+
+    header = bytes([_SOCKS_VERSION, _SOCKS_CONNECT, 0])
+    sock.sendall(header + _encode_socks_address(host) + port.to_bytes(2, "big"))
     version, code, _, address_type = _recv_exactly(sock, 4, deadline)
-    if version != 5:
+    if version != _SOCKS_VERSION:
         raise http1.InvalidResponseError
     if code:
         reason = _SOCKS_ERROR_MESSAGES.get(code, "refused a connection to {}").format(format_authority(host, port))
         raise ProxyError(f"the {proxy} {reason}")
-    address_size = _recv_exactly(sock, 1, deadline)[0] if address_type == 3 else 16 if address_type == 4 else 4
+
+    if address_type == _ADDRESS_NAME:
+        (address_size,) = _recv_exactly(sock, 1, deadline)
+    elif address_type == _ADDRESS_IPV6:
+        address_size = 16
+    else:
+        address_size = 4
     _recv_exactly(sock, address_size + 2, deadline)  # skip the bound address and port
+
+
+def _log_in_socks(sock: socket.socket, proxy: Proxy, deadline: float) -> None:
+    """Agree on a login method, and send the username and password if the proxy asks for them."""
+    user = proxy.user.encode()
+    password = proxy.password.encode()
+    offered = [_METHOD_NO_LOGIN, _METHOD_PASSWORD] if user else [_METHOD_NO_LOGIN]
+    sock.sendall(bytes([_SOCKS_VERSION, len(offered), *offered]))
+    version, method = _recv_exactly(sock, 2, deadline)
+    if version != _SOCKS_VERSION:
+        raise http1.InvalidResponseError
+    if method not in offered:
+        problem = "offers no supported login method" if user else "requires a username and password"
+        raise ProxyError(f"the {proxy} {problem}; set them as {proxy.scheme}://user:password@host")
+    if method == _METHOD_NO_LOGIN:
+        return
+
+    if not (0 < len(user) < 256 and 0 < len(password) < 256):
+        raise ProxyError(f"the {proxy} needs a username and a password of 1 to 255 bytes each")
+    sock.sendall(bytes([_PASSWORD_LOGIN_VERSION, len(user), *user, len(password), *password]))
+    _, error_code = _recv_exactly(sock, 2, deadline)
+    if error_code:
+        raise ProxyError(f"the {proxy} rejected the username and password")
 
 
 def _encode_socks_address(host: str) -> bytes:
@@ -153,8 +179,9 @@ def _encode_socks_address(host: str) -> bytes:
         name = format_authority(host, 0).rpartition(":")[0].encode()
         if len(name) > 255:
             raise OSError(0, "the host name is too long") from None
-        return bytes([3, len(name)]) + name
-    return bytes([1 if len(packed) == 4 else 4]) + packed
+        return bytes([_ADDRESS_NAME, len(name)]) + name
+    address_type = _ADDRESS_IPV4 if len(packed) == 4 else _ADDRESS_IPV6
+    return bytes([address_type]) + packed
 
 
 def _recv_exactly(sock: socket.socket, size: int, deadline: float) -> bytes:
@@ -185,9 +212,11 @@ def _to_proxy_error(proxy: Proxy, error: OSError) -> ProxyError:
         case TimeoutError():
             reason = "timed out"
         case ssl.SSLError():
-            reason = f"failed the TLS handshake ({error.reason or 'no reason given'})"
+            detail = error.reason or "no reason given"
+            reason = f"failed the TLS handshake ({detail})"
         case ConnectionError():
             reason = "closed the connection without a response"
         case _:
-            reason = f"is unreachable ({error.strerror or 'no connection'})"
+            detail = error.strerror or "no connection"
+            reason = f"is unreachable ({detail})"
     return ProxyError(f"the {proxy} {reason}")

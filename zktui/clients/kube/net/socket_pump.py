@@ -76,15 +76,7 @@ class SocketPump:
         selector.register(wake_reader, selectors.EVENT_READ)
         relays: set[SocketRelay] = set()
         while not self._closed:
-            ready: set[SocketRelay] = set()
-            deadlines = {relay: relay.deadline for relay in relays if relay.deadline is not None}
-            for key, _ in selector.select(min(deadlines.values()) - time.monotonic() if deadlines else None):
-                if key.data is None:
-                    with contextlib.suppress(BlockingIOError):
-                        wake_reader.recv(4096)
-                else:
-                    ready.add(key.data)
-            ready.update(relay for relay, deadline in deadlines.items() if deadline <= time.monotonic())
+            ready = _wait_for_relays(selector, wake_reader, relays)
             while self._pending:
                 relay = self._pending.popleft()
                 relays.add(relay)
@@ -95,6 +87,7 @@ class SocketPump:
                 if relay.finished:
                     relays.discard(relay)
                     relay.close()
+
         for relay in (*relays, *self._pending):
             relay.close()
         selector.close()
@@ -102,6 +95,24 @@ class SocketPump:
         with self._lock:
             if self._wake_writer is not None:
                 self._wake_writer.close()
+
+
+def _wait_for_relays(
+    selector: selectors.BaseSelector, wake_reader: socket.socket, relays: set[SocketRelay]
+) -> set[SocketRelay]:
+    """Wait for a socket, a deadline or a wake-up, and return the relays that have work to do."""
+    deadlines = {relay: relay.deadline for relay in relays if relay.deadline is not None}
+    timeout = min(deadlines.values()) - time.monotonic() if deadlines else None
+
+    ready: set[SocketRelay] = set()
+    for key, _ in selector.select(timeout):
+        if key.fileobj is wake_reader:
+            with contextlib.suppress(BlockingIOError):
+                wake_reader.recv(4096)
+        else:
+            ready.add(key.data)
+    ready.update(relay for relay, deadline in deadlines.items() if deadline <= time.monotonic())
+    return ready
 
 
 def _update_selector(selector: selectors.BaseSelector, relay: SocketRelay) -> None:

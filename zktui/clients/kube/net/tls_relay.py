@@ -32,26 +32,37 @@ class _TlsRelay:
     def __init__(self, tls_sock: ssl.SSLSocket, relay_end: socket.socket) -> None:
         self.finished = False
         self.deadline: float | None = None
-        self._directions = ((tls_sock, bytearray(), relay_end), (relay_end, bytearray(), tls_sock))
+        self._tls_sock = tls_sock
+        self._relay_end = relay_end
+        self._inbound = bytearray()
+        self._outbound = bytearray()
 
     def transfer(self) -> None:
         # Always serve both directions, or closing one side could lose the other side's last bytes.
-        ended = [_forward(*direction) for direction in self._directions]
-        self.finished = any(ended)
+        inbound_ended = _forward(source=self._tls_sock, buffer=self._inbound, sink=self._relay_end)
+        outbound_ended = _forward(source=self._relay_end, buffer=self._outbound, sink=self._tls_sock)
+        self.finished = inbound_ended or outbound_ended
 
     def get_interests(self) -> list[tuple[socket.socket, int]]:
-        (tls_sock, inbound, relay_end), (_, outbound, _) = self._directions
-        return [(tls_sock, _select_events(inbound, outbound)), (relay_end, _select_events(outbound, inbound))]
+        return [
+            (self._tls_sock, _select_events(unsent=self._inbound, to_write=self._outbound)),
+            (self._relay_end, _select_events(unsent=self._outbound, to_write=self._inbound)),
+        ]
 
     def close(self) -> None:
-        for source, _, _ in self._directions:
+        for sock in (self._tls_sock, self._relay_end):
             with contextlib.suppress(OSError):
-                source.close()
+                sock.close()
 
 
 def _select_events(unsent: bytearray, to_write: bytearray) -> int:
     """Return the selector events for one side. It is read again only after its previous bytes have been forwarded."""
-    return (0 if unsent else selectors.EVENT_READ) | (selectors.EVENT_WRITE if to_write else 0)
+    events = 0
+    if not unsent:
+        events |= selectors.EVENT_READ
+    if to_write:
+        events |= selectors.EVENT_WRITE
+    return events
 
 
 def _forward(source: socket.socket, buffer: bytearray, sink: socket.socket) -> bool:
@@ -59,11 +70,13 @@ def _forward(source: socket.socket, buffer: bytearray, sink: socket.socket) -> b
     while True:
         try:
             while buffer:
-                del buffer[: sink.send(buffer)]
+                sent = sink.send(buffer)
+                del buffer[:sent]
         except _WOULD_BLOCK_ERRORS:
             return False
         except OSError:
             return True
+
         try:
             data = source.recv(CHUNK_SIZE)
         except _WOULD_BLOCK_ERRORS:

@@ -113,7 +113,8 @@ class ApiEndpoint:
 
         Raises `CredentialsRejectedError` if the credentials cannot be renewed.
         """
-        self._thread_state.session = session = self._get_session()
+        session = self._get_session()
+        self._thread_state.session = session
         return session.credentials.build_headers()
 
     def renew(self) -> bool:
@@ -152,6 +153,7 @@ class ApiEndpoint:
         if not session.is_expired:
             self._renew_in_background()
             return session
+
         with self._renewal_lock:
             if self._session is not None and self._session is not session:
                 return self._session
@@ -164,7 +166,8 @@ class ApiEndpoint:
 
         If it fails, the current credentials are used until they expire.
         """
-        if time.monotonic() - self._failed_at < MIN_RENEW_INTERVAL or not self._background_lock.acquire(blocking=False):
+        has_just_failed = time.monotonic() - self._failed_at < MIN_RENEW_INTERVAL
+        if has_just_failed or not self._background_lock.acquire(blocking=False):
             return
 
         def renew() -> None:
@@ -179,7 +182,8 @@ class ApiEndpoint:
     def _renew_session(self) -> _AuthSession:
         """Reload everything and replace the session, which is kept on error. The caller must hold `_renewal_lock`."""
         self._attempted_at = time.monotonic()
-        self._failure, self._reload_error = None, ""
+        self._failure = None
+        self._reload_error = ""
         previous = self._session
         try:
             self._session = self._create_session(self._reload_context(), refresh_margin=RENEW_MARGIN)
@@ -200,11 +204,13 @@ class ApiEndpoint:
         except UsageError as error:  # the file may be partly written
             self._reload_error = str(error)
             return self._resolved
-        current, original = reloaded.context, self.context
+
+        current = reloaded.context
+        original = self.context
         if (current.server, current.cluster, current.user) != (original.server, original.cluster, original.user):
+            user = current.user or "(none)"
             self._reload_error = (
-                f"The kubeconfig changed: context {current.context} now points to {current.server} "
-                f"as user {current.user or '(none)'}. "
+                f"The kubeconfig changed: context {current.context} now points to {current.server} as user {user}. "
                 f"zktui is still using {original.server}. Restart zktui to switch."
             )
             return self._resolved
@@ -215,19 +221,26 @@ class ApiEndpoint:
         with log_request(kube_log, f"load credentials ({_list_login_fields(resolved.user)})"):
             credentials = Credentials(resolved, foreground=self._foreground, refresh_margin=refresh_margin)
         material = load_tls_material(resolved, credentials.plugin_credential) if resolved.uses_tls else None
-        expires_at = renew_at = float("inf")
-        # If new credentials have already expired, one of the clocks is wrong. Use them until a 401.
-        if credentials.expires_at is not None and (remaining := credentials.expires_at - time.time()) > 0:
-            expires_at = credentials.expires_at
-            # Renew short-lived credentials at half of their lifetime, or the plugin would run continuously.
-            renew_at = expires_at - min(RENEW_MARGIN, remaining / 2)
-        if material is not None and material.certificate and credentials.plugin_credential is None:
-            renew_at = min(renew_at, time.time() + CERTIFICATE_RELOAD_INTERVAL)
+        expires_at, renew_at = _schedule_renewal(credentials, material)
+        client, upgrade_client = self._reuse_or_create_clients(resolved, material)
+        return _AuthSession(
+            resolved=resolved,
+            credentials=credentials,
+            material=material,
+            client=client,
+            upgrade_client=upgrade_client,
+            expires_at=expires_at,
+            renew_at=renew_at,
+        )
+
+    def _reuse_or_create_clients(
+        self, resolved: ResolvedContext, material: TlsMaterial | None
+    ) -> tuple[RestClient, RestClient]:
+        """Return the client for ordinary requests, and the one for upgrades."""
         previous = self._session
-        if previous is not None and (previous.material, previous.resolved.cluster) == (material, resolved.cluster):
-            return _AuthSession(
-                resolved, credentials, material, previous.client, previous.upgrade_client, expires_at, renew_at
-            )
+        if previous is not None and previous.material == material and previous.resolved.cluster == resolved.cluster:
+            return previous.client, previous.upgrade_client
+
         tls = None if material is None else create_ssl_context(material, resolved.user_label, resolved.cluster_label)
         server_name = resolved.cluster.tls_server_name
         kube_log.debug(
@@ -240,7 +253,23 @@ class ApiEndpoint:
         )
         client = RestClient(self.server, tls, server_name, self.proxy)
         upgrade_client = RestClient(self.server, tls, server_name, self.proxy, upgrade=True)
-        return _AuthSession(resolved, credentials, material, client, upgrade_client, expires_at, renew_at)
+        return client, upgrade_client
+
+
+def _schedule_renewal(credentials: Credentials, material: TlsMaterial | None) -> tuple[float, float]:
+    """Return when the credentials expire and when to renew them, in seconds since the epoch."""
+    expires_at = float("inf")
+    renew_at = float("inf")
+    # If new credentials have already expired, one of the clocks is wrong. Use them until a 401.
+    if credentials.expires_at is not None and (remaining := credentials.expires_at - time.time()) > 0:
+        expires_at = credentials.expires_at
+        # Renew short-lived credentials at half of their lifetime, or the plugin would run continuously.
+        renew_at = expires_at - min(RENEW_MARGIN, remaining / 2)
+
+    has_kubeconfig_certificate = material is not None and material.certificate and credentials.plugin_credential is None
+    if has_kubeconfig_certificate:
+        renew_at = min(renew_at, time.time() + CERTIFICATE_RELOAD_INTERVAL)
+    return expires_at, renew_at
 
 
 def _list_login_fields(user: UserEntry) -> str:

@@ -41,6 +41,7 @@ def classify_response(
     if code < 400 and (target := headers.get("Location")):
         page = sanitize(re.split(r"[?#]", target)[0][:200])  # a login page's query may contain secrets
         status = structs.Status(code=code, message=f"redirected to {page}, but zktui does not follow redirects")
+
     if is_write and _is_ambiguous(code, status):
         return NoResponse(
             f"the API server failed without reporting an outcome (HTTP {code}: {status.message})", sent_at
@@ -50,8 +51,15 @@ def classify_response(
 
 def to_rejection(status: structs.Status, code: int, sent_at: float, retry_after: float | None = None) -> Rejection:
     details = status.details or structs.StatusDetails()
-    causes = tuple(StatusCause(c.reason, c.message, c.field) for c in details.causes or ())
-    return Rejection(code, status.reason, status.message or f"HTTP {code}", sent_at, causes, retry_after)
+    causes = tuple(StatusCause(cause.reason, cause.message, cause.field) for cause in details.causes or ())
+    return Rejection(
+        code=code,
+        reason=status.reason,
+        message=status.message or f"HTTP {code}",
+        at=sent_at,
+        causes=causes,
+        retry_after=retry_after,
+    )
 
 
 def extract_message(body: bytes) -> str:
@@ -68,7 +76,8 @@ def _excerpt_page(page: bytes) -> str:
 
     Secrets are redacted before the text is truncated, because a truncated secret would not be recognized.
     """
-    return " ".join(redact_secrets(page[:_MAX_SCAN_BYTES].decode("utf-8", "replace"))[:400].split())
+    text = redact_secrets(page[:_MAX_SCAN_BYTES].decode("utf-8", "replace"))
+    return " ".join(text[:400].split())
 
 
 def describe_unauthorized(detail: str) -> str:
@@ -104,10 +113,15 @@ def parse_warnings(headers: HTTPHeaderDict) -> tuple[str, ...]:
 
     Admission control and deprecated APIs send them, so any webhook can choose the text.
     """
-    matches = (match for value in headers.getlist("Warning") for match in _WARNING_PATTERN.finditer(value))
-    texts = [text for text in dict.fromkeys(_decode_warning(match[1]) for match in matches) if text]
-    omitted = [f"{len(texts) - MAX_WARNINGS} more not shown"] if len(texts) > MAX_WARNINGS else []
-    return (*texts[:MAX_WARNINGS], *omitted)
+    texts: list[str] = []
+    for value in headers.getlist("Warning"):
+        texts.extend(_decode_warning(quoted) for quoted in _WARNING_PATTERN.findall(value))
+
+    distinct = tuple(text for text in dict.fromkeys(texts) if text)
+    omitted = len(distinct) - MAX_WARNINGS
+    if omitted > 0:
+        return (*distinct[:MAX_WARNINGS], f"{omitted} more not shown")
+    return distinct
 
 
 def _decode_warning(quoted: str) -> str:
@@ -138,8 +152,10 @@ def describe_failure(chain: Sequence[BaseException], server: str) -> str:
     The clause must not say "connection refused" or "connection reset": the ZooKeeper clients take those phrases for the
     kubelet's report on a pod's port.
     """
-    if proxy_error := next((cause for cause in chain if isinstance(cause, ProxyError)), None):
-        return str(proxy_error)
+    for cause in chain:
+        if isinstance(cause, ProxyError):
+            return str(cause)
+
     for cause in reversed(chain):
         match cause:
             case ssl.SSLCertVerificationError():
@@ -160,6 +176,7 @@ def describe_failure(chain: Sequence[BaseException], server: str) -> str:
                 return f"cannot connect to {server}: {cause.strerror}"
             case _:
                 continue
+
     if any(isinstance(cause, urllib3_errors.ProtocolError) for cause in chain):
         return f"the connection to {server} was lost"
     return f"{server}: {chain[0]}"

@@ -53,6 +53,7 @@ class RestClient:
         insecure = tls is not None and tls.verify_mode == ssl.CERT_NONE
         if insecure:  # the kubeconfig asks for it, and the warning would be printed over the screen
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+
         configuration = Configuration(
             host=server,
             verify_ssl=not insecure,
@@ -64,11 +65,13 @@ class RestClient:
             connection_pool_maxsize=POOL_SIZE,
             socket_options=proxy_tunnel.build_socket_options(),
         )
+
         self._client: Any = RESTClientObject(configuration)
         # Configuration accepts client keys only as files, and cannot set verification flags to match kubectl.
         options = {**self._client.pool_manager.connection_pool_kw, "ssl_context": tls}
         mixin = UpgradeConnection if upgrade else WriteDeadlineConnection
-        self.pool_manager = self._client.pool_manager = pool.create_pool_manager(proxy, options, mixin)
+        self.pool_manager = pool.create_pool_manager(proxy, options, mixin)
+        self._client.pool_manager = self.pool_manager
 
     def request(
         self, method: str, url: str, headers: urllib3.HTTPHeaderDict, timeout: Timeout | float, body: object = None
@@ -80,6 +83,7 @@ class RestClient:
         """
         if not debug_log.is_enabled():
             return self._send(method, url, headers, timeout, body)
+
         path, _, query = url.removeprefix(self._server).partition("?")
         parameters = "&".join(f"{name}={value}" for name, value in parse_qsl(query) if name in _LOGGED_PARAMETERS)
         with debug_log.log_request(debug_log.kube_log, f"{method} {path}?{parameters}".removesuffix("?")) as record:

@@ -21,7 +21,8 @@ def preload_submodules(package: str, submodules: Iterable[str]) -> None:
         for name in submodules:
             importlib.import_module(f"{package}.{name}")
     except Exception:  # noqa: BLE001  # the ordinary import raises the error again if it matters
-        for name in [name for name in list(sys.modules) if name.partition(".")[0] == package]:
+        imported = [name for name in list(sys.modules) if name.partition(".")[0] == package]
+        for name in imported:
             del sys.modules[name]
 
 
@@ -29,7 +30,8 @@ def _register_uninitialized(package: str) -> None:
     spec = importlib.util.find_spec(package)
     if spec is None or spec.loader is None:
         raise ModuleNotFoundError(package)
-    loader, module = spec.loader, importlib.util.module_from_spec(spec)
+    loader = spec.loader
+    module = importlib.util.module_from_spec(spec)
 
     def initialize_and_get(name: str) -> object:
         del vars(module)["__getattr__"]

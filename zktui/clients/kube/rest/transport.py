@@ -76,7 +76,8 @@ class RetryBudget:
         if isinstance(reply, NoResponse):
             delay = 1.0 if reply.disconnected else None
         else:
-            delay = reply.retry_after if reply.code == 429 or reply.code >= 500 else None
+            is_busy = reply.code == 429 or reply.code >= 500
+            delay = reply.retry_after if is_busy else None
         if delay is None or self._retries == MAX_RETRIES or self._clock.now() + delay > self._deadline:
             return False
         self._retries += 1
@@ -153,10 +154,10 @@ class Transport:
         accept: str = JSON_CONTENT_TYPE,
     ) -> Reply[T]:
         timeout = self.timeouts.connect, self.timeouts.read
-        while not isinstance(reply := self._get_once(path, decode, query, timeout, accept), Success):
-            if retry_budget is None or not retry_budget.wait_for_retry(reply):
-                break
-        return reply
+        while True:
+            reply = self._get_once(path, decode, query, timeout, accept)
+            if isinstance(reply, Success) or retry_budget is None or not retry_budget.wait_for_retry(reply):
+                return reply
 
     def probe(self, path: str, timeout: float) -> Rejection | NoResponse | None:
         """Return None if a GET succeeds within `timeout` seconds, and otherwise the failure."""
@@ -188,8 +189,11 @@ class Transport:
             return errors.to_no_response(error, sent_at, self.endpoint.server)
         except ZktuiError as error:
             return NoResponse(str(error), sent_at, sent=False)
-        if response.status == 401 and self.endpoint.renew() and retry_unauthorized:
-            return self.write(method, path, body, decode, content_type, query)
+
+        if response.status == 401:
+            renewed = self.endpoint.renew()  # Later requests need the new credentials, even if this one is not resent.
+            if renewed and retry_unauthorized:
+                return self.write(method, path, body, decode, content_type, query)
         return self._to_reply(response, data, decode, sent_at, is_write=True)
 
     def write_with_retry(
@@ -207,12 +211,14 @@ class Transport:
         Do not use this for evictions, where a 429 is the PDB's rejection.
         """
         renewed = False
-        while isinstance(reply := self.write(method, path, body, decode, content_type, query), Rejection):
+        while True:
+            reply = self.write(method, path, body, decode, content_type, query)
+            if not isinstance(reply, Rejection):
+                return reply
             if reply.code == 401 and not renewed and self.endpoint.renew():
                 renewed = True
             elif reply.code != 429 or not retry_budget.wait_for_retry(reply):
-                break
-        return reply
+                return reply
 
     def list_all(
         self,
@@ -234,12 +240,17 @@ class Transport:
             started: float | None = None
             page_query: dict[str, str | int | bool] = {**(query or {}), "limit": PAGE_SIZE}
             while isinstance(reply := self.get(path, decode, page_query, retry_budget), Success):
-                started = reply.at if started is None else started
-                items.extend(converted for item in reply.value.items or () if (converted := convert(item)) is not None)
-                if not (token := reply.value.metadata.continue_):
-                    return Success((items, reply.value.metadata.resource_version), started)
-                page_query["continue"] = token
-            if not (isinstance(reply, Rejection) and reply.code == 410 and "continue" in page_query):
+                if started is None:
+                    started = reply.at
+                page = reply.value
+                converted = map(convert, page.items or ())
+                items.extend(item for item in converted if item is not None)
+                if not page.metadata.continue_:
+                    return Success((items, page.metadata.resource_version), started)
+                page_query["continue"] = page.metadata.continue_
+
+            has_token_expired = isinstance(reply, Rejection) and reply.code == 410 and "continue" in page_query
+            if not has_token_expired:
                 return reply
         return reply
 
@@ -252,7 +263,8 @@ class Transport:
         log's headers only arrive with its first line.
         """
         sent_at = self.clock.now()
-        timeout = self.timeouts.connect, idle_timeout if open_timeout is None else open_timeout
+        headers_timeout = idle_timeout if open_timeout is None else open_timeout
+        timeout = self.timeouts.connect, headers_timeout
         try:
             response = self._send_idempotent("GET", path, query, timeout)
             if response.status == 200:
@@ -311,7 +323,9 @@ class Transport:
             headers["Content-Type"] = content_type
         elif query is not None and "limit" in query:
             headers["Accept-Encoding"] = "gzip"  # lists shrink tenfold; the server does not compress small responses
-        url = self.endpoint.server + path + ("?" + urlencode(_stringify_query(query)) if query else "")
+        url = self.endpoint.server + path
+        if query:
+            url += "?" + urlencode(_stringify_query(query))
 
         sent_at = self.clock.now()
         response = self.endpoint.client.request(method, url, headers, timeout, body)
@@ -376,4 +390,4 @@ def join_path(*segments: Any) -> str:
 
 
 def _stringify_query(query: Query) -> dict[str, str]:
-    return {k: str(v).lower() if isinstance(v, bool) else str(v) for k, v in query.items()}
+    return {name: str(value).lower() if isinstance(value, bool) else str(value) for name, value in query.items()}

@@ -21,6 +21,7 @@ from zktui.clients.kube.streaming.websocket import (
 
 PING_PAYLOAD = b"?"
 """The payload that the peer echoes. It must not be empty: golang.org/x/net/websocket treats an empty ping as EOF."""
+_NO_CHANNEL = -1
 
 
 class ChannelCodec(Protocol):
@@ -91,7 +92,7 @@ class WebSocketChannels(WebSocketCodec):
         super().__init__()
         self._port_prefix = port_prefix
         self._started_channels: set[int] = set()
-        self._channel = -1
+        self._channel = _NO_CHANNEL
 
     def encode_open(self) -> bytes:
         return b""
@@ -101,7 +102,8 @@ class WebSocketChannels(WebSocketCodec):
         for is_first, payload in self.decode_fragments(data):
             chunk = payload
             if is_first:
-                self._channel, chunk = (payload[0], payload[1:]) if payload else (-1, b"")
+                self._channel = payload[0] if payload else _NO_CHANNEL
+                chunk = payload[1:]
             if self._port_prefix and self._channel not in self._started_channels:
                 self._started_channels.add(self._channel)
                 chunk = chunk[2:]

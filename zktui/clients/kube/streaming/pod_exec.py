@@ -27,7 +27,9 @@ from zktui.core.kube.objects import PodKey
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.debug_log import kube_log, log_request
 
-STDOUT, STDERR, STATUS = 1, 2, 3
+STDOUT = 1
+STDERR = 2
+STATUS = 3
 PROTOCOLS = (
     UpgradeProtocol("WebSocket", ("v5.channel.k8s.io", "v4.channel.k8s.io")),
     UpgradeProtocol("SPDY", ("v4.channel.k8s.io",)),
@@ -50,13 +52,15 @@ class HttpPodExecutor:
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
     ) -> Reply[ExecResult]:
         sent_at = self._clock.now()
-        query = [("container", container), ("stdout", "true"), ("stderr", "true"), *(("command", c) for c in command)]
+        query = [("container", container), ("stdout", "true"), ("stderr", "true")]
+        query += [("command", word) for word in command]
         path = f"{PODS.build_path(pod.namespace, pod.name)}/exec?{urlencode(query)}"
         with log_request(kube_log, f"exec in {pod.namespace}/{pod.name}") as record:
             reply = await self._workers.submit(lambda: self._run(path, timeout, limit, sent_at))
-            record.outcome = (
-                f"exit code {reply.value.exit_code}" if isinstance(reply, Success) else type(reply).__name__
-            )
+            if isinstance(reply, Success):
+                record.outcome = f"exit code {reply.value.exit_code}"
+            else:
+                record.outcome = type(reply).__name__
         return reply
 
     def close(self) -> None:
@@ -88,7 +92,7 @@ def _create_codec(protocol: UpgradeProtocol) -> ChannelCodec:
 def to_failure(error: DialError, sent_at: float) -> Rejection | NoResponse:
     """Convert a dial error. A rejected handshake has an HTTP status. Without one, the server was not reached."""
     if error.status:
-        return Rejection(error.status, "", str(error), sent_at)
+        return Rejection(code=error.status, reason="", message=str(error), at=sent_at)
     return NoResponse(str(error), sent_at, sent=False)
 
 
@@ -110,6 +114,7 @@ class _ExecReader:
                     with contextlib.suppress(OSError):  # the peer may already have disconnected
                         sock.sendall(self.channels.encode_close())
                     return reply
+
             if self.channels.ended:
                 if self.status:
                     return NoResponse("the command's exit status is invalid", sent_at)
@@ -117,6 +122,7 @@ class _ExecReader:
             if self.channels.outgoing:
                 sock.sendall(self.channels.outgoing)
                 self.channels.outgoing.clear()
+
             remaining = deadline - time.monotonic()
             if remaining <= 0:
                 raise TimeoutError
@@ -141,11 +147,12 @@ class _ExecReader:
         if status.status == "Success":
             return Success(self._build_result(0), sent_at)
         rejection = errors.to_rejection(status, status.code or 500, sent_at)
-        exit_code = next((c.message for c in rejection.causes if c.reason == "ExitCode"), "")
+        exit_code = next((cause.message for cause in rejection.causes if cause.reason == "ExitCode"), "")
         if exit_code.isdecimal():
             return Success(self._build_result(int(exit_code)), sent_at)
         return rejection  # the command never started: no such program or container
 
     def _build_result(self, exit_code: int) -> ExecResult:
-        stdout, stderr = (bytes(self.output.get(c, b"")).decode("utf-8", "replace") for c in (STDOUT, STDERR))
+        stdout = self.output.get(STDOUT, b"").decode("utf-8", "replace")
+        stderr = self.output.get(STDERR, b"").decode("utf-8", "replace")
         return ExecResult(stdout, stderr, exit_code, self.truncated)

@@ -64,8 +64,9 @@ class SharedForward:
     def start_query(self, stream: _QueryStream, request: bytes) -> int:
         """Open both streams and send the request in one flight. Return the data stream's ID."""
         with self._lock:
-            self._last_id += 4
-            headers, stream_id = {"port": str(self._port), "requestid": str(self._last_id)}, self._last_id
+            self._last_id += 4  # A client's stream IDs are odd, and a query takes two.
+            stream_id = self._last_id
+            headers = {"port": str(self._port), "requestid": str(stream_id)}
             self._streams[stream_id] = stream
             self.deadline = min(self.expires_at, time.monotonic() + MAX_IDLE)
             self._send(
@@ -121,13 +122,18 @@ class SharedForward:
             self._send(spdy.encode_ping(frame.stream))
             return True
         if (stream := self._streams.get(frame.stream)) is None:
-            return frame.kind != spdy.GOAWAY and not (frame.data and frame.stream % 4 == 1)  # an error stream
+            is_error_stream = frame.stream % 4 == 1
+            reports_error = is_error_stream and bool(frame.data)
+            return frame.kind != spdy.GOAWAY and not reports_error
+
         if frame.kind == spdy.SYN_REPLY:
             stream.acked_at = time.monotonic()
             self.round_trip = stream.acked_at - stream.sent_at
         stream.size += len(frame.data)
-        if frame.kind == spdy.RST_STREAM or (frame.fin and not stream.size) or stream.size > MAX_STREAM_BYTES:
+        ended_without_reply = frame.fin and not stream.size
+        if frame.kind == spdy.RST_STREAM or ended_without_reply or stream.size > MAX_STREAM_BYTES:
             return False
+
         if frame.data:
             stream.chunks.put(frame.data)
         if frame.fin:
@@ -173,10 +179,13 @@ class _QueryStream:
         while not self._is_stalled():
             if (remaining := deadline - time.monotonic()) <= 0:
                 raise TimeoutError
-            with contextlib.suppress(queue.Empty):
-                if (chunk := self.chunks.get(timeout=remaining if self.size else _CHECK_INTERVAL)) is None:
-                    break
-                return chunk
+            try:
+                chunk = self.chunks.get(timeout=remaining if self.size else _CHECK_INTERVAL)
+            except queue.Empty:
+                continue
+            if chunk is None:
+                break
+            return chunk
         raise TunnelLostError("no response through the shared port-forward")
 
     def close(self) -> None:

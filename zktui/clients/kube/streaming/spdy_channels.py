@@ -43,6 +43,7 @@ class SpdyChannels:
             frames = self._framer.feed(data)
         except spdy.MalformedFrameError as error:
             raise FrameError(str(error)) from error
+
         for frame in frames:
             if frame.kind == spdy.PING:
                 if frame.stream == _PING_ID:
@@ -50,10 +51,11 @@ class SpdyChannels:
                 else:
                     self.outgoing += spdy.encode_ping(frame.stream)
             elif frame.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and frame.stream in self._channels:
+                channel = self._channels[frame.stream]
                 if frame.data:
-                    chunks.append((self._channels[frame.stream], frame.data))
+                    chunks.append((channel, frame.data))
                 if frame.fin or frame.kind == spdy.RST_STREAM:
-                    self.closed_channels.add(self._channels[frame.stream])
+                    self.closed_channels.add(channel)
                     self.ended = self._required <= self.closed_channels
         return chunks
 

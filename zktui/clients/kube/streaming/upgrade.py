@@ -58,7 +58,8 @@ class _UpgradeRejection(Struct, frozen=True):
             return True
         if self.hop or self.status == 403:
             return False
-        return not (self.status == 400 and _PROTOCOL_ERROR_PATTERN.search(self.message))
+        is_protocol_error = self.status == 400 and _PROTOCOL_ERROR_PATTERN.search(self.message)
+        return not is_protocol_error
 
 
 class Upgrader:
@@ -83,9 +84,10 @@ class Upgrader:
         """
         deadline = time.monotonic() + timeout
         negotiate = self._cooldowns.get(path, 0.0) <= time.monotonic()
-        first = self._protocols.index(self._next_protocol)
+        protocols = self._order_protocols() if negotiate else (self._last_working,)
+
         rejections: list[_UpgradeRejection] = []
-        for protocol in self._protocols[first:] + self._protocols[:first] if negotiate else (self._last_working,):
+        for protocol in protocols:
             if rejections:
                 # The next caller starts here even if this attempt times out, so negotiation advances on a slow network.
                 self._next_protocol = protocol
@@ -96,24 +98,37 @@ class Upgrader:
                     self._next_protocol = self._last_working
                 raise
             if not isinstance(result, _UpgradeRejection):
-                if rejections or not self._has_succeeded:
-                    kube_log.debug(
-                        "%s uses %s (offered: %s)", self._subresource, protocol.name, ", ".join(protocol.versions)
-                    )
-                self._has_succeeded = True
-                self._next_protocol = self._last_working = protocol
-                return (*result, protocol)
+                self._record_success(protocol, after_rejection=bool(rejections))
+                sock, buffered = result
+                return sock, buffered, protocol
+
             hop = "a gateway or the kubelet" if result.hop else "the API server"
             kube_log.debug("%s over %s rejected by %s: %d", self._subresource, protocol.name, hop, result.status)
             rejections.append(result)
             if result.is_final:
                 break
+
         if negotiate and not rejections[-1].is_final:
-            now = time.monotonic()
-            active = {key: until for key, until in self._cooldowns.items() if until > now}
-            self._cooldowns = active | {path: now + NEGOTIATION_COOLDOWN}
+            self._start_cooldown(path)
         self._next_protocol = self._last_working
         raise self._make_dial_error(rejections)
+
+    def _order_protocols(self) -> tuple[UpgradeProtocol, ...]:
+        """Return all protocols, rotated so that `_next_protocol` comes first."""
+        first = self._protocols.index(self._next_protocol)
+        return self._protocols[first:] + self._protocols[:first]
+
+    def _record_success(self, protocol: UpgradeProtocol, *, after_rejection: bool) -> None:
+        if after_rejection or not self._has_succeeded:
+            kube_log.debug("%s uses %s (offered: %s)", self._subresource, protocol.name, ", ".join(protocol.versions))
+        self._has_succeeded = True
+        self._next_protocol = protocol
+        self._last_working = protocol
+
+    def _start_cooldown(self, path: str) -> None:
+        now = time.monotonic()
+        active = {key: until for key, until in self._cooldowns.items() if until > now}
+        self._cooldowns = active | {path: now + NEGOTIATION_COOLDOWN}
 
     def _try_protocol(
         self, protocol: UpgradeProtocol, path: str, deadline: float
@@ -126,17 +141,22 @@ class Upgrader:
     def _send_handshake(
         self, protocol: UpgradeProtocol, path: str, deadline: float
     ) -> tuple[socket.socket, bytes] | _UpgradeRejection:
-        endpoint, key = self._endpoint, generate_key()
+        endpoint = self._endpoint
+        key = generate_key()
         method = "POST" if protocol.is_spdy else "GET"
         try:
-            client, headers = endpoint.upgrade_client, _build_request_headers(protocol, key, endpoint.build_headers())
+            client = endpoint.upgrade_client
+            headers = _build_request_headers(protocol, key, endpoint.build_headers())
             response = client.request(method, endpoint.server + path, headers, http1.get_remaining_time(deadline))
         except handshake.NoHttpResponseError:
-            return _UpgradeRejection(protocol, 0, "connection closed without a response", endpoint.server)
+            return _UpgradeRejection(
+                protocol, status=0, message="connection closed without a response", hop=endpoint.server
+            )
         except (HTTPError, OSError) as error:
             raise DialError(errors.describe_failure(errors.get_error_chain(error), endpoint.server)) from error
         except ZktuiError as error:
             raise DialError(str(error)) from error
+
         with contextlib.closing(response):
             if response.status == 101 and _is_upgrade_accepted(protocol, response.headers, key):
                 return handshake.take_socket(response)
@@ -147,23 +167,31 @@ class Upgrader:
             text = errors.describe_unauthorized(self._endpoint.renewal_error or rejections[0].message)
         else:
             text = _describe_rejections(rejections)
-        if any(rejection.status == 403 and not rejection.hop for rejection in rejections):
+        server_statuses = [rejection.status for rejection in rejections if not rejection.hop]
+        if 403 in server_statuses:
             text += f"; requires get and create on pods/{self._subresource}"
+
         error = DialError(text)
-        error.status = next((rejection.status for rejection in rejections if not rejection.hop), rejections[-1].status)
+        error.status = server_statuses[0] if server_statuses else rejections[-1].status
         return error
 
 
 def _describe_rejections(rejections: Sequence[_UpgradeRejection]) -> str:
     """Describe the rejections, listing each distinct message of each hop once."""
-    grouped: dict[tuple[str, str], dict[str, None]] = {}
+    protocol_names: dict[tuple[str, str], list[str]] = {}
     for rejection in rejections:
-        message = (rejection.message or "no reason given") + (f" ({rejection.status})" if rejection.status else "")
-        grouped.setdefault((rejection.hop, message), {})[rejection.protocol.name] = None
-    return "; ".join(
-        f"{hop} rejected {' and '.join(names)}: {message}" if hop else message
-        for (hop, message), names in grouped.items()
-    )
+        message = rejection.message or "no reason given"
+        if rejection.status:
+            message += f" ({rejection.status})"
+        names = protocol_names.setdefault((rejection.hop, message), [])
+        if rejection.protocol.name not in names:
+            names.append(rejection.protocol.name)
+
+    clauses: list[str] = []
+    for (hop, message), names in protocol_names.items():
+        protocols = " and ".join(names)
+        clauses.append(f"{hop} rejected {protocols}: {message}" if hop else message)
+    return "; ".join(clauses)
 
 
 def _build_request_headers(
@@ -191,16 +219,17 @@ def _parse_rejection(protocol: UpgradeProtocol, status: int, headers: HTTPHeader
     message = errors.extract_message(body)
     if (status, message) == (400, "Upgrade request required"):  # the request did ask for an upgrade
         return _UpgradeRejection(
-            protocol, status, "the Upgrade header was not forwarded to the API server", "a gateway"
+            protocol, status, "the Upgrade header was not forwarded to the API server", hop="a gateway"
         )
     if errors.is_status(body):
-        return _UpgradeRejection(protocol, status, message or "rejected by the API server", "")
+        return _UpgradeRejection(protocol, status, message or "rejected by the API server", hop="")
+
     name = sanitize(headers.get("server", "") or headers.get("via", ""))[:40]
     hop = f"a gateway ({name})" if name else "a gateway or the kubelet"
     if status in (101, 200):
         message = f"the {protocol.name} upgrade was ignored"
-    plain = " ".join(re.sub(r"<[^>]*>", " ", message).split())
-    return _UpgradeRejection(protocol, status, plain[:200], hop)
+    without_html = " ".join(re.sub(r"<[^>]*>", " ", message).split())
+    return _UpgradeRejection(protocol, status, without_html[:200], hop)
 
 
 def _read_error_body(response: BaseHTTPResponse) -> bytes:

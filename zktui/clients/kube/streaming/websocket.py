@@ -14,8 +14,12 @@ from websocket import ABNF, WebSocketException, frame_buffer
 
 _GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 _MAX_FRAME_BYTES = 16 * 2**20
-CONTINUATION, TEXT, BINARY = ABNF.OPCODE_CONT, ABNF.OPCODE_TEXT, ABNF.OPCODE_BINARY
-CLOSE, PING, PONG = ABNF.OPCODE_CLOSE, ABNF.OPCODE_PING, ABNF.OPCODE_PONG
+CONTINUATION = ABNF.OPCODE_CONT
+TEXT = ABNF.OPCODE_TEXT
+BINARY = ABNF.OPCODE_BINARY
+CLOSE = ABNF.OPCODE_CLOSE
+PING = ABNF.OPCODE_PING
+PONG = ABNF.OPCODE_PONG
 
 
 class FrameError(Exception):
@@ -26,7 +30,8 @@ class FrameReader:
     """Splits the bytes that a server sends into frames."""
 
     def __init__(self) -> None:
-        self._data = data = bytearray()
+        data = bytearray()
+        self._data = data
         self._error = ""
 
         def take(size: int) -> bytes:
