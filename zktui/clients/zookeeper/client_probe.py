@@ -92,12 +92,11 @@ class SessionProbe:
             return
         group = self._groups.setdefault(ensemble.key, _SessionGroup(ensemble.client_port))
         running = [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating]
-        for pod in running:
-            if (
-                self._limits is not None
-                and (lookup := self._limits.start(ensemble.get_owner_group(pod), pod)) is not None
-            ):
-                lookup.add_done_callback(lambda _: self._start_workers(ensemble, group))
+        if self._limits is not None:
+            for pod in running:
+                lookup = self._limits.start(ensemble.get_owner_group(pod), pod)
+                if lookup is not None:
+                    lookup.add_done_callback(lambda _: self._start_workers(ensemble, group))
         group.pods = {pod.name: pod.key for pod in running}
         self._start_workers(ensemble, group)
 
@@ -122,9 +121,17 @@ class SessionProbe:
         """Return the measurements so far. After `stop` they are frozen, so that the time without reads is not a gap."""
         if self._final_summary is not None:
             return self._final_summary
-        workers = [worker for group in self._groups.values() for _, worker in sorted(group.workers.items())]
-        workers = [worker for worker in workers if not worker.rejected]
-        sessions = sorted((worker.summarize() for worker in workers), key=lambda s: (s.namespace, s.home))
+
+        sessions: list[ProbeSession] = []
+        gaps: list[ProbeGap] = []
+        for group in self._groups.values():
+            for _, worker in sorted(group.workers.items()):
+                if not worker.rejected:
+                    sessions.append(worker.summarize())
+                    gaps.extend(worker.list_gaps())
+        sessions.sort(key=lambda session: (session.namespace, session.home))
+        gaps.sort(key=lambda gap: gap.timestamp)
+
         by_member: dict[str, float] = {}
         for session in sessions:
             by_member[session.home] = max(session.longest_gap, by_member.get(session.home, 0.0))
@@ -134,9 +141,7 @@ class SessionProbe:
             longest_gap=max(by_member.values(), default=0.0),
             by_member=by_member,
             sessions=tuple(sessions),
-            gaps=tuple(
-                sorted((gap for worker in workers for gap in worker.list_gaps()), key=lambda gap: gap.timestamp)
-            ),
+            gaps=tuple(gaps),
             off=self._describe_disabled(),
         )
 
@@ -153,7 +158,8 @@ class SessionProbe:
 
     async def stop(self) -> ProbeSummary:
         """Close all sessions within a second, and return the final summary."""
-        summary = self._final_summary = self.summarize()
+        summary = self.summarize()
+        self._final_summary = summary
         self.stopped.set()
         workers = [worker for group in self._groups.values() for worker in group.workers.values()]
 
@@ -186,7 +192,9 @@ class _SessionWorker:
         self._writer = _ProbeWriter(f"/zktui-probe-{secrets.token_hex(4)}-{home}") if probe.writes else None
 
     def summarize(self) -> ProbeSession:
-        stats, writer, session = self._stats, self._writer, self._session
+        stats = self._stats
+        writer = self._writer
+        session = self._session
         return ProbeSession(
             namespace=self._namespace,
             home=self.home,
@@ -213,12 +221,16 @@ class _SessionWorker:
                     self._stopped.wait(READ_INTERVAL)
                     self._stats.skip(self._clock.now() - started_at)
                     continue
+
                 reason = self._run_operation()
                 now = self._clock.now()
-                self._stats.record(reason, self._current_member, now, now - started_at)
+                self._stats.record(reason, self._current_member, now, latency=now - started_at)
+
                 if reason:
                     self._advance_member()
-                wake_at = now + self._stats.get_backoff(now) if reason else max(now, started_at + READ_INTERVAL)
+                    wake_at = now + self._stats.get_backoff(now)
+                else:
+                    wake_at = max(now, started_at + READ_INTERVAL)
                 self._stopped.wait(wake_at - now)
                 # If zktui itself was stalled, it sent no request, so that time is not a gap.
                 self._stats.record_oversleep(self._clock.now() - wake_at)
@@ -264,6 +276,7 @@ class _SessionWorker:
         pod = self._group.pods.get(self._current_member)
         if pod is None:
             raise SessionLostError("the pod is not running")
+
         session = ZooKeeperSession(self._probe.dialer, pod, self._group.port, resumable=True)
         try:
             session.open(self._stats.timeout, self._id)
@@ -271,7 +284,9 @@ class _SessionWorker:
             self._id = None
             self._stats.expired += 1
             raise
-        self._id, self._session = session.id, session
+
+        self._id = session.id
+        self._session = session
         if self._writer is not None:
             self._writer.verify(session, self._stats.timeout)
         return session
@@ -279,8 +294,8 @@ class _SessionWorker:
     def _advance_member(self) -> None:
         """Switch to the next member in name order."""
         names = sorted(self._group.pods)
-        later = [name for name in names if name > self._current_member]
-        self._current_member = (later or names or [self.home])[0]
+        first = names[0] if names else self.home
+        self._current_member = next((name for name in names if name > self._current_member), first)
 
 
 class _SessionStats:
@@ -320,14 +335,19 @@ class _SessionStats:
             self.failures += 1
             self._first_error = self._first_error or reason
             return
+
         self._min_latency = min(self._min_latency, latency)
         seconds = now - self._last_success_at - self._tunnel_latency
         if self._last_member:  # The time until the first success is spent connecting, and is not a gap.
             self._longest_gap = max(self._longest_gap, seconds)
             if seconds > MIN_GAP:
                 self._gaps.append(self._build_gap(seconds, member))
-        self._last_member, self._first_error = member, ""
-        self._last_success_at, self._last_success_timestamp = now, self._clock.timestamp()
+
+        timestamp = self._clock.timestamp()
+        self._last_member = member
+        self._first_error = ""
+        self._last_success_at = now
+        self._last_success_timestamp = timestamp
 
     def get_backoff(self, now: float) -> float:
         """Return the delay before the next attempt: a quarter of the outage so far, so as not to worsen a long one."""
@@ -347,7 +367,10 @@ class _SessionStats:
 
     def list_gaps(self) -> tuple[ProbeGap, ...]:
         ongoing = self._clock.now() - self._last_success_at - self._tunnel_latency
-        return (*self._gaps.copy(), self._build_gap(ongoing, "")) if ongoing > MIN_GAP else tuple(self._gaps.copy())
+        ended = tuple(self._gaps.copy())
+        if ongoing > MIN_GAP:
+            return (*ended, self._build_gap(ongoing, next_member=""))
+        return ended
 
     def _build_gap(self, seconds: float, next_member: str) -> ProbeGap:
         return ProbeGap(
@@ -392,7 +415,8 @@ class _ProbeWriter:
             else:  # The znode expired with its session, or was created by a write whose reply was lost.
                 self._created = not self._created
             return
-        self._created, self._acked_sequence = True, self._sequence
+        self._created = True
+        self._acked_sequence = self._sequence
         self.acknowledged += 1
 
     def verify(self, session: ZooKeeperSession, timeout: float) -> None:

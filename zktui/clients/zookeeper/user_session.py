@@ -35,12 +35,18 @@ class UserDialer:
     def __init__(self, limits: LimitLookup, ensemble: Ensemble, pod: Pod) -> None:
         self.slots = limits.track(ensemble, pod)
         self.on_evict: Callable[[], None] = lambda: None
-        self._limits, self._ensemble, self._pod = limits, ensemble, pod
+        self._limits = limits
+        self._ensemble = ensemble
+        self._pod = pod
         self._slot: Slot | None = None
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        slot = self._slot = Slot(port, SlotPurpose.USER)
-        slot.evict = lambda: self.on_evict() if self._slot is slot else None
+        def evict_if_current() -> None:
+            if self._slot is slot:
+                self.on_evict()
+
+        slot = Slot(port, SlotPurpose.USER, evict=evict_if_current)
+        self._slot = slot
         return self._limits.limiter.dial_in_slot(slot, pod, timeout)
 
     def wait_for_limit(self) -> None:
@@ -87,7 +93,9 @@ class UserSession:
         self._active_requests = 0
         self._parked = False
         """Whether the session was closed to free its connection."""
-        self._yielding = self._pinned = self._closed = False
+        self._yielding = False
+        self._pinned = False
+        self._closed = False
         self._timer: threading.Timer | None = None
         self._cooldown_until = 0.0
         self._start_resume = start_resume
@@ -97,7 +105,10 @@ class UserSession:
         """Whether a watch was set. It ends with its connection, so such a session is resumed only to close it."""
         self.current = self._open_with_retry()
         """The session that was opened last."""
-        self._created_at = self._opened_at = self._used_at = time.monotonic()
+        now = time.monotonic()
+        self._created_at = now
+        self._opened_at = now
+        self._used_at = now
         if dialer is not None:
             dialer.on_evict = self._evict
         self._resume_when_lost(self.current)
@@ -171,7 +182,8 @@ class UserSession:
                 reason = self._dialer.slots.limit.reason or "maxClientCnxns has no room for another session"
                 raise PinRefusedError(reason)
             with self._changed:
-                self._pinned, self._yielding = True, False
+                self._pinned = True
+                self._yielding = False
                 self._changed.notify_all()
 
     def discard(self) -> None:
@@ -204,17 +216,22 @@ class UserSession:
     def _reopen_if_parked(self) -> ZooKeeperSession:
         with self._open_lock:
             with self._changed:
-                if not self._parked or self._changed.wait_for(
-                    lambda: self._closed, self._cooldown_until - time.monotonic()
-                ):
+                if not self._parked:
                     return self.current
+                cooldown = self._cooldown_until - time.monotonic()
+                if self._changed.wait_for(lambda: self._closed, timeout=cooldown):
+                    return self.current
+
             try:
                 session = self._open_with_retry()
             except BaseException:
                 self._parked = False  # The session counts as lost, so its owner moves to another member.
                 raise
+
             with self._changed:
-                self.current, self._parked, self._opened_at = session, False, time.monotonic()
+                self.current = session
+                self._parked = False
+                self._opened_at = time.monotonic()
                 if self._closed:
                     session.close()
             self._resume_when_lost(session)
@@ -223,15 +240,19 @@ class UserSession:
     def _finish_request(self) -> None:
         with self._changed:
             self._active_requests -= 1
-            now = self._used_at = time.monotonic()
+            now = time.monotonic()
+            self._used_at = now
             if self._dialer is None or self._pinned:
                 return
+
             slots = self._dialer.slots
-            self._yielding |= slots.limit.value == 1 and now - self._opened_at >= MAX_BURST_SECONDS
+            if slots.limit.value == 1 and now - self._opened_at >= MAX_BURST_SECONDS:
+                self._yielding = True
             if self._yielding and not self._active_requests:
                 self._park()
             elif slots.limit.capacity == 1 and self._timer is None:
                 self._start_timer()
+
         if now - self._created_at >= _LOOKUP_DELAY:
             slots.request_lookup()
 

@@ -52,15 +52,17 @@ class SessionWriteChecker:
             await limits.look_up(ensemble, pods, LIMITED_TIMEOUT)
             if any(limits.track(ensemble, pod).limit.reason for pod in pods):
                 timeout = min(timeout, LIMITED_TIMEOUT)
+
         threads = DaemonThreadPool("zk-write-check", len(pods))
         name = f"{ZNODE_PREFIX}{secrets.token_hex(4)}"
         members = [_MemberSession(self._dialer, pod.key, ensemble.client_port, f"{name}-{pod.name}") for pod in pods]
         for member in members:
             self._close_when_lost(ensemble, member.session)
+
         deleted: dict[str, bool] = {}
         try:
             writes = await _run_all(threads, [partial(member.write, timeout) for member in members])
-            written = {w.member: w for w in writes if w.failure is None}
+            written = {write.member: write for write in writes if write.failure is None}
             read_jobs = [partial(member.read_others, written, timeout) for member in members]
             reads_by_member = await _run_all(threads, read_jobs)
         finally:
@@ -68,9 +70,12 @@ class SessionWriteChecker:
             cleanup = asyncio.ensure_future(_clean_up_all(members))
             deleted = await await_despite_cancellation(cleanup)
             threads.close()
+
         leftover = tuple(member.path for member in members if not deleted[member.path])
         all_reads = tuple(read for reads in reads_by_member for read in reads)
-        return WriteCheckResult(tuple(writes), all_reads, leftover, SESSION_TIMEOUT)
+        return WriteCheckResult(
+            writes=tuple(writes), reads=all_reads, leftover_paths=leftover, session_timeout=SESSION_TIMEOUT
+        )
 
     async def create(
         self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
@@ -142,14 +147,21 @@ class SessionWriteChecker:
             except SessionLostError as error:
                 return NoResponse(str(error), sent_at)
             except RequestRejectedError as rejection:
-                code = 404 if rejection.no_node else 403 if rejection.no_auth else 409
-                return Rejection(code, "", str(rejection), sent_at)
+                return Rejection(code=_to_http_status(rejection), reason="", message=str(rejection), at=sent_at)
         finally:
             session.close(CLOSE_TIMEOUT)
 
     def _close_when_lost(self, ensemble: Ensemble, session: ZooKeeperSession) -> None:
         if self._resumer is not None:
             self._resumer.close_when_lost(ensemble, session)
+
+
+def _to_http_status(rejection: RequestRejectedError) -> int:
+    if rejection.no_node:
+        return 404
+    if rejection.no_auth:
+        return 403
+    return 409
 
 
 class _ReachabilityDialer:
@@ -185,23 +197,12 @@ class _MemberSession:
         try:
             self.session.open(timeout)
         except SessionLostError as error:
-            self._failure = StepFailure(f"no session: {error}", self._dialer.reached)
+            self._failure = StepFailure(f"no session: {error}", member_at_fault=self._dialer.reached)
             return WriteResult(self._name, self.path, failure=self._failure)
+
         started_at = time.monotonic()
         try:
-            with self._lock:
-                if self._aborted:
-                    self.session.close()  # It was opened after `clean_up` had run.
-                    raise SessionLostError("the write check was canceled")
-                pending_create = self.session.send(
-                    lambda client: client.create_async(self.path, ZNODE_DATA, ephemeral=True)
-                )
-                self._created = True
-            try:
-                self.session.get_result(pending_create, timeout)
-            except RequestRejectedError:
-                self._created = False
-                raise
+            self._create_znode(timeout)
             elapsed = time.monotonic() - started_at
             stat = self.session.call(lambda client: client.exists_async(self.path), timeout)
         except SessionLostError as error:
@@ -210,7 +211,22 @@ class _MemberSession:
         except RequestRejectedError as rejection:
             failure = StepFailure(str(rejection), member_at_fault=not rejection.no_auth)
             return WriteResult(self._name, self.path, failure=failure)
-        return WriteResult(self._name, self.path, elapsed, Zxid(stat.czxid) if stat is not None else None)
+        zxid = Zxid(stat.czxid) if stat is not None else None
+        return WriteResult(self._name, self.path, seconds=elapsed, zxid=zxid)
+
+    def _create_znode(self, timeout: float) -> None:
+        """Create the znode. For `clean_up`, it exists from when the request is sent, unless the server rejects it."""
+        with self._lock:
+            if self._aborted:
+                self.session.close()  # It was opened after `clean_up` had run.
+                raise SessionLostError("the write check was canceled")
+            pending = self.session.send(lambda client: client.create_async(self.path, ZNODE_DATA, ephemeral=True))
+            self._created = True
+        try:
+            self.session.get_result(pending, timeout)
+        except RequestRejectedError:
+            self._created = False
+            raise
 
     def read_others(self, written: Mapping[str, WriteResult], timeout: float) -> list[ReadResult]:
         """Read the znodes that were written through the other members, one after another."""
@@ -219,6 +235,7 @@ class _MemberSession:
     def _read(self, write: WriteResult, timeout: float) -> ReadResult:
         if self._failure is not None:
             return ReadResult(self._name, write.member, failure=self._failure)
+
         started_at = time.monotonic()
         try:
             self.session.call(lambda client: client.sync_async(write.path), timeout)
@@ -231,9 +248,11 @@ class _MemberSession:
             reason = "znode not found after a sync" if rejection.no_node else str(rejection)
             failure = StepFailure(reason, member_at_fault=not rejection.no_auth)
             return ReadResult(self._name, write.member, failure=failure)
+
         matches = data == ZNODE_DATA and stat.czxid == write.zxid
-        durations = (synced_at - started_at, time.monotonic() - synced_at)
-        return ReadResult(self._name, write.member, *durations, Zxid(stat.czxid), matches)
+        sync_seconds = synced_at - started_at
+        read_seconds = time.monotonic() - synced_at
+        return ReadResult(self._name, write.member, sync_seconds, read_seconds, Zxid(stat.czxid), matches)
 
     def clean_up(self, timeout: float) -> bool:
         """Delete the znode and close the session. Return whether the znode is known not to exist."""

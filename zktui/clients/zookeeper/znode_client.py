@@ -102,10 +102,14 @@ class SessionClient:
         return self._request(requests.WhoAmIRequest())
 
     def get_acl_ids(self) -> list[tuple[str, str]]:
-        login, tls = self._setup.credentials.login, self._setup.credentials.tls
+        login = self._setup.credentials.login
+        tls = self._setup.credentials.tls
         ids: list[tuple[str, str]] | None = self._try_request(requests.WhoAmIRequest())
         if ids is None:
-            ids = [("ip", ""), *([("x509", "")] if tls is not None and tls.cert else [])]
+            ids = [("ip", "")]
+            if tls is not None and tls.cert:
+                ids.append(("x509", ""))
+
         ids = [(scheme, name) for scheme, name in ids if scheme != "digest"]  # whoAmI omits the password hash.
         if login is not None and login.scheme == "digest":
             digest = hashlib.sha1(f"{login.user}:{login.password}".encode()).digest()  # noqa: S324  # ZooKeeper's format
@@ -124,7 +128,8 @@ class SessionClient:
         self, data_paths: Sequence[str], parent_paths: Sequence[str] = (), *, timeout: float | None = None
     ) -> tuple[list[ZnodeValue | ZnodeError], list[list[str] | ZnodeError]]:
         paths = (*data_paths, *parent_paths)
-        value_paths, list_paths = [*map(self._to_server_path, data_paths)], [*map(self._to_server_path, parent_paths)]
+        value_paths = [self._to_server_path(path) for path in data_paths]
+        list_paths = [self._to_server_path(path) for path in parent_paths]
         if len(paths) > 1 and self._has_multi_read():
             replies: list[Any] = []
             for request in _split_reads(value_paths, list_paths):
@@ -228,10 +233,12 @@ class WritableSessionClient(SessionClient):
     """A znode client that can also change data."""
 
     def commit(self, ops: Sequence[ZnodeOp]) -> list[OpResult]:
-        legacy, first = not self._has_multi_read(), ops[0]
+        legacy = not self._has_multi_read()
+        first = ops[0]
         for change in ops:
             if isinstance(change, CreateOp) and change.mode.is_ephemeral:
                 self._pin(change.path, "an ephemeral znode")
+
         if len(ops) == 1 and isinstance(first, CreateOp | SetDataOp):
             request = Batch([requests.SingleChangeRequest(first, self._get_change_path(first), legacy=legacy)])
         else:
@@ -240,10 +247,11 @@ class WritableSessionClient(SessionClient):
         if (failed_op := requests.find_failed_op(replies)) is not None:
             index, code = failed_op
             raise _build_change_error(ops[index], code)
-        pairs = zip(ops, cast("list[tuple[str, Stat | None]]", replies), strict=True)
-        results = [
-            OpResult(self._to_client_path(path) if path else change.path, stat) for change, (path, stat) in pairs
-        ]
+
+        results: list[OpResult] = []
+        for change, (created_path, stat) in zip(ops, cast("list[tuple[str, Stat | None]]", replies), strict=True):
+            path = self._to_client_path(created_path) if created_path else change.path
+            results.append(OpResult(path, stat))
         with suppress(ConnectionLostError):  # The changes are committed, with or without their stats.
             self._add_missing_stats(ops, results)
         return results
@@ -260,7 +268,8 @@ class WritableSessionClient(SessionClient):
     def _add_missing_stats(self, changes: Sequence[ZnodeOp], results: list[OpResult]) -> None:
         """Look up created znodes: before 3.7.2 and 3.8.2, a transaction returns no stat for them (ZOOKEEPER-4026)."""
         missing = [i for i, change in enumerate(changes) if isinstance(change, CreateOp) and results[i].stat is None]
-        for index, stat in zip(missing, self.get_stats([results[i].path for i in missing]), strict=True):
+        stats = self.get_stats([results[index].path for index in missing])
+        for index, stat in zip(missing, stats, strict=True):
             if isinstance(stat, Stat):
                 results[index] = OpResult(results[index].path, stat)
 
@@ -278,11 +287,8 @@ def _build_error(path: str, code: int) -> ZnodeError:
 
 
 def _build_change_error(change: ZnodeOp, code: int) -> ZnodeError:
-    if (
-        isinstance(change, CreateOp)
-        and change.mode.has_ttl
-        and _REASONS_BY_CODE.get(code) is ZnodeErrorReason.UNIMPLEMENTED
-    ):
+    has_ttl = isinstance(change, CreateOp) and change.mode.has_ttl
+    if has_ttl and _REASONS_BY_CODE.get(code) is ZnodeErrorReason.UNIMPLEMENTED:
         message = "a TTL needs zookeeper.extendedTypesEnabled=true on the servers"
         return ZnodeError(change.path, ZnodeErrorReason.UNIMPLEMENTED, message)
     return _build_error(change.path, code)
@@ -295,10 +301,12 @@ def _with_errors(replies: Sequence[T | ErrorCode], paths: Sequence[str]) -> list
 
 def _split_reads(values: Sequence[str], lists: Sequence[str]) -> Iterator[requests.MultiReadRequest]:
     """Yield as many requests as it takes to keep each below `MAX_READ_REQUEST_BYTES`."""
-    max_entry_bytes = 3 * max(map(len, (*values, *lists))) + 16
+    longest_path = max(map(len, (*values, *lists)))
+    max_entry_bytes = 3 * longest_path + 16  # its characters in UTF-8, and the entry's framing
     if max_entry_bytes * (len(values) + len(lists)) <= MAX_READ_REQUEST_BYTES:
         yield requests.MultiReadRequest(values, lists)
         return
+
     per_request = max(1, MAX_READ_REQUEST_BYTES // max_entry_bytes)
     for start in range(0, len(values), per_request):
         yield requests.MultiReadRequest(values[start : start + per_request], ())

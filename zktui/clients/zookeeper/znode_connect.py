@@ -109,38 +109,47 @@ def connect(text: str, credentials: ClientCredentials, member: str = "") -> Znod
     Raises `InvalidAddressError` for malformed text or an unknown member.
     """
     hosts, chroot = parse_connect_string(text)
-    members = [(PodKey("", f"{host}:{port}", ""), port) for host, port in hosts]
-    if member:
-        members = [(pod, port) for pod, port in members if member in (pod.name, pod.name.rpartition(":")[0])]
-        if not members:
-            raise InvalidAddressError(
-                f"Server {member} is not one of {', '.join(f'{host}:{port}' for host, port in hosts)}."
-            )
+    addresses = [f"{host}:{port}" for host, port in hosts]
+    chosen = _select_addresses(addresses, member)
+
     dialer: Dialer = _DirectDialer()
     if credentials.tls is not None:
         dialer = TlsDialer(dialer, credentials.tls, get_hostname=_get_host)
-    location = ",".join(sorted(f"{host}:{port}" for host, port in hosts)) + chroot
-
-    all_routes = [_Route(PodKey("", f"{host}:{port}", ""), port, dialer) for host, port in hosts]
-    routes = [route for route in all_routes if (route.pod, route.port) in members]
+    all_routes = [_Route(PodKey(namespace="", name=f"{host}:{port}", uid=""), port, dialer) for host, port in hosts]
+    routes = [route for route in all_routes if route.pod.name in chosen]
 
     def list_routes(lost: ZooKeeperSession) -> list[_Route]:
         return sorted(all_routes, key=lambda route: route.pod == lost.pod)
 
-    resumption = _Resumption(SessionResumer(), list_routes, {pod.name for pod, _ in members}, credentials)
+    resumption = _Resumption(SessionResumer(), list_routes, chosen, credentials)
+    location = ",".join(sorted(addresses)) + chroot
     return _connect_first(dialer, routes, credentials, location, chroot=chroot, start_resume=resumption.start)
+
+
+def _select_addresses(addresses: Sequence[str], member: str) -> set[str]:
+    """Return the addresses that `member` names as HOST or HOST:PORT, or all of them if it is empty."""
+    if not member:
+        return set(addresses)
+    chosen = {address for address in addresses if member in (address, address.rpartition(":")[0])}
+    if not chosen:
+        known = ", ".join(addresses)
+        raise InvalidAddressError(f"Server {member} is not one of {known}.")
+    return chosen
 
 
 def parse_connect_string(text: str) -> tuple[list[tuple[str, int]], str]:
     """Return the hosts with their ports, and the chroot, which is "" or an absolute path."""
     hosts, slash, path = text.partition("/")
-    addresses: list[tuple[str, int]] = []
-    for address in hosts.split(","):
-        match = _ADDRESS_PATTERN.fullmatch(address.strip())
-        if match is None or not 0 < int(match["port"] or DEFAULT_CLIENT_PORT) < 65536:
-            raise InvalidAddressError(f"Invalid server address {address.strip()!r}.")
-        addresses.append((match["host"], int(match["port"] or DEFAULT_CLIENT_PORT)))
+    addresses = [_parse_address(address.strip()) for address in hosts.split(",")]
     return addresses, (slash + path).rstrip("/")
+
+
+def _parse_address(address: str) -> tuple[str, int]:
+    if match := _ADDRESS_PATTERN.fullmatch(address):
+        port = int(match["port"] or DEFAULT_CLIENT_PORT)
+        if 0 < port < 65536:
+            return match["host"], port
+    raise InvalidAddressError(f"Invalid server address {address!r}.")
 
 
 class _DirectDialer:
@@ -216,11 +225,13 @@ def _connect_first(
             user_dialer=route.user_dialer,
             start_resume=start_resume,
         )
+
         try:
             client = _open_client(setup)
         except (SessionLostError, RequestRejectedError, SaslError) as error:
             errors.append(f"{route.pod.name}: {error}")
             continue
+
         if not client.is_read_only:
             if read_only_client is not None:
                 read_only_client.close()
@@ -229,9 +240,13 @@ def _connect_first(
             read_only_client = client
         else:
             client.close()
+
     if read_only_client is not None:
         return read_only_client
-    raise ConnectionLostError(f"no member is available ({'; '.join(errors)})" if errors else "no members found")
+    if not errors:
+        raise ConnectionLostError("no members found")
+    causes = "; ".join(errors)
+    raise ConnectionLostError(f"no member is available ({causes})")
 
 
 def _list_clients(dialer: Dialer, routes: Sequence[_Route]) -> dict[str, str]:
@@ -262,14 +277,10 @@ def _open_session(route: _Route, credentials: ClientCredentials, resume: Session
     session.open(CONNECT_TIMEOUT, resume)
     if (login := credentials.login) is None:
         return session
+
     try:
         if login.scheme == "sasl":
-            exchange = DigestMd5(login.user, login.password)
-            token: bytes | None = b""
-            while token is not None:
-                step = requests.SaslRequest(token)
-                challenge = session.call(lambda client, step=step: client.request(step), CONNECT_TIMEOUT)
-                token = exchange.respond(challenge)
+            _run_sasl_exchange(session, DigestMd5(login.user, login.password))
         else:
             credential = f"{login.user}:{login.password}"
             session.call(lambda client: client.add_auth_async(login.scheme, credential), CONNECT_TIMEOUT)
@@ -279,3 +290,11 @@ def _open_session(route: _Route, credentials: ClientCredentials, resume: Session
             raise
         raise SessionLostError(f"{login.scheme} authentication failed for {login.user}") from None
     return session
+
+
+def _run_sasl_exchange(session: ZooKeeperSession, exchange: DigestMd5) -> None:
+    token: bytes | None = b""
+    while token is not None:
+        step = requests.SaslRequest(token)
+        challenge = session.call(lambda client, step=step: client.request(step), CONNECT_TIMEOUT)
+        token = exchange.respond(challenge)

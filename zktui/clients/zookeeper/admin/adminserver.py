@@ -9,10 +9,18 @@ import errno
 import re
 import socket
 import time
+from collections.abc import Mapping
+from functools import partial
 from http.client import HTTPException, HTTPResponse
 
 from zktui.clients.zookeeper.admin.four_letter import describe_error
-from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, ServerStatus, format_excerpt, parse_version
+from zktui.clients.zookeeper.admin.parsers import (
+    NOT_SERVING_MESSAGE,
+    ServerStatus,
+    format_excerpt,
+    parse_mode,
+    parse_version,
+)
 from zktui.clients.zookeeper.admin.request_log import log_query
 from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
@@ -50,13 +58,17 @@ def query(
     """
     if endpoint.admin_port is None:
         raise AdminServerError("not enabled")
+
+    send = partial(
+        _query_once, dialer, clock, pod, endpoint, port=endpoint.admin_port, command=command, timeout=timeout
+    )
     try:
-        reply = _query_once(dialer, clock, pod, endpoint, endpoint.admin_port, command, timeout)
+        reply = send()
     except TimeoutError as error:
         if endpoint.admin_responded or not retry:
             raise AdminServerError(f"no response in {timeout:g}s") from error
         try:  # The first reply can take seconds, while later ones are fast.
-            reply = _query_once(dialer, clock, pod, endpoint, endpoint.admin_port, command, timeout)
+            reply = send()
         except TimeoutError as retry_error:
             raise AdminServerError(f"no response in {2 * timeout:g}s") from retry_error
     endpoint.admin_responded = True
@@ -117,14 +129,10 @@ def parse_stats(body: bytes) -> ServerStatus:
     reply = parse_object(body)
     if str(reply.get("error") or "").startswith(NOT_SERVING_MESSAGE):
         return ServerStatus(ServerMode.LOOKING)
+
     stats = get_mapping(reply, "server_stats")
-    mode = next(
-        (m for m in ServerMode if m.is_serving or m is ServerMode.READ_ONLY if m == stats.get("server_state")),
-        ServerMode.UNKNOWN,
-    )
+    mode = parse_mode(stats.get("server_state"))
     zxid = _as_count(stats.get("last_processed_zxid"))
-    latencies = [stats.get(f"{stat}_latency") for stat in ("min", "avg", "max")]
-    low, average, high = (float(latency) if isinstance(latency, (int, float)) else None for latency in latencies)
     error = ""
     if mode is ServerMode.UNKNOWN:
         error = f"unexpected {SOURCE} response: {format_excerpt(body.decode('utf-8', 'replace'))}"
@@ -133,12 +141,21 @@ def parse_stats(body: bytes) -> ServerStatus:
         zxid=Zxid(zxid) if zxid is not None else None,
         version=parse_version(str(reply.get("version") or "")),
         connections=_as_count(stats.get("num_alive_client_connections")),
-        latency=(low, average, high) if low is not None and average is not None and high is not None else None,
+        latency=_parse_latency(stats),
         outstanding=_as_count(stats.get("outstanding_requests")),
         znodes=_as_count(reply.get("node_count")),
         error=error,
         received=_as_count(stats.get("packets_received")),
     )
+
+
+def _parse_latency(stats: Mapping[str, object]) -> tuple[float, float, float] | None:
+    low = stats.get("min_latency")
+    average = stats.get("avg_latency")
+    high = stats.get("max_latency")
+    if isinstance(low, int | float) and isinstance(average, int | float) and isinstance(high, int | float):
+        return float(low), float(average), float(high)
+    return None
 
 
 def parse_monitor(body: bytes) -> MemberDetail:
@@ -183,12 +200,19 @@ def _parse_host(server: object) -> str:
 
 def _parse_addresses(server: object) -> tuple[PeerAddress, ...]:
     """Return the addresses that have a name. An IP address may be what a name resolved to long ago."""
-    quorum_ports, election_ports = (
-        {match[1]: int(match[2]) for text in get_strings(server, key) if (match := _ADDRESS_PATTERN.fullmatch(text))}
-        for key in ("server_addresses", "election_addresses")
-    )
+    quorum_ports = _parse_ports_by_host(server, "server_addresses")
+    election_ports = _parse_ports_by_host(server, "election_addresses")
     named = (host for host in quorum_ports if host in election_ports and not is_ip_address(host))
     return tuple(PeerAddress(host, quorum_ports[host], election_ports[host]) for host in named)
+
+
+def _parse_ports_by_host(server: object, key: str) -> dict[str, int]:
+    ports: dict[str, int] = {}
+    for address in get_strings(server, key):
+        if match := _ADDRESS_PATTERN.fullmatch(address):
+            host, port = match.groups()
+            ports[host] = int(port)
+    return ports
 
 
 def _as_count(value: object) -> int | None:

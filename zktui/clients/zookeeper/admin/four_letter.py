@@ -24,12 +24,15 @@ RETRY_DELAY = 0.1
 
 _REPEATABLE_WORDS = frozenset({"srvr", "mntr", "conf", "cons", "dump"})
 """The words that may go through a shared tunnel, because sending one twice costs a server little."""
+_REFUSAL_PATTERN = re.compile(
+    rb"is not executed because it is not in the whitelist\.|is not currently serving requests"
+)
+"""The pattern that marks the reply to any word as complete."""
 _COMPLETE_PATTERNS = {
     "srvr": re.compile(rb"\nNode count: \d+\r?\n"),
     "conf": re.compile(rb"\nversion=0\s*\Z"),
-    "": re.compile(rb"is not executed because it is not in the whitelist\.|is not currently serving requests"),
 }
-"""The patterns that mark a reply as complete, by word. The key "" applies to every word. See `exchange`.
+"""The patterns that mark a reply as complete, by word. See `exchange`.
 
 A leader's `srvr` continues after the node count with proposal sizes, which are not needed. `conf` ends with the
 membership's version in hexadecimal. That is 0 if the membership never changed, and no other version starts with 0.
@@ -86,9 +89,9 @@ def send_word(
     with contextlib.suppress(ClosedWithoutReplyError):
         if isinstance(dialer, PredialPool) and word in _REPEATABLE_WORDS:
             return dialer.query(pod, port, timeout, send, repeat=repeat)
-        return send(None, timeout)
+        return send(stream=None, seconds=timeout)
     time.sleep(RETRY_DELAY)
-    return send(None, timeout)
+    return send(stream=None, seconds=timeout)
 
 
 def exchange(
@@ -127,13 +130,15 @@ def exchange(
     except TunnelLostError:
         raise
     except DialError as error:  # A port-forward reports the pod side's error in place of the reply.
-        raise (ClosedWithoutReplyError if is_reset(error) else NoReplyError)(_shorten_error(str(error))) from error
+        error_type = ClosedWithoutReplyError if is_reset(error) else NoReplyError
+        raise error_type(_shorten_error(str(error))) from error
     except ConnectionError as error:
         raise ClosedWithoutReplyError(f"connection lost: {error.strerror or error}") from error
     except OSError as error:
         raise NoReplyError(f"connection lost: {error.strerror or error}") from error
     finally:
-        if finished or not _drain_in_background(sock):
+        is_draining = not finished and _drain_in_background(sock)
+        if not is_draining:
             sock.close()
     return text
 
@@ -163,7 +168,8 @@ class _ReplyDeadline:
         """Return the seconds until the deadline or the next check. Raises `TimeoutError` if no time is left."""
         acked_at = self._started_at if self._tunnel is None else self._tunnel.get_ack_time()
         if acked_at is not None:
-            remaining = min(self._max_wait, acked_at - self._started_at + self._timeout) - self.elapsed
+            delivery_time = acked_at - self._started_at
+            remaining = min(self._max_wait, delivery_time + self._timeout) - self.elapsed
         elif self.elapsed < self._timeout:
             remaining = self._timeout - self.elapsed
         else:
@@ -197,6 +203,7 @@ def _read_reply(
             raise
         if chunk is None:
             break
+
         at_eof = not chunk
         chunks.append(chunk)
         size += len(chunk)
@@ -204,9 +211,11 @@ def _read_reply(
             raise NoReplyError(f"not a ZooKeeper server: the response to {word} is too large")
         if is_enough is not None and is_enough(lines := _decode_complete_lines(chunks)):
             return lines, False
+
     if not size:
         raise ClosedWithoutReplyError("connection closed without a response")
-    return b"".join(chunks).decode("utf-8", "replace"), at_eof or word not in _POSSIBLE_END_PATTERNS
+    has_ended = at_eof or word not in _POSSIBLE_END_PATTERNS
+    return b"".join(chunks).decode("utf-8", "replace"), has_ended
 
 
 def _drain_in_background(sock: socket.socket) -> bool:
@@ -232,7 +241,9 @@ def _drain_in_background(sock: socket.socket) -> bool:
 
 def _is_complete(word: str, chunks: list[bytes]) -> bool:
     tail = b"".join(chunks[-2:])  # The ending may be split across two chunks.
-    return any(_COMPLETE_PATTERNS[key].search(tail) for key in (word, "") if key in _COMPLETE_PATTERNS)
+    if word in _COMPLETE_PATTERNS and _COMPLETE_PATTERNS[word].search(tail):
+        return True
+    return _REFUSAL_PATTERN.search(tail) is not None
 
 
 def _decode_complete_lines(chunks: list[bytes]) -> str:
@@ -245,14 +256,14 @@ def _receive_chunk(sock: socket.socket, word: str, chunks: list[bytes], deadline
     """Return the next chunk, b"" at the end of the connection, or None after silence at a possible ending."""
     tail = b"".join(chunks[-2:])  # The ending may be split across two chunks.
     may_have_ended = word in _POSSIBLE_END_PATTERNS and _POSSIBLE_END_PATTERNS[word].search(tail)
-    quiet_period = _QUIET_PERIOD if may_have_ended else None
     while True:
         remaining = deadline.get_remaining()
-        sock.settimeout(remaining if quiet_period is None else min(remaining, quiet_period))
+        ends_on_silence = may_have_ended and remaining > _QUIET_PERIOD
+        sock.settimeout(_QUIET_PERIOD if ends_on_silence else remaining)
         try:
             return sock.recv(65536)
         except TimeoutError:  # The tunnel may have acknowledged the request in the meantime.
-            if quiet_period is not None and quiet_period < remaining:
+            if ends_on_silence:
                 return None
 
 
@@ -263,5 +274,5 @@ def _shorten_error(message: str) -> str:
 
 def describe_error(error: Exception) -> str:
     """Return a connection error as one short line for the user."""
-    message = (error.strerror or str(error)) if isinstance(error, OSError) else str(error)
+    message = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
     return _shorten_error(message) or type(error).__name__

@@ -34,48 +34,69 @@ def exchange(sock: socket.socket, word: str, timeout: float) -> str:
     `DialError` if nothing listens.
     """
     deadline = time.monotonic() + timeout
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-    tls = context.wrap_bio(incoming, outgoing)
-    word_sent = False
-    reply = bytearray()
+    query = _TlsQuery(word)
     with sock:
         try:
-            while True:
-                try:
-                    if not word_sent:
-                        tls.do_handshake()
-                        tls.write(word.encode("ascii"))
-                        word_sent = True
-                    while chunk := tls.read(65536):
-                        reply += chunk
-                    break
-                except ssl.SSLWantReadError:
-                    pass
-                if len(reply) > MAX_REPLY_BYTES:
-                    break
-                sock.settimeout(max(0.001, deadline - time.monotonic()))
-                if outgoing.pending:
-                    sock.sendall(outgoing.read())
-                if not (received := sock.recv(65536)):
-                    break
-                incoming.write(received)
+            query.run(sock, deadline)
         except ssl.SSLError as error:
-            if not reply:
+            if not query.reply:
                 error_type = NoTlsError if _is_plaintext_error(error) else ClientCertRequiredError
                 raise error_type(describe_error(error)) from error
         except TimeoutError as error:
-            raise (NoReplyError if word_sent else NoTlsError)(f"no response in {timeout:g}s") from error
+            error_type = NoReplyError if query.word_sent else NoTlsError
+            raise error_type(f"no response in {timeout:g}s") from error
         except OSError as error:
             if is_connection_refused(describe_error(error)):
                 raise DialError(error.errno, "connection refused") from error
-            raise (ClientCertRequiredError if word_sent else NoTlsError)(describe_error(error)) from error
-    if not reply:
+            raise query.make_closed_error(describe_error(error)) from error
+
+    if not query.reply:
+        raise query.make_closed_error("connection closed without a response")
+    return query.reply.decode("utf-8", "replace")
+
+
+class _TlsQuery:
+    """One handshake, word and reply. After an error, its attributes show how far it got."""
+
+    def __init__(self, word: str) -> None:
+        self.word_sent = False
+        self.reply = bytearray()
+        self._word = word
+
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        self._incoming = ssl.MemoryBIO()
+        self._outgoing = ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing)
+
+    def run(self, sock: socket.socket, deadline: float) -> None:
+        """Move bytes between TLS and the socket, until the reply ends or is too large. Raises `OSError`."""
+        while not self._advance() and len(self.reply) <= MAX_REPLY_BYTES:
+            sock.settimeout(max(0.001, deadline - time.monotonic()))
+            if self._outgoing.pending:
+                sock.sendall(self._outgoing.read())
+            received = sock.recv(65536)
+            if not received:
+                return
+            self._incoming.write(received)
+
+    def make_closed_error(self, message: str) -> Exception:
         # In TLS 1.3 the server checks the client's certificate only after the client considers the handshake complete.
-        raise (ClientCertRequiredError if word_sent else NoTlsError)("connection closed without a response")
-    return reply.decode("utf-8", "replace")
+        return ClientCertRequiredError(message) if self.word_sent else NoTlsError(message)
+
+    def _advance(self) -> bool:
+        """Process the bytes that have arrived, and return whether the reply has ended."""
+        try:
+            if not self.word_sent:
+                self._tls.do_handshake()
+                self._tls.write(self._word.encode("ascii"))
+                self.word_sent = True
+            while chunk := self._tls.read(65536):
+                self.reply += chunk
+        except ssl.SSLWantReadError:
+            return False
+        return True
 
 
 def _is_plaintext_error(error: ssl.SSLError) -> bool:

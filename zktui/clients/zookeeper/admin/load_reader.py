@@ -71,7 +71,7 @@ class LoadReader:
         return Rejection(403, "Forbidden", advice, self._clock.now())
 
     def _send_word(self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float) -> Reply[T] | None:
-        """Return None if the word is disabled."""
+        """Send the query's four-letter word. Return None if it is disabled."""
         dialer = self._pool if query.shares_tunnel else self._dialer
         sent_at = self._clock.now()
         try:
@@ -89,7 +89,7 @@ class LoadReader:
     def _ask_admin_server(
         self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float
     ) -> Reply[T] | None:
-        """Return None if there is no AdminServer."""
+        """Send the query's command to the AdminServer. Return None if there is none."""
         # A failure here must not make the polls give up the AdminServer.
         scratch = Endpoint(endpoint.port, endpoint.admin_port, endpoint.admin_responded)
         sent_at = self._clock.now()

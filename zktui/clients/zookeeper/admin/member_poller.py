@@ -99,47 +99,60 @@ class MemberPoller:
             return self._poll(endpoint, pod, timeout, detail)
 
     def _poll(self, endpoint: Endpoint, pod: PodKey, timeout: float | None, detail: bool) -> PollOutcome:
-        started_at, port = self._clock.now(), endpoint.port
+        started_at = self._clock.now()
+        port = endpoint.port
         if endpoint.foreign_reason:
             report = MemberReport(pod, started_at, error=endpoint.foreign_reason, source="srvr")
             return PollOutcome(report, reached=True)
         if endpoint.bound:  # A port-forward would be refused again; `pod_address` takes over.
             report = MemberReport(pod, started_at, ServerMode.UNREACHABLE, error=REFUSED_MESSAGE)
             return PollOutcome(report, reached=True)
+        reply_timeout = timeout or DEFAULT_TIMEOUT
         if endpoint.tls_only:
-            return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
+            return self._poll_tls_only(endpoint, pod, reply_timeout)
+
         try:
-            try:
-                send = partial(self._send_srvr, port, pod, wait_for_dial=timeout is None)
-                text, sent_at = self._pool.query(pod, port, timeout or DEFAULT_TIMEOUT, send)
-            except _StaleConnectionError:
-                text, sent_at = self._send_srvr(port, pod, None, timeout or DEFAULT_TIMEOUT, fresh=True)
+            text, sent_at = self._query_srvr(port, pod, reply_timeout, wait_for_dial=timeout is None)
         except DialError as error:
-            reached = error.errno in _POD_SIDE_ERRNOS
-            mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
-            report = self._build_failure_report(pod, started_at, mode, error)
-            if (dial_time := self._pool.get_dial_time(pod, port)) >= _REPORTED_DIAL_SECONDS:
-                report = replace(report, error=f"{report.error}; connecting takes {dial_time:.1f}s")
-            return PollOutcome(report, reached=reached)
+            return self._build_dial_failure(port, pod, started_at, error)
         except (NoReplyError, OSError) as error:
             is_starting = endpoint.is_starting(self._clock.timestamp())
             may_speak_tls = not (endpoint.identified or is_starting or is_connection_refused(str(error)))
-            if may_speak_tls and self._detect_tls(endpoint, pod, timeout or DEFAULT_TIMEOUT):
-                return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
+            if may_speak_tls and self._detect_tls(endpoint, pod, reply_timeout):
+                return self._poll_tls_only(endpoint, pod, reply_timeout)
             return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
+
         if is_zookeeper(text):
             endpoint.identified = True
             endpoint.plaintext_ports.add(port)
         elif not endpoint.identified:
             endpoint.foreign_reason = f"port {port} is not a ZooKeeper server: {format_excerpt(text, 60)}"
             return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
-        report = self._build_detailed_report(port, pod, sent_at, timeout or DEFAULT_TIMEOUT, text, detail)
+
+        report = self._build_detailed_report(port, pod, sent_at, timeout=reply_timeout, text=text, detail=detail)
         is_looking = report.mode is ServerMode.LOOKING
         if report.zxid is not None:
             endpoint.record_serving()
-        leader_report = self._check_leader(endpoint, pod, timeout or DEFAULT_TIMEOUT) if is_looking else None
+        leader_report = self._check_leader(endpoint, pod, reply_timeout) if is_looking else None
         endpoint.non_serving_leader = leader_report is not None
         return PollOutcome(leader_report or report, reached=True)
+
+    def _query_srvr(self, port: int, pod: PodKey, timeout: float, *, wait_for_dial: bool) -> tuple[str, float]:
+        """Send `srvr` as `_send_srvr` does, and once more if a pre-dialed connection had lost its server."""
+        send = partial(self._send_srvr, port, pod, wait_for_dial=wait_for_dial)
+        try:
+            return self._pool.query(pod, port, timeout, send)
+        except _StaleConnectionError:
+            return self._send_srvr(port, pod, stream=None, timeout=timeout, fresh=True)
+
+    def _build_dial_failure(self, port: int, pod: PodKey, started_at: float, error: DialError) -> PollOutcome:
+        reached = error.errno in _POD_SIDE_ERRNOS
+        mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
+        report = self._build_failure_report(pod, started_at, mode, error)
+        dial_time = self._pool.get_dial_time(pod, port)
+        if dial_time >= _REPORTED_DIAL_SECONDS:
+            report = replace(report, error=f"{report.error}; connecting takes {dial_time:.1f}s")
+        return PollOutcome(report, reached=reached)
 
     def read_metrics(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberDetail:
         """Return the metrics from `mntr`, or else from the AdminServer. Before 3.6, neither counts expiries."""
@@ -179,6 +192,7 @@ class MemberPoller:
             if endpoint.tls_failures > QUICK_RETRIES:
                 endpoint.tls_due = self._clock.now() + _TLS_RETRY_INTERVAL
             return False
+
         endpoint.tls_only = True
         endpoint.plaintext_ports.discard(endpoint.port)
         return True
@@ -207,6 +221,7 @@ class MemberPoller:
             reply, _ = adminserver.query(self._pool, self._clock, pod, scratch_endpoint, "configuration", timeout)
             if (port := adminserver.parse_client_port(reply)) not in (None, endpoint.port):
                 raise adminserver.AdminServerError(f"belongs to a server with client port {port}")
+
         report = self._query_admin(scratch_endpoint, pod, timeout)
         if report.mode is ServerMode.UNKNOWN:
             raise adminserver.AdminServerError(report.error)
@@ -218,6 +233,7 @@ class MemberPoller:
         return outcome._replace(report=replace(outcome.report, tls_only=True))
 
     def _query_tls_only(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> PollOutcome:
+        """Ask the AdminServer, and else the TLS port. Without a client certificate, only check that it listens."""
         started_at = self._clock.now()
         try:
             report = self._query_admin(endpoint, pod, timeout)
@@ -225,6 +241,7 @@ class MemberPoller:
             return PollOutcome(replace(report, note=endpoint.tls_note), reached=True)
         except adminserver.AdminServerError as admin_error:
             reason = f"{endpoint.tls_note}; {adminserver.SOURCE}: {admin_error}"
+
         try:
             if endpoint.needs_client_cert:
                 self._check_listening(endpoint, pod)
@@ -241,6 +258,7 @@ class MemberPoller:
             )
             mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
             return PollOutcome(self._build_failure_report(pod, started_at, mode, error), reached=reached)
+
         report = MemberReport(pod, started_at, error=reason, source="srvr", duration=self._clock.now() - started_at)
         return PollOutcome(report, reached=True)
 
@@ -273,6 +291,7 @@ class MemberPoller:
             else:
                 connection = self._pool.acquire(pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
             sent_at = self._clock.now()
+
             # Only a tunnel known to be slow gets extra time, because the other members' replies age meanwhile.
             max_wait = EVIDENCE_MAX_AGE if self._pool.get_dial_time(pod, port) >= _SLOW_DIAL_SECONDS else timeout
             try:
@@ -295,13 +314,19 @@ class MemberPoller:
         srvr_disabled = bool(disabled_reason(text))
         if not (detail or srvr_disabled) or status.mode is ServerMode.LOOKING:
             return report
-        if not srvr_disabled and self._pool.estimate_wait(pod, port) + 2 * report.duration > _REPORT_DEADLINE:
-            return report
+        if not srvr_disabled:
+            expected_age = self._pool.estimate_wait(pod, port) + 2 * report.duration
+            if expected_age > _REPORT_DEADLINE:
+                return report
+
         repeat = srvr_disabled or self._pool.get_dial_time(pod, port) < _SLOW_DIAL_SECONDS  # The report is aging.
-        mntr = self._query_mntr(port, pod, sent_at + timeout - self._clock.now(), repeat=repeat)
-        if mntr is not None and srvr_disabled:
+        time_left = sent_at + timeout - self._clock.now()
+        mntr = self._query_mntr(port, pod, time_left, repeat=repeat)
+        if mntr is None:
+            return report
+        if srvr_disabled:
             return replace(report, mode=mntr.mode, version=mntr.version, detail=mntr.detail, source="mntr")
-        return replace(report, detail=mntr.detail) if mntr is not None else report
+        return replace(report, detail=mntr.detail)
 
     def _build_report(self, pod: PodKey, sent_at: float, status: ServerStatus, source: str) -> MemberReport:
         requests = None
@@ -333,7 +358,7 @@ class MemberPoller:
         if self._mntr_disabled_until.get(pod.uid, 0.0) > now or timeout <= 0:
             return None
         try:
-            text = send_word(self._pool, pod, port, "mntr", timeout, has_all_mntr_keys, repeat=repeat)
+            text = send_word(self._pool, pod, port, "mntr", timeout, is_enough=has_all_mntr_keys, repeat=repeat)
         except (NoReplyError, OSError):
             return None  # `srvr` has replied, so the report is valid without `mntr`.
         if disabled_reason(text):

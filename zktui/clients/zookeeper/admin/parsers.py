@@ -69,15 +69,15 @@ def parse_srvr(text: str) -> ServerStatus:
         return ServerStatus(ServerMode.LOOKING)
     if reason := disabled_reason(text):
         return ServerStatus(ServerMode.UNKNOWN, error=reason)
+
     fields = dict(_iter_pairs(text, ":"))
-    mode = next((m for m in _REPORTED_MODES if m == fields.get("Mode")), ServerMode.UNKNOWN)
-    error = ""
-    if mode is ServerMode.UNKNOWN:
-        error = (
-            f"unknown mode {format_excerpt(fields['Mode'])}"
-            if "Mode" in fields
-            else f"unexpected response: {format_excerpt(text)}"
-        )
+    mode = parse_mode(fields.get("Mode"))
+    if "Mode" not in fields:
+        error = f"unexpected response: {format_excerpt(text)}"
+    elif mode is ServerMode.UNKNOWN:
+        error = f"unknown mode {format_excerpt(fields['Mode'])}"
+    else:
+        error = ""
     return ServerStatus(
         mode,
         zxid=_parse_zxid(fields.get("Zxid", "")),
@@ -89,6 +89,11 @@ def parse_srvr(text: str) -> ServerStatus:
         error=error,
         received=_parse_count(fields.get("Received")),
     )
+
+
+def parse_mode(name: object) -> ServerMode:
+    """Return the mode that a server reports under this name, or UNKNOWN."""
+    return ServerMode(name) if name in _REPORTED_MODES else ServerMode.UNKNOWN
 
 
 def parse_version(text: str) -> str:
@@ -114,7 +119,7 @@ def parse_mntr(text: str) -> MntrReply | None:
     fields = dict(_iter_pairs(text.rpartition("\n")[0], "\t"))
     if "zk_version" not in fields:
         return None
-    mode = next((m for m in _REPORTED_MODES if m == fields.get("zk_server_state")), ServerMode.UNKNOWN)
+    mode = parse_mode(fields.get("zk_server_state"))
     detail = MemberDetail(
         synced_followers=_parse_count(fields.get("zk_synced_followers")),
         watches=_parse_count(fields.get("zk_watch_count")),
@@ -174,8 +179,11 @@ def parse_conf(text: str) -> ConfReply | None:
     config = parse_config(text)
     if config.servers and not config.version:
         raise ConfigParseError("the membership in conf is truncated")  # The version is the last line.
-    server_id = _parse_count(fields.get("serverId"))
-    return ConfReply(server_id, _parse_count(fields.get("minSessionTimeout")), config if config.servers else None)
+    return ConfReply(
+        server_id=_parse_count(fields.get("serverId")),
+        min_session_timeout=_parse_count(fields.get("minSessionTimeout")),
+        config=config if config.servers else None,
+    )
 
 
 _SESSION_PATTERN = re.compile(r"\bsid=(0x[0-9a-fA-F]+)")
@@ -186,7 +194,8 @@ def parse_cons(text: str) -> dict[str, int]:
     """Parse a reply to `cons` into a map from session id (0x…) to session timeout in milliseconds."""
     timeouts: dict[str, int] = {}
     for line in text.splitlines():
-        session, timeout = _SESSION_PATTERN.search(line), _TIMEOUT_PATTERN.search(line)
+        session = _SESSION_PATTERN.search(line)
+        timeout = _TIMEOUT_PATTERN.search(line)
         if session is not None and timeout is not None:
             timeouts[session[1].lower()] = int(timeout[1])
     return timeouts
@@ -230,24 +239,33 @@ def parse_config(text: str) -> EnsembleConfig:
                     raise ConfigParseError(f"server {member} is in several groups")
         elif kind == "weight":
             weights[int(number)] = _parse_config_int(value)
+
     servers = tuple(
         parse_server(myid, line, group=groups.get(myid), weight=weights.get(myid, 1))
         for myid, line in sorted(server_lines.items())
     )
-    if undefined_ids := sorted(groups.keys() - server_lines.keys()):
-        raise ConfigParseError(f"server {undefined_ids[0]} is in a group but has no server line")
-    ungrouped_ids = (
-        server.myid for server in servers if server.role is ServerRole.PARTICIPANT and server.group is None
-    )
-    if groups and (ungrouped_id := next(ungrouped_ids, None)) is not None:
-        raise ConfigParseError(f"server {ungrouped_id} is not in any group")
+    _validate_groups(servers, groups)
     timing = parse_timing(text)
     return EnsembleConfig(servers, version=version, timing=None if timing == UNKNOWN_TIMING else timing)
 
 
+def _validate_groups(servers: tuple[Server, ...], groups: dict[int, int]) -> None:
+    """Raise `ConfigParseError` if the groups, keyed by server id, name an unknown server or leave out a voter."""
+    if not groups:
+        return
+    undefined_ids = groups.keys() - {server.myid for server in servers}
+    if undefined_ids:
+        raise ConfigParseError(f"server {min(undefined_ids)} is in a group but has no server line")
+    for server in servers:
+        if server.role is ServerRole.PARTICIPANT and server.group is None:
+            raise ConfigParseError(f"server {server.myid} is not in any group")
+
+
 def with_own_host(config: EnsembleConfig, pod: Pod) -> EnsembleConfig:
     """Replace a wildcard host with the pod's name. A server's own line in its zoo.cfg may be 0.0.0.0."""
-    servers = tuple(replace(s, host=pod.name) if is_wildcard_host(s.host) else s for s in config.servers)
+    servers = tuple(
+        replace(server, host=pod.name) if is_wildcard_host(server.host) else server for server in config.servers
+    )
     return replace(config, servers=servers)
 
 
@@ -264,12 +282,23 @@ def parse_server(myid: int, line: str, *, group: int | None = None, weight: int 
         match = _ADDRESS_PATTERN.fullmatch(address.strip())
         if match is None or match["role"] not in (None, "participant", "observer"):
             raise ConfigParseError(f"cannot parse server.{myid}={format_excerpt(line)}")
-        hosts.append(match["host"].strip("[]"))
-        if match["election"] and not is_wildcard_host(hosts[-1]):
-            addresses.append(PeerAddress(hosts[-1], int(match["peer"]), int(match["election"])))
-        role = ServerRole(match["role"]) if match["role"] else role
-    port = _parse_count(client.rpartition(":")[2])
-    return Server(myid, hosts[0], role, port, group, weight, tuple(hosts[1:]), tuple(addresses))
+        host = match["host"].strip("[]")
+        hosts.append(host)
+        if match["election"] and not is_wildcard_host(host):
+            addresses.append(PeerAddress(host, int(match["peer"]), int(match["election"])))
+        if match["role"]:
+            role = ServerRole(match["role"])
+
+    return Server(
+        myid=myid,
+        host=hosts[0],
+        role=role,
+        client_port=_parse_count(client.rpartition(":")[2]),
+        group=group,
+        weight=weight,
+        extra_hosts=tuple(hosts[1:]),
+        addresses=tuple(addresses),
+    )
 
 
 def format_excerpt(text: str, limit: int = 80) -> str:

@@ -74,24 +74,29 @@ class PodAddressFallback:
         """Return `outcome`, unless its port-forward was refused and the server may be listening on another address."""
         endpoint = self._endpoints.get(ensemble, pod)
         if not is_refused(outcome):
-            endpoint.on_localhost |= bool(outcome.report.source) and outcome.report.source != adminserver.SOURCE
+            client_port_answered = outcome.report.source not in ("", adminserver.SOURCE)
+            endpoint.on_localhost |= client_port_answered
             return outcome
         if endpoint.on_localhost or not pod.ip or pod.get_start_time(ensemble.container) is None:
             return outcome
         if not (pod.ready or endpoint.is_bound_by_config) and self._endpoints.has_peer_on_localhost(ensemble):
             return outcome  # An ordinary member that is still starting is not worth an exec.
+
         try:
             report = await self._read_status(ensemble, pod, endpoint, timeout or DEFAULT_TIMEOUT)
         except NoReplyError as error:
             return PollOutcome(replace(outcome.report, error=str(error)), reached=True)
         except InconclusiveError as error:
-            return self._infer_outcome(ensemble, pod, endpoint, outcome, str(error))
+            return self._infer_outcome(ensemble, pod, endpoint, outcome, cause=str(error))
+
         if not endpoint.bound:
             # The server may simply have finished starting since the port-forward was refused.
-            second_outcome = await self._threads.run(partial(self._poller.poll, endpoint, pod.key, timeout, False))
+            poll = partial(self._poller.poll, endpoint, pod.key, timeout, detail=False)
+            second_outcome = await self._threads.run(poll)
             if not is_refused(second_outcome):
                 return second_outcome if second_outcome.report.source else PollOutcome(report, reached=True)
-            endpoint.bound = endpoint.identified = True
+            endpoint.bound = True
+            endpoint.identified = True
         return PollOutcome(replace(report, note=endpoint.bound_note, tls_only=endpoint.tls_only), reached=True)
 
     async def is_bound(self, ensemble: Ensemble, pod: Pod) -> bool:
@@ -110,12 +115,13 @@ class PodAddressFallback:
             raise endpoint.exec_failure.with_traceback(None)
         try:
             with track_word(f"{word} by exec", pod.key, endpoint.port) as record:
-                reply = await self._run_client(ensemble, pod, endpoint, word, math.ceil(timeout))
+                reply = await self._run_client(ensemble, pod, endpoint, word, wait_seconds=math.ceil(timeout))
                 record.outcome = describe_word_reply(reply.value)
                 return reply
         except (NoReplyError, InconclusiveError) as error:
             delay = error.retry_after if isinstance(error, InconclusiveError) else _DOWN_RETRY_INTERVAL
-            endpoint.exec_failure, endpoint.exec_due = error, time.monotonic() + delay
+            endpoint.exec_failure = error
+            endpoint.exec_due = time.monotonic() + delay
             raise
 
     async def _read_status(self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float) -> MemberReport:
@@ -125,11 +131,12 @@ class PodAddressFallback:
         except adminserver.AdminServerError as error:
             if endpoint.admin_responded and is_connection_refused(str(error)):
                 raise NoReplyError(REFUSED_MESSAGE) from error  # Both ports have closed, so the process has exited.
-            admin_cause = f"{adminserver.SOURCE}: {'disabled' if endpoint.admin_port is None else error}"
+            admin_cause = "disabled" if endpoint.admin_port is None else str(error)
+
         try:
             reply = await self._send_srvr(ensemble, pod, endpoint, timeout)
         except InconclusiveError as error:
-            raise InconclusiveError(f"{admin_cause}; exec: {error}") from error
+            raise InconclusiveError(f"{adminserver.SOURCE}: {admin_cause}; exec: {error}") from error
         return self._poller.parse_report(pod.key, reply.at, reply.value)
 
     async def _send_srvr(self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float) -> Success[str]:
@@ -138,10 +145,14 @@ class PodAddressFallback:
             if not is_zookeeper(reply.value):
                 raise InconclusiveError(f"not a ZooKeeper response: {format_excerpt(reply.value, 60)}")
             return reply
-        tls_reply = await self._tls_exec.send_srvr(ensemble, pod, endpoint, timeout, pod.ip) if self._tls_exec else None
+
+        tls_reply = None
+        if self._tls_exec is not None:
+            tls_reply = await self._tls_exec.send_srvr(ensemble, pod, endpoint, timeout, host=pod.ip)
         if tls_reply is None:
             raise InconclusiveError("no response through openssl")
-        return Success(*tls_reply)
+        text, sent_at = tls_reply
+        return Success(text, sent_at)
 
     async def _run_client(
         self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, word: str, wait_seconds: int
@@ -154,7 +165,9 @@ class PodAddressFallback:
             "bash": ("bash", "-c", _BASH_SCRIPT, "zktui", address, str(endpoint.port), word, str(wait_seconds)),
             "nc": ("sh", "-c", f"printf {word} | nc -w {wait_seconds} {address} {endpoint.port}"),
         }
-        for tool in sorted(commands, key=lambda name: name != endpoint.exec_tool):
+
+        last_working_first = sorted(commands, key=lambda name: name != endpoint.exec_tool)
+        for tool in last_working_first:
             sent_at = self._clock.now()
             reply = await self._executor.run(
                 pod.key, ensemble.container, commands[tool], timeout=wait_seconds + _EXEC_OVERHEAD
@@ -165,12 +178,15 @@ class PodAddressFallback:
                 continue  # The container has no such program.
             if not isinstance(reply, Success):
                 raise InconclusiveError(format_excerpt(failure_reason(reply), 160))
+
             result = reply.value
             # Without -v, nc reports a refused connection by its exit code alone.
             nc_refused = tool == "nc" and result.exit_code == 1 and not result.stderr
             refused = is_connection_refused(result.stderr) or nc_refused
-            if not (result.stdout or refused or result.exit_code == 0):
+            has_tool_run = result.stdout or refused or result.exit_code == 0
+            if not has_tool_run:
                 continue
+
             endpoint.exec_tool = tool
             if result.stdout:
                 return Success(result.stdout, sent_at)
@@ -178,11 +194,7 @@ class PodAddressFallback:
                 raise NoReplyError(f"no response in {format_duration(wait_seconds)}")
             if not refused:
                 raise InconclusiveError("the server closed the connection without a response")
-            if _parse_ip(endpoint.bind_address) not in (None, address):
-                raise InconclusiveError(
-                    f"the server is bound to {endpoint.bind_address}, not the pod's IP", _UNAVAILABLE_RETRY_INTERVAL
-                )
-            raise NoReplyError(REFUSED_MESSAGE)
+            raise _make_refusal_error(endpoint, address)
         raise InconclusiveError("the container has neither bash nor nc", _UNAVAILABLE_RETRY_INTERVAL)
 
     def _infer_outcome(
@@ -200,6 +212,14 @@ class PodAddressFallback:
 
 def is_refused(outcome: PollOutcome) -> bool:
     return outcome.report.mode is ServerMode.UNREACHABLE and is_connection_refused(outcome.report.error)
+
+
+def _make_refusal_error(endpoint: Endpoint, pod_ip: str) -> Exception:
+    """Return the error for a refusal at the pod's IP. It proves nothing about a server that is bound to another IP."""
+    if _parse_ip(endpoint.bind_address) in (None, pod_ip):
+        return NoReplyError(REFUSED_MESSAGE)
+    cause = f"the server is bound to {endpoint.bind_address}, not the pod's IP"
+    return InconclusiveError(cause, retry_after=_UNAVAILABLE_RETRY_INTERVAL)
 
 
 def _parse_ip(text: str) -> str | None:

@@ -28,8 +28,8 @@ class ServerIdentity(Struct, frozen=True):
     def with_fallback(self, previous: ServerIdentity) -> ServerIdentity:
         """Return this identity with its missing parts taken from `previous`."""
         return ServerIdentity(
-            self.myid if self.myid is not None else previous.myid,
-            self.low_byte if self.low_byte is not None else previous.low_byte,
+            myid=self.myid if self.myid is not None else previous.myid,
+            low_byte=self.low_byte if self.low_byte is not None else previous.low_byte,
         )
 
 
@@ -38,7 +38,7 @@ UNKNOWN_IDENTITY = ServerIdentity()
 
 def identity_from_session(session_id: int) -> ServerIdentity:
     """Extract a server's identity from the id, signed or unsigned, of a session that it created itself."""
-    return ServerIdentity(low_byte=session_id >> 56 & 0xFF)
+    return ServerIdentity(low_byte=(session_id >> 56) & 0xFF)
 
 
 def parse_configuration(body: bytes) -> ServerIdentity:

@@ -58,6 +58,7 @@ class TlsExecClient:
             if isinstance(process, str):
                 return None
             endpoint.process = process
+
         server = endpoint.process
         address = f"[{host}]:{endpoint.port}" if ":" in host else f"{host}:{endpoint.port}"
         config_path = server.resolve_path(server.config_file)
@@ -66,6 +67,7 @@ class TlsExecClient:
         with track_word("srvr over TLS by exec", pod.key, endpoint.port) as record:
             reply = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
             record.outcome = describe_word_reply(reply.value.stdout) if isinstance(reply, Success) else "failed"
+
         if isinstance(reply, NoResponse) and endpoint.tls_exec_timeouts < QUICK_RETRIES:
             endpoint.tls_exec_timeouts += 1
             endpoint.tls_exec_due = now

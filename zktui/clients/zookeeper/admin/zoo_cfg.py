@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config, with_own_host
 from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
+from zktui.clients.zookeeper.connection.endpoints import ServerStart, get_server_start
 from zktui.core.discovery.client_ports import ListenPorts, parse_listen_ports
 from zktui.core.exec_batch import run_steps
 from zktui.core.interfaces import ExecResult, NoResponse, PodExecutor, Reply, Success, failure_reason
@@ -88,13 +89,17 @@ class _Server(Struct, frozen=True):
     myid: _File
 
 
+class _SharedExec(Struct, frozen=True):
+    task: asyncio.Task[_Server | str]
+    expires_at: float
+
+
 class ZooCfgReader:
     """Reads zoo.cfg in a container, without its secrets. Requires the `pods/exec` permission."""
 
     def __init__(self, executor: PodExecutor) -> None:
         self._executor = executor
-        self._reads: dict[tuple[str, int, float | None], tuple[float, asyncio.Task[_Server | str]]] = {}
-        """The expiry time and the task of each recent exec, by pod UID, restart count and start time."""
+        self._execs: dict[ServerStart, _SharedExec] = {}
 
     async def read_membership(
         self, ensemble: Ensemble, pod: Pod, started_at: float | None, identity: ServerIdentity = UNKNOWN_IDENTITY
@@ -106,19 +111,24 @@ class ZooCfgReader:
         server = await self._read(ensemble, pod)
         if isinstance(server, str):
             return f"{SOURCE}: {server}"
+
         content = server.config.read(started_at)
-        timing = parse_timing(content.value).with_defaults() if isinstance(content, Success) else None
-        if isinstance(content, Success) and find_dynamic_file(content.value):
-            # The server keeps the dynamic file up to date, so it is the voter list in use regardless of its age.
-            content = server.dynamic
         if not isinstance(content, Success):
             return f"{SOURCE}: {failure_reason(content)}"
+        timing = parse_timing(content.value).with_defaults()
+        if find_dynamic_file(content.value):
+            # The server keeps the dynamic file up to date, so it is the voter list in use regardless of its age.
+            content = server.dynamic
+            if not isinstance(content, Success):
+                return f"{SOURCE}: {failure_reason(content)}"
+
         try:
             config = replace(parse_config(content.value), timing=timing)
         except ConfigParseError as error:
             return f"{SOURCE}: {error}"
         if not config.servers:
             return f"{SOURCE}: no server lines"
+
         ids: dict[str, int] = {}
         myid = server.myid.read(started_at)
         if identity.resolve(config.servers) is None and isinstance(myid, Success) and myid.value.strip().isdecimal():
@@ -135,7 +145,9 @@ class ZooCfgReader:
     async def read_config_file(self, ensemble: Ensemble, pod: Pod) -> str:
         """Return the zoo.cfg that the server was started with, or "" if it cannot be read or has changed since."""
         server = await self._read(ensemble, pod)
-        content = None if isinstance(server, str) else server.config.read(pod.get_start_time(ensemble.container))
+        if isinstance(server, str):
+            return ""
+        content = server.config.read(pod.get_start_time(ensemble.container))
         return content.value if isinstance(content, Success) else ""
 
     async def find_process(self, ensemble: Ensemble, pod: Pod) -> Process | str:
@@ -145,15 +157,18 @@ class ZooCfgReader:
 
     async def _read(self, ensemble: Ensemble, pod: Pod) -> _Server | str:
         """Share an exec that is in flight or has just succeeded, or else start one."""
-        now, key = time.monotonic(), (pod.uid, pod.restarts, pod.get_start_time(ensemble.container))
-        self._reads = {
-            start: (expires, task)
-            for start, (expires, task) in self._reads.items()
-            if now < expires and not _has_failed(task)
+        now = time.monotonic()
+        self._execs = {
+            start: shared
+            for start, shared in self._execs.items()
+            if now < shared.expires_at and not _has_failed(shared.task)
         }
-        if key not in self._reads:
-            self._reads[key] = now + REUSE_SECONDS, asyncio.create_task(self._run(ensemble, pod))
-        return await asyncio.shield(self._reads[key][1])
+
+        start = get_server_start(ensemble, pod)
+        if start not in self._execs:
+            task = asyncio.create_task(self._run(ensemble, pod))
+            self._execs[start] = _SharedExec(task, expires_at=now + REUSE_SECONDS)
+        return await asyncio.shield(self._execs[start].task)
 
     async def _run(self, ensemble: Ensemble, pod: Pod) -> _Server | str:
         replies = await run_steps(
@@ -162,10 +177,12 @@ class ZooCfgReader:
         listing, config, config_modified, dynamic, myid, myid_modified = map(_to_output, replies)
         if not isinstance(listing, Success):
             return failure_reason(listing)
-        process = next((p for p in filter_server_processes(parse_processes(listing.value)) if p.config_file), None)
+
+        servers = filter_server_processes(parse_processes(listing.value))
+        process = next((server for server in servers if server.config_file), None)
         if process is None:
             return "no ZooKeeper process with a configuration file found"
-        return _Server(process, _File(config, config_modified), dynamic, _File(myid, myid_modified))
+        return _Server(process, config=_File(config, config_modified), dynamic=dynamic, myid=_File(myid, myid_modified))
 
 
 def _has_failed(task: asyncio.Task[_Server | str]) -> bool:

@@ -93,13 +93,16 @@ class CountedSocket:
     def _release(self) -> None:
         """Release the slot. An aborted connection lingers only if a limit is known or a probe can fail."""
         limit = self._member.limit
-        self._slot.release(self._linger if limit.value is not None or limit.exec_probes else LINGER_ANSWERED)
+        must_linger = limit.value is not None or limit.exec_probes
+        self._slot.release(linger=self._linger if must_linger else LINGER_ANSWERED)
 
     def _write(self, write: Callable[[bytes], Any], data: bytes) -> Any:
         if self._command is None:
             self._command = bytes(data) if len(data) == 4 else b""
             if self._command:
-                self._slot.sent_at = self._slot.open_until = time.monotonic()
+                now = time.monotonic()
+                self._slot.sent_at = now
+                self._slot.open_until = now
         self._linger = LINGER_CUT
         try:
             return write(data)
@@ -110,9 +113,11 @@ class CountedSocket:
     def _record_data(self, data: bytes) -> None:
         if not self._has_data:
             self._slot.open_from = min(self._slot.open_from, time.monotonic())
-        self._has_data, self._linger = True, LINGER_ANSWERED
+        self._has_data = True
+        self._linger = LINGER_ANSWERED
         if self._command and not self._slot.released:
-            self._slot.sent_at, self._slot.free_at = math.inf, time.monotonic() + QUIET_PERIOD
+            self._slot.free_at = time.monotonic() + QUIET_PERIOD
+            self._slot.sent_at = math.inf
         if self._command == b"conf" and len(self._conf) < _CONF_PREFIX_BYTES:
             self._conf += data
             self._member.record_conf(self._conf.decode("utf-8", "replace"))
@@ -128,7 +133,7 @@ class CountedSocket:
         if rejected and not self._has_data:
             self._member.rejected_at = time.monotonic()
         self._slot.sent_at = math.inf
-        self._slot.release(0.0)
+        self._slot.release(linger=0.0)
 
 
 class _CountedAckingSocket(CountedSocket):

@@ -11,14 +11,14 @@ import socket
 import threading
 from dataclasses import dataclass, field
 
+from msgspec import Struct
+
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT, ListenPorts, infer_listen_ports
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 
-ServerStart = tuple[str, int, float | None]
-"""One start of a server: its pod's UID, the restart count, and the container's start time."""
 _ADMIN_STARTUP_GRACE = 1.0
 """Seconds within which the AdminServer starts if it is enabled. The client port opens a moment earlier."""
 _STARTUP_SECONDS = 30.0
@@ -27,8 +27,16 @@ QUICK_RETRIES = 2
 """How often a first TLS contact that failed is repeated at once. A JVM's first handshakes are its slowest."""
 
 
+class ServerStart(Struct, frozen=True):
+    """One start of a server's container."""
+
+    pod_uid: str
+    restarts: int
+    started_at: float | None
+
+
 def get_server_start(ensemble: Ensemble, pod: Pod) -> ServerStart:
-    return pod.uid, pod.restarts, pod.get_start_time(ensemble.container)
+    return ServerStart(pod.uid, pod.restarts, pod.get_start_time(ensemble.container))
 
 
 @dataclass(eq=False)
@@ -109,7 +117,9 @@ class Endpoint:
     def is_starting(self, timestamp: float) -> bool:
         """Whether a start explains the port's silence better than TLS does. A plaintext port logs a TLS hello."""
         is_new = self.started_at is not None and timestamp - self.started_at < _STARTUP_SECONDS
-        return (is_new or not self.is_ready) if self.port in self.plaintext_ports else (is_new and not self.is_ready)
+        if self.port in self.plaintext_ports:
+            return is_new or not self.is_ready
+        return is_new and not self.is_ready
 
     @property
     def tls_note(self) -> str:
@@ -133,8 +143,13 @@ class Endpoint:
         tls_only = ports.client is None and ports.secure is not None
         if (port, ports.admin, tls_only) == (self.port, self.admin_port, self.tls_only):
             return False
-        self.port, self.admin_port, self.tls_only = port, ports.admin, tls_only
-        self.needs_client_cert, self.tls_failures, self.tls_due = False, 0, 0.0
+
+        self.port = port
+        self.admin_port = ports.admin
+        self.tls_only = tls_only
+        self.needs_client_cert = False
+        self.tls_failures = 0
+        self.tls_due = 0.0
         return True
 
     def record_serving(self) -> None:
@@ -154,51 +169,59 @@ class Endpoint:
         """
         if self.tls_only:
             return
-        if self._admin_missed_at is not None and now - self._admin_missed_at >= _ADMIN_STARTUP_GRACE:
+        if self._admin_missed_at is None:
+            self._admin_missed_at = now
+        elif now - self._admin_missed_at >= _ADMIN_STARTUP_GRACE:
             self._given_up_admin_port = self.admin_port or self._given_up_admin_port
             self.admin_port = None
-        self._admin_missed_at = now if self._admin_missed_at is None else self._admin_missed_at
 
 
 class UnusablePortError(DialError):
     """The port does not accept plaintext ZooKeeper sessions through a port-forward."""
 
 
+class _CachedEndpoint(Struct, frozen=True):
+    endpoint: Endpoint
+    owner: EnsembleKey
+    start: ServerStart
+    client_port: int
+    """The ensemble's client port when the endpoint was created. The endpoint may have found another since."""
+
+
 class EndpointCache:
     """The endpoints of the pods that are being queried, keyed by pod UID."""
 
     def __init__(self) -> None:
-        self._entries: dict[str, tuple[tuple[ServerStart, int], Endpoint]] = {}
-        self._owners: dict[str, EnsembleKey] = {}
+        self._entries: dict[str, _CachedEndpoint] = {}
         self._plaintext_ports: dict[EnsembleKey, set[int]] = {}
 
     def get(self, ensemble: Ensemble, pod: Pod) -> Endpoint:
         """Return the pod's endpoint. A new one is created if the container restarted or the client port changed."""
-        version = get_server_start(ensemble, pod), ensemble.client_port
+        start = get_server_start(ensemble, pod)
         entry = self._entries.get(pod.uid)
-        if entry is None or entry[0] != version:
-            entry = self._entries[pod.uid] = version, _endpoint_from_manifest(ensemble, pod)
-            self._owners[pod.uid] = ensemble.key
-            entry[1].plaintext_ports = self._plaintext_ports.setdefault(ensemble.key, set())
-        entry[1].is_ready, entry[1].started_at = pod.ready, pod.get_start_time(ensemble.container)
-        return entry[1]
+        if entry is None or entry.start != start or entry.client_port != ensemble.client_port:
+            endpoint = _endpoint_from_manifest(ensemble, pod)
+            endpoint.plaintext_ports = self._plaintext_ports.setdefault(ensemble.key, set())
+            entry = _CachedEndpoint(endpoint, owner=ensemble.key, start=start, client_port=ensemble.client_port)
+            self._entries[pod.uid] = entry
+
+        entry.endpoint.is_ready = pod.ready
+        entry.endpoint.started_at = start.started_at
+        return entry.endpoint
 
     def has_peer_on_localhost(self, ensemble: Ensemble) -> bool:
         """Return whether any server of this owner has answered a port-forward to its client port."""
-        return any(
-            endpoint.on_localhost for uid, (_, endpoint) in self._entries.items() if self._owners[uid] == ensemble.key
-        )
+        return any(entry.endpoint.on_localhost for entry in self._entries.values() if entry.owner == ensemble.key)
 
     def find(self, uid: str, port: int) -> Endpoint | None:
         """Return the cached endpoint of the pod's most recently queried start if it has this port, else None."""
         entry = self._entries.get(uid)
-        return entry[1] if entry is not None and entry[1].port == port else None
+        return entry.endpoint if entry is not None and entry.endpoint.port == port else None
 
     def forget(self, uids: frozenset[str]) -> None:
         """Drop the endpoints of deleted pods."""
         for uid in uids:
             self._entries.pop(uid, None)
-            self._owners.pop(uid, None)
 
 
 class SessionDialer:
@@ -221,11 +244,16 @@ def _endpoint_from_manifest(ensemble: Ensemble, pod: Pod) -> Endpoint:
     """Return the initial endpoint, based on the pod's manifest."""
     port = ensemble.client_port
     containers = (*pod.spec.containers, *pod.spec.sidecars)
-    container = next((c for c in containers if c.name == ensemble.container), None)
-    if container is None:
+    server = next((container for container in containers if container.name == ensemble.container), None)
+    if server is None:
         return Endpoint(port)
-    ports = infer_listen_ports(container)
-    other_ports = {number for c in containers if c is not container for _, number in c.ports}
+
+    other_ports: set[int] = set()
+    for container in containers:
+        if container is not server:
+            other_ports.update(number for _, number in container.ports)
+
+    ports = infer_listen_ports(server)
     admin_port = None if ports.admin in other_ports else ports.admin
     tls_only = ports.client is None and ports.secure == port
     return Endpoint(port, admin_port, tls_only=tls_only, bind_address=ports.address)

@@ -66,15 +66,20 @@ class ConnectionLimiter:
     def connect(self, slot: Slot, pod: PodKey, timeout: float) -> socket.socket:
         """Dial in a slot that was granted. The slot is given back on failure, and when the socket is closed."""
         # The first half of a dial is the handshake with the API server, of which the member sees nothing.
-        slots, started_at = self.get_slots(pod), time.monotonic()
+        slots = self.get_slots(pod)
+        started_at = time.monotonic()
         slot.opened_at = started_at + slots.dial_time / 2
         try:
             sock = self._dialer.dial(pod, slot.port, timeout)
         except BaseException:
-            slot.release(0.0)
+            slot.release(linger=0.0)
             raise
-        slots.dial_time = seconds = time.monotonic() - started_at
-        slot.opened_at, slot.open_from = started_at + seconds / 2, started_at + seconds + _ACCEPT_DELAY
+
+        seconds = time.monotonic() - started_at
+        slots.dial_time = seconds
+        slot.opened_at = started_at + seconds / 2
+        slot.open_from = started_at + seconds + _ACCEPT_DELAY
+
         counted = wrap_socket(sock, slots, slot)
         if slot.purpose is not SlotPurpose.USER:
             slot.evict = counted.abort
@@ -82,7 +87,8 @@ class ConnectionLimiter:
 
     def open_stream(self, tunnel: SharedTunnel, pod: PodKey, port: int, timeout: float) -> socket.socket:
         """Wait for a slot as `dial` does, and return a stream of the tunnel."""
-        slots, slot = self.get_slots(pod), Slot(port, SlotPurpose.BRIEF)
+        slots = self.get_slots(pod)
+        slot = Slot(port, SlotPurpose.BRIEF)
         slots.acquire(slot, timeout)
         counted = wrap_socket(cast("socket.socket", tunnel.open_stream()), slots, slot)
         slot.is_delivered = lambda: False  # Silence in a shared tunnel is no evidence about the server.
@@ -92,13 +98,16 @@ class ConnectionLimiter:
         now = time.monotonic()
         with self._lock:
             if pod.uid not in self._records:
-                for uid, candidate in list(self._records.items()):
-                    if now - candidate.used_at > _RECORD_TTL and candidate.slots.is_idle():
-                        del self._records[uid]
+                self._drop_unused_records(now)
                 self._records[pod.uid] = _PodRecord()
             record = self._records[pod.uid]
             record.used_at = now
             return record
+
+    def _drop_unused_records(self, now: float) -> None:
+        for uid, record in list(self._records.items()):
+            if now - record.used_at > _RECORD_TTL and record.slots.is_idle():
+                del self._records[uid]
 
 
 class BackgroundDialer:
@@ -129,7 +138,7 @@ class CountedExecutor:
         try:
             reply = await self._executor.run(pod, container, command, timeout=timeout, limit=limit)
             if not isinstance(reply, NoResponse):
-                slot.release(0.0)
+                slot.release(linger=0.0)
             return reply
         finally:
             slot.release(LINGER_CUT)  # A command whose end was not seen may still be connected.

@@ -39,8 +39,10 @@ class ConnectionLimit(Struct, frozen=True):
         """The number of connections that zktui may have open at once."""
         if self.value is None and (self.exec_probes or not self.looked_up):
             return 1
+        if self.value == 0:
+            return sys.maxsize
         limit = DEFAULT_LIMIT if self.value is None else self.value
-        return max(1, min(limit // 2, limit - RESERVED_FOR_PROBES)) if limit else sys.maxsize
+        return max(1, min(limit // 2, limit - RESERVED_FOR_PROBES))
 
     @property
     def reason(self) -> str:
@@ -75,6 +77,7 @@ def parse_admin_limit(reply: bytes) -> int | None:
 
 def find_declared_limit(container: Container) -> int | None:
     """Return the limit that a container's command or environment sets, or the strictest if there are several."""
-    text = "\n".join((*container.command, *(f"{name}={value}" for name, value in container.env)))
-    values = [int(value) for value in _SPEC_PATTERN.findall(_COMMENT_PATTERN.sub("", text))]
-    return min(values, key=lambda value: value or sys.maxsize, default=None)
+    variables = [f"{name}={value}" for name, value in container.env]
+    text = _COMMENT_PATTERN.sub("", "\n".join((*container.command, *variables)))
+    values = [int(value) for value in _SPEC_PATTERN.findall(text)]
+    return min(values, key=lambda value: value or sys.maxsize, default=None)  # 0 means unlimited.

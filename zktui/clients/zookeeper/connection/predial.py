@@ -19,6 +19,8 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeVar
 
+from msgspec import Struct
+
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
 from zktui.clients.zookeeper.connection.shared_tunnels import SharedTunnels
 from zktui.clients.zookeeper.connection.slots import Slot, SlotPurpose
@@ -72,6 +74,11 @@ class _SpareConnection(NamedTuple):
     opened_at: float
 
 
+class _DialFailure(Struct, frozen=True):
+    dial_number: int
+    error: DialError
+
+
 @dataclass(eq=False)
 class _PortState:
     """The connections and dial statistics for one port of one pod. Guarded by the pool's lock."""
@@ -88,11 +95,13 @@ class _PortState:
     """The moving average of the seconds between requests."""
     requests_since_pause: int | None = None
     """The number of requests since the last gap of `MAX_IDLE_SECONDS`, or None if there has been no such gap."""
-    last_failure: tuple[int, DialError] | None = None
-    """The number and the error of the last dial that failed."""
+    last_failure: _DialFailure | None = None
 
     def estimate_dial_time(self, now: float) -> float:
-        return self.dial_time if self.has_dialed else now - min(self.dials.values(), default=now)
+        """Return the average dial time or, until there is one, how long the oldest dial has been running."""
+        if self.has_dialed:
+            return self.dial_time
+        return now - min(self.dials.values(), default=now)
 
     def count_spares_needed(self, now: float) -> int:
         """Return how many requests are expected to arrive during one dial."""
@@ -107,7 +116,8 @@ class _PortState:
         """Return how many dials to start now. At most `max_spares` connections are for future requests."""
         hedge_delay = max(_HEDGE_DELAY, 2 * self.dial_time) if self.has_dialed else _INITIAL_HEDGE_DELAY
         active = sum(1 for started_at in self.dials.values() if now - started_at < hedge_delay)
-        missing = self.waiting + min(max_spares, self.count_spares_needed(now)) - len(self.spares) - active
+        wanted = self.waiting + min(max_spares, self.count_spares_needed(now))
+        missing = wanted - len(self.spares) - active
         return max(0, min(missing, MAX_CONCURRENT_DIALS - len(self.dials)))
 
     def record_request(self, now: float) -> None:
@@ -122,6 +132,10 @@ class _PortState:
 
     def record_dial(self, seconds: float) -> None:
         self.dial_time = (self.dial_time + seconds) / 2 if self.has_dialed else seconds
+
+    def close_spares(self) -> None:
+        while self.spares:
+            self.spares.pop().sock.close()
 
     @property
     def has_dialed(self) -> bool:
@@ -161,9 +175,7 @@ class PredialPool:
             return send(None, timeout)
         with self._changed:
             if tunnels.is_open(pod, port):
-                spares = self._record_request(pod, port, self._now()).spares
-                while spares:
-                    spares.pop().sock.close()
+                self._record_request(pod, port, self._now()).close_spares()
         return tunnels.query(pod, port, timeout, send, repeat=repeat)
 
     def acquire(
@@ -175,16 +187,19 @@ class PredialPool:
         connection or a port that was never reached, the timeout is extended only with `wait_for_dial`.
         """
         if self._limiter is not None and self._count_spare_capacity(pod, port) <= 0:
-            sock = self._dial_now(self._limiter, pod, port, timeout, wait_for_dial, fresh)
+            sock = self._dial_now(self._limiter, pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
             return PooledConnection(sock, predialed=False)
+
         started_at = self._now()
         with self._changed:
             state = self._record_request(pod, port, started_at)
-            while fresh and state.spares:
-                state.spares.pop().sock.close()
+            if fresh:
+                state.close_spares()
             state.waiting += 1
             try:
-                connection = self._wait_for_connection(pod, port, state, started_at + timeout, wait_for_dial, fresh)
+                connection = self._wait_for_connection(
+                    pod, port, state, deadline=started_at + timeout, wait_for_dial=wait_for_dial, fresh=fresh
+                )
             finally:
                 state.waiting -= 1
             self._start_dials(pod, port, state)
@@ -196,7 +211,9 @@ class PredialPool:
             return 0.0
         with self._changed:
             state = self._states.get((pod, port))
-            return 0.0 if state is None or state.spares or not state.has_dialed else state.dial_time
+            if state is None or state.spares or not state.has_dialed:
+                return 0.0
+            return state.dial_time
 
     def get_dial_time(self, pod: PodKey, port: int) -> float:
         """Return the recent dial time in seconds, or 0 if no dial has succeeded."""
@@ -210,11 +227,16 @@ class PredialPool:
             self._changed.notify_all()
 
     def _get_tunnels(self, pod: PodKey, port: int) -> SharedTunnels | None:
-        """Return None unless a failed query can be repeated soon. It keeps its slot, so the limit must have room."""
+        """Return the shared tunnels, or None if a query that fails in one could not be repeated soon.
+
+        The failed query keeps its slot, so the limit must have room.
+        """
         with self._changed:
             state = self._states.get((pod, port))
             is_slow = state is not None and state.estimate_dial_time(self._now()) > MAX_SHARED_DIAL_TIME
-        return None if is_slow or self._count_spare_capacity(pod, port) <= 0 else self._tunnels
+        if is_slow or self._count_spare_capacity(pod, port) <= 0:
+            return None
+        return self._tunnels
 
     def _count_spare_capacity(self, pod: PodKey, port: int) -> int:
         """Return how many connections the member's limit allows to be pre-dialed."""
@@ -223,20 +245,27 @@ class PredialPool:
         return self._limiter.get_slots(pod).limit.capacity - _RESERVED_SLOTS
 
     def _dial_now(
-        self, limiter: ConnectionLimiter, pod: PodKey, port: int, timeout: float, wait_for_dial: bool, fresh: bool
+        self, limiter: ConnectionLimiter, pod: PodKey, port: int, timeout: float, *, wait_for_dial: bool, fresh: bool
     ) -> socket.socket:
-        """Wait for a slot, then dial for this caller alone. A connection that comes too late is closed at once."""
+        """Wait for a slot, then dial for this caller alone."""
         with self._changed:
             if self._closed:
                 raise DialError("zktui is shutting down")
             state = self._record_request(pod, port, self._now())
-            while state.spares:  # These were dialed before the limit was known to be low.
-                state.spares.pop().sock.close()
+            state.close_spares()  # These were dialed before the limit was known to be low.
             timeout = max(timeout, self._get_dial_wait(state, wait_for_dial, fresh))
-        slots, slot = limiter.get_slots(pod), Slot(port, SlotPurpose.BRIEF)
+
+        slots = limiter.get_slots(pod)
+        slot = Slot(port, SlotPurpose.BRIEF)
         if state.dial_time >= PREDIAL_THRESHOLD:
             slots.request_lookup()
         slots.acquire(slot, timeout)
+        return self._connect_in_thread(limiter, pod, slot=slot, state=state, timeout=timeout)
+
+    def _connect_in_thread(
+        self, limiter: ConnectionLimiter, pod: PodKey, *, slot: Slot, state: _PortState, timeout: float
+    ) -> socket.socket:
+        """Dial in a granted slot. A connection that comes too late is closed at once."""
         started_at = self._now()
         outcome: Future[socket.socket] = Future()
 
@@ -244,7 +273,7 @@ class PredialPool:
             try:
                 sock = limiter.connect(slot, pod, DIAL_TIMEOUT)
             except OSError as error:
-                outcome.set_exception(error if isinstance(error, DialError) else DialError(error.errno, str(error)))
+                outcome.set_exception(_to_dial_error(error))
                 return
             with self._changed:
                 state.record_dial(self._now() - started_at)
@@ -253,44 +282,55 @@ class PredialPool:
         try:
             threading.Thread(target=connect, name=f"zk-dial-{pod.name}", daemon=True).start()
         except RuntimeError as error:
-            slot.release(0.0)
+            slot.release(linger=0.0)
             raise DialError(str(error)) from error
         try:
             return outcome.result(timeout)
         except TimeoutError as error:
-            outcome.add_done_callback(lambda late: late.exception() or late.result().close())
+            outcome.add_done_callback(_close_late_connection)
             raise DialError(f"connecting timed out after {self._now() - started_at:.1f}s") from error
 
     def _record_request(self, pod: PodKey, port: int, now: float) -> _PortState:
         """Update the port's request rate and return its state. Also drop the states of ports that are long unused."""
         for key, old in list(self._states.items()):
-            if now - old.requested_at > _PORT_STATE_TTL and not old.dials and not old.spares and not old.waiting:
+            is_in_use = old.dials or old.spares or old.waiting
+            if now - old.requested_at > _PORT_STATE_TTL and not is_in_use:
                 del self._states[key]
         state = self._states.setdefault((pod, port), _PortState())
         state.record_request(now)
         return state
 
     def _wait_for_connection(
-        self, pod: PodKey, port: int, state: _PortState, deadline: float, wait_for_dial: bool, fresh: bool
+        self, pod: PodKey, port: int, state: _PortState, *, deadline: float, wait_for_dial: bool, fresh: bool
     ) -> PooledConnection:
-        started_at, previous_dial, predialed = self._now(), state.last_dial_number, True
+        started_at = self._now()
+        previous_dial = state.last_dial_number
+        predialed = True
         while True:
             if self._closed:
                 raise DialError("zktui is shutting down")
-            while state.spares:
-                spare = state.spares.popleft()
-                self._changed.notify_all()  # Wake the thread that holds this spare.
-                if self._now() - spare.opened_at < MAX_IDLE_SECONDS and not _is_closed_by_peer(spare.sock):
-                    return PooledConnection(spare.sock, predialed)
-                spare.sock.close()
-            if state.last_failure is not None and state.last_failure[0] > previous_dial:
-                raise state.last_failure[1]
+            if (sock := self._take_spare(state)) is not None:
+                return PooledConnection(sock, predialed)
+            if state.last_failure is not None and state.last_failure.dial_number > previous_dial:
+                raise state.last_failure.error
+
             self._start_dials(pod, port, state)
-            remaining = max(deadline, started_at + self._get_dial_wait(state, wait_for_dial, fresh)) - self._now()
+            dial_deadline = started_at + self._get_dial_wait(state, wait_for_dial, fresh)
+            remaining = max(deadline, dial_deadline) - self._now()
             if remaining <= 0:
                 raise DialError(f"connecting timed out after {self._now() - started_at:.1f}s") from TimeoutError()
             self._changed.wait(min(remaining, _RECHECK_INTERVAL))
             predialed = False
+
+    def _take_spare(self, state: _PortState) -> socket.socket | None:
+        """Return the oldest spare connection that is still usable, and close those before it."""
+        while state.spares:
+            spare = state.spares.popleft()
+            self._changed.notify_all()  # Wake the thread that holds this spare.
+            if self._now() - spare.opened_at < MAX_IDLE_SECONDS and not _is_closed_by_peer(spare.sock):
+                return spare.sock
+            spare.sock.close()
+        return None
 
     def _get_dial_wait(self, state: _PortState, wait_for_dial: bool, fresh: bool) -> float:
         """Return how long to wait for a dial.
@@ -299,27 +339,36 @@ class PredialPool:
         """
         if not wait_for_dial and (fresh or not state.has_dialed):
             return 0.0
-        other_times = (other.dial_time for other in self._states.values() if other.has_dialed)
-        dial_time = state.dial_time if state.has_dialed else max(other_times, default=MAX_DIAL_WAIT)
-        return min(MAX_DIAL_WAIT, 1.5 * dial_time) if dial_time <= MAX_DIAL_WAIT else 0.0
+
+        if state.has_dialed:
+            dial_time = state.dial_time
+        else:
+            other_times = (other.dial_time for other in self._states.values() if other.has_dialed)
+            dial_time = max(other_times, default=MAX_DIAL_WAIT)
+        if dial_time > MAX_DIAL_WAIT:
+            return 0.0
+        return min(MAX_DIAL_WAIT, 1.5 * dial_time)
 
     def _start_dials(self, pod: PodKey, port: int, state: _PortState) -> None:
         """Start as many dials as are missing."""
         now = self._now()
-        needs_spares = (tunnels := self._get_tunnels(pod, port)) is None or tunnels.needs_spares(pod, port)
-        max_spares = max(0, min(self._max_spares, self._count_spare_capacity(pod, port))) if needs_spares else 0
+        tunnels = self._get_tunnels(pod, port)
+        max_spares = 0
+        if tunnels is None or tunnels.needs_spares(pod, port):
+            max_spares = max(0, min(self._max_spares, self._count_spare_capacity(pod, port)))
+
         for _ in range(state.count_dials_needed(now, max_spares)):
-            thread = threading.Thread(
-                target=self._dial_spare, args=(pod, port, state, state.last_dial_number + 1), name=f"zk-dial-{pod.name}"
-            )
-            thread.daemon = True
             state.last_dial_number += 1
-            state.dials[state.last_dial_number] = now
+            number = state.last_dial_number
+            state.dials[number] = now
+            thread = threading.Thread(
+                target=self._dial_spare, args=(pod, port, state, number), name=f"zk-dial-{pod.name}", daemon=True
+            )
             try:
                 thread.start()
             except RuntimeError as error:  # No thread could be started.
-                del state.dials[state.last_dial_number]
-                state.last_failure = state.last_dial_number, DialError(str(error))
+                del state.dials[number]
+                state.last_failure = _DialFailure(number, DialError(str(error)))
                 return
 
     def _dial_spare(self, pod: PodKey, port: int, state: _PortState, number: int) -> None:
@@ -329,10 +378,10 @@ class PredialPool:
         except OSError as error:
             with self._changed:
                 del state.dials[number]
-                dial_error = error if isinstance(error, DialError) else DialError(error.errno, str(error))
-                state.last_failure = number, dial_error
+                state.last_failure = _DialFailure(number, _to_dial_error(error))
                 self._changed.notify_all()
             return
+
         spare = _SpareConnection(sock, self._now())
         with self._changed:
             state.record_dial(spare.opened_at - state.dials.pop(number))
@@ -342,6 +391,15 @@ class PredialPool:
             if spare in state.spares:
                 state.spares.remove(spare)
                 sock.close()
+
+
+def _to_dial_error(error: OSError) -> DialError:
+    return error if isinstance(error, DialError) else DialError(error.errno, str(error))
+
+
+def _close_late_connection(outcome: Future[socket.socket]) -> None:
+    if outcome.exception() is None:
+        outcome.result().close()
 
 
 def _is_closed_by_peer(sock: socket.socket) -> bool:

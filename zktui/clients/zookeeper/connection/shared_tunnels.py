@@ -48,8 +48,13 @@ class _TunnelState:
 
     @property
     def is_due(self) -> bool:
+        """Whether a tunnel should be opened now."""
         time_left = self.time_left
-        return not self.is_opening and (time_left < _RENEWAL_LEAD if time_left > 0 else self.replies >= self.pause)
+        if self.is_opening:
+            return False
+        if time_left > 0:
+            return time_left < _RENEWAL_LEAD
+        return self.replies >= self.pause
 
 
 class SharedTunnels:
@@ -62,7 +67,8 @@ class SharedTunnels:
         self._lock = threading.Lock()
 
     def is_open(self, pod: PodKey, port: int) -> bool:
-        return (state := self._states.get((pod, port))) is not None and state.time_left > 0
+        state = self._states.get((pod, port))
+        return state is not None and state.time_left > 0
 
     def is_in_use(self, pod: PodKey, port: int) -> bool:
         """Return whether a tunnel is open, and no query has been answered beside it since it was opened or used."""
@@ -83,7 +89,8 @@ class SharedTunnels:
         repeat: bool = True,
     ) -> T:
         """Call `send` with a stream. Without a tunnel, or to `repeat` a failure, pass None and the time left."""
-        started_at, state = time.monotonic(), self._prepare(pod, port)
+        started_at = time.monotonic()
+        state = self._prepare(pod, port)
         if (tunnel := state.tunnel) is not None and state.time_left > 0:
             state.is_listening = False
             stream = self._limiter.open_stream(tunnel, pod, port, timeout)
@@ -94,15 +101,19 @@ class SharedTunnels:
                 if not repeat:
                     raise
             else:
-                state.replies, state.pause = 0, max(1, state.pause // 2)
+                state.replies = 0
+                state.pause = max(1, state.pause // 2)
                 return result
-            timeout = max(min(timeout, MIN_CONFIRM_TIMEOUT), round(started_at + timeout - time.monotonic(), 1))
+            time_left = round(started_at + timeout - time.monotonic(), 1)
+            timeout = max(time_left, min(timeout, MIN_CONFIRM_TIMEOUT))
+
         try:
             result = send(None, timeout)
         except Exception as error:
             state.is_listening = not is_connection_refused(str(error))
             raise
-        state.is_listening, state.replies = True, state.replies + 1
+        state.is_listening = True
+        state.replies += 1
         return result
 
     def _prepare(self, pod: PodKey, port: int) -> _TunnelState:
@@ -114,7 +125,8 @@ class SharedTunnels:
             state = self._states.setdefault((pod, port), _TunnelState())
             state.used_at = now
             if state.is_due:
-                state.replies, state.pause = 0, min(_MAX_PAUSE, 4 * state.pause or 1)
+                state.replies = 0
+                state.pause = min(_MAX_PAUSE, max(1, 4 * state.pause))
                 with contextlib.suppress(RuntimeError):  # No thread could be started.
                     name = f"zk-dial-{pod.name}"
                     threading.Thread(target=self._open, args=(pod, port, state), name=name, daemon=True).start()
@@ -126,4 +138,5 @@ class SharedTunnels:
         with contextlib.suppress(OSError):
             tunnel = self._dialer.open_tunnel(pod, port, _OPEN_TIMEOUT)
         with self._lock:
-            state.tunnel, state.is_opening = tunnel, False
+            state.tunnel = tunnel
+            state.is_opening = False

@@ -71,8 +71,10 @@ class Slot:
         """Give the slot back in `linger` seconds."""
         if not self.released:
             now = time.monotonic()
-            self.open_until, self.free_at = min(self.open_until, now), min(self.free_at, now + linger)
-            self.released, self.lasting = True, False
+            self.open_until = min(self.open_until, now)
+            self.free_at = min(self.free_at, now + linger)
+            self.released = True
+            self.lasting = False
 
 
 class MemberSlots:
@@ -102,7 +104,8 @@ class MemberSlots:
         with self._lock:
             self.limit = limit
             lasting = [slot for slot in self._held if slot.lasting]
-        for slot in lasting[limit.capacity - 1 :]:
+        max_lasting = limit.capacity - 1
+        for slot in lasting[max_lasting:]:
             if slot.purpose is not SlotPurpose.USER or limit.value == 1:
                 slot.evict()
 
@@ -132,9 +135,8 @@ class MemberSlots:
         with self._lock:
             # Without polls there is no safety read to keep a connection for, and the probes have the others.
             is_spare = self.limit.value != 1 and time.monotonic() - self.polled_at > POLL_ACTIVE_WINDOW
-            if not slot.released and (
-                self._has_lasting_capacity(slot.port) or (slot.purpose is SlotPurpose.USER and is_spare)
-            ):
+            has_room = self._has_lasting_capacity(slot.port) or (slot.purpose is SlotPurpose.USER and is_spare)
+            if has_room and not slot.released:
                 slot.lasting = True
         if not slot.lasting:
             self.request_lookup()
@@ -144,10 +146,9 @@ class MemberSlots:
         """Return the fewest and the most of zktui's connections that the server counted at some moment in a period."""
         with self._lock:
             slots = [slot for slot in (*self._recent, *self._held) if slot.port == port]
-        return (
-            sum(slot.open_from <= since and slot.open_until > until for slot in slots),
-            sum(slot.opened_at <= until and slot.free_at > since for slot in slots),
-        )
+        fewest = sum(slot.open_from <= since and slot.open_until > until for slot in slots)
+        most = sum(slot.opened_at <= until and slot.free_at > since for slot in slots)
+        return fewest, most
 
     def is_idle(self) -> bool:
         with self._lock:
@@ -163,9 +164,9 @@ class MemberSlots:
             self._waiting.append(slot)
         try:
             while not self._grant(slot):
-                if (now := time.monotonic()) >= deadline and not self._is_next(slot):
-                    counted = self._list_counted(slot.port)
-                    if any(now - other.sent_at >= STALL_TIMEOUT and other.is_delivered() for other in counted):
+                now = time.monotonic()
+                if now >= deadline and not self._is_next(slot):
+                    if self._has_unanswered_command(slot.port, now):
                         self.stalled_at = now
                     cause = self.limit.reason or "zktui stays below maxClientCnxns"
                     raise NoSlotError(f"no free connection after {timeout:.1f}s ({cause})")
@@ -174,6 +175,9 @@ class MemberSlots:
         finally:
             with self._lock:
                 self._waiting.remove(slot)
+
+    def _has_unanswered_command(self, port: int, now: float) -> bool:
+        return any(now - slot.sent_at >= STALL_TIMEOUT and slot.is_delivered() for slot in self._list_counted(port))
 
     def _is_next(self, slot: Slot) -> bool:
         """Return whether the slot waits only for the server to notice a close. That is short, so it is not timed."""
@@ -188,16 +192,21 @@ class MemberSlots:
     def _grant(self, slot: Slot) -> bool:
         with self._lock:
             now = time.monotonic()
-            for freed in [other for other in self._held if other.released and other.free_at <= now]:
-                self._held.remove(freed)
-                self._recent.append(freed)
+            self._retire_freed_slots(now)
             if slot.purpose is SlotPurpose.BACKGROUND and not self._has_lasting_capacity(slot.port):
                 raise NoSlotError("maxClientCnxns leaves no room for a background session")
             if len(self._list_counted(slot.port)) + self._count_ahead(slot) >= self.limit.capacity:
                 return False
-            slot.lasting, slot.opened_at = slot.purpose is SlotPurpose.BACKGROUND, now
+            slot.lasting = slot.purpose is SlotPurpose.BACKGROUND
+            slot.opened_at = now
             self._held.append(slot)
             return True
+
+    def _retire_freed_slots(self, now: float) -> None:
+        freed = [slot for slot in self._held if slot.released and slot.free_at <= now]
+        for slot in freed:
+            self._held.remove(slot)
+            self._recent.append(slot)
 
     def _list_counted(self, port: int) -> list[Slot]:
         now = time.monotonic()
@@ -210,5 +219,6 @@ class MemberSlots:
             return
         is_starved = waiter.purpose is SlotPurpose.BRIEF and all(slot.lasting for slot in counted)
         for slot in counted:
-            if slot.purpose is SlotPurpose.USER and not slot.released and (is_starved or not slot.lasting):
+            must_yield = is_starved or not slot.lasting
+            if slot.purpose is SlotPurpose.USER and not slot.released and must_yield:
                 slot.evict()

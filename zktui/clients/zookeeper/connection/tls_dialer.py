@@ -43,6 +43,7 @@ class TlsDialer:
         except (OSError, ValueError) as error:  # The file is not PEM, or the password is wrong.
             reason = getattr(error, "reason", None) or error
             raise ConnectionLostError(f"cannot load the TLS certificates: {reason}") from None
+
         self._context.sslsocket_class = _TlsSocket
         if get_hostname is None:
             self._context.check_hostname = False

@@ -31,6 +31,12 @@ class _AdminConfiguration(msgspec.Struct):
     data_log_dir: str
 
 
+class _CachedDirs(msgspec.Struct, frozen=True):
+    start: ServerStart
+    dirs: DataDirs
+    expires_at: float
+
+
 class DataDirReader:
     """Caches the result for each start of a server, because the directories cannot change while it runs."""
 
@@ -49,20 +55,21 @@ class DataDirReader:
         self._endpoints = endpoints
         self._zoo_cfg = zoo_cfg
         self._executor = BatchingExecutor(executor) if executor is not None else None
-        self._cache: dict[tuple[str, str], tuple[ServerStart, DataDirs, float]] = {}
-        """Maps a pod's namespace and name to the server start, the result and its expiry time."""
+        self._cache: dict[tuple[str, str], _CachedDirs] = {}
+        """The last result, by the pod's namespace and name."""
 
     async def read(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         """Return the server's directories. They are empty if no source reports them."""
         start = get_server_start(ensemble, pod)
         cached = self._cache.get((pod.namespace, pod.name))
-        if cached is not None and cached[0] == start and self._clock.now() < cached[2]:
-            return cached[1]
+        if cached is not None and cached.start == start and self._clock.now() < cached.expires_at:
+            return cached.dirs
+
         dirs = await self._threads.run(partial(self._query_server, pod, self._endpoints.get(ensemble, pod)))
         if not dirs.data and self._zoo_cfg is not None:
             dirs = parse_data_dirs(await self._zoo_cfg.read_config_file(ensemble, pod))
-        expires = math.inf if dirs.data else self._clock.now() + RETRY_INTERVAL
-        self._cache[pod.namespace, pod.name] = start, dirs, expires
+        expires_at = math.inf if dirs.data else self._clock.now() + RETRY_INTERVAL
+        self._cache[pod.namespace, pod.name] = _CachedDirs(start, dirs, expires_at)
         return dirs
 
     async def read_storage(self, ensemble: Ensemble, pod: Pod, reported: DataDirs) -> MemberStorage:
@@ -80,6 +87,7 @@ class DataDirReader:
                 dirs = parse_data_dirs(send_word(self._dialer, pod.key, endpoint.port, "conf", REQUEST_TIMEOUT))
                 if dirs.data:
                     return dirs
+
         try:
             reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "configuration", REQUEST_TIMEOUT)
             configuration = msgspec.json.decode(reply, type=_AdminConfiguration)

@@ -8,6 +8,8 @@ import time
 from contextlib import aclosing
 from typing import TYPE_CHECKING, NamedTuple, cast
 
+from msgspec import Struct
+
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
 from zktui.core.diagnosis.log_tail import read_log_tail
@@ -47,6 +49,11 @@ class LoggedRole(NamedTuple):
     error: str = "no role found in the log"
 
 
+class _CachedRole(Struct, frozen=True):
+    description: str
+    expires_at: float
+
+
 class LoggedRoleCache:
     """The last logged roles of members that do not report theirs.
 
@@ -55,29 +62,41 @@ class LoggedRoleCache:
 
     def __init__(self, logs: LogSource) -> None:
         self._logs = logs
-        self._cache: dict[str, tuple[str, float]] = {}
-        """The description and its expiry time, by pod UID."""
+        self._cache: dict[str, _CachedRole] = {}
+        """The last result, by pod UID."""
 
     async def describe_role(self, pod: PodKey, container: str) -> str:
         now = time.monotonic()
-        if (cached := self._cache.get(pod.uid)) is None or cached[1] <= now:
-            self._cache = {uid: entry for uid, entry in self._cache.items() if entry[1] > now}
-            role = await read_role(self._logs, pod, container)
-            cached = self._cache[pod.uid] = role.error or f"last role in the log: {role.mode}", now + _ROLE_CACHE_TTL
-        return cached[0]
+        cached = self._cache.get(pod.uid)
+        if cached is not None and cached.expires_at > now:
+            return cached.description
+
+        self._cache = {uid: entry for uid, entry in self._cache.items() if entry.expires_at > now}
+        role = await read_role(self._logs, pod, container)
+        description = role.error or f"last role in the log: {role.mode}"
+        self._cache[pod.uid] = _CachedRole(description, expires_at=now + _ROLE_CACHE_TTL)
+        return description
 
 
 async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
     """Return the last role in the container's log."""
     role = LoggedRole()
     for batch in await read_log_tail(logs, pod, container, _ROLE_TAIL_LINES, READ_TIMEOUT):
-        matches = [match for line in batch.lines if not line.marker and (match := _ROLE_PATTERN.search(line.text))]
-        if matches:
-            role = LoggedRole(_MODES_BY_ROLE[(matches[-1][1] or matches[-1][2]).lower()], "")
+        mode = _find_last_mode(batch)
+        if mode is not None:
+            role = LoggedRole(mode, error="")
         elif batch.end_reason and not batch.lines and role.error:
             cause = format_excerpt(batch.end_reason, 160)
             return LoggedRole(error=f"cannot read the role from the log: {cause}")
     return role
+
+
+def _find_last_mode(batch: LogBatch) -> ServerMode | None:
+    for line in reversed(batch.lines):
+        if not line.marker and (match := _ROLE_PATTERN.search(line.text)):
+            role = match[1] or match[2]
+            return _MODES_BY_ROLE[role.lower()]
+    return None
 
 
 async def read_identity(logs: LogSource, pod: PodKey, container: str) -> ServerIdentity:
@@ -86,14 +105,16 @@ async def read_identity(logs: LogSource, pod: PodKey, container: str) -> ServerI
     try:
         async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
             async for batch in stream:
-                ids = {
-                    int(match[1])
-                    for line in batch.lines
-                    for match in _MYID_PATTERN.finditer(line.text)
-                    if not line.marker
-                }
-                if ids:
+                if ids := _find_server_ids(batch):
                     return ServerIdentity(ids.pop()) if len(ids) == 1 else UNKNOWN_IDENTITY
     except TimeoutError:
         pass
     return UNKNOWN_IDENTITY
+
+
+def _find_server_ids(batch: LogBatch) -> set[int]:
+    ids: set[int] = set()
+    for line in batch.lines:
+        if not line.marker:
+            ids.update(int(myid) for myid in _MYID_PATTERN.findall(line.text))
+    return ids

@@ -90,7 +90,9 @@ class LimitLookup:
 
     async def look_up(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float) -> None:
         """Wait up to `timeout` seconds for the pods' lookups. Unfinished lookups continue in the background."""
-        if tasks := [task for pod in pods if (task := self.start(ensemble, pod)) is not None]:
+        lookups = [self.start(ensemble, pod) for pod in pods]
+        tasks = [task for task in lookups if task is not None]
+        if tasks:
             await asyncio.wait(tasks, timeout=timeout)
 
     def wait_for(self, ensemble: Ensemble, pod: Pod, timeout: float) -> None:
@@ -125,24 +127,24 @@ class LimitLookup:
 
     def _get_target(self, ensemble: Ensemble, pod: Pod) -> _LookupTarget:
         self._remember_loop()
-        name, slots = (pod.namespace, pod.name), self.limiter.get_slots(pod.key)
+        name = (pod.namespace, pod.name)
+        slots = self.limiter.get_slots(pod.key)
         previous = self._targets.get(name)
         if previous is not None and previous.slots is slots and pod.restarts <= previous.pod.restarts:
             if pod.get_start_time(ensemble.container) is not None:
                 previous.pod = pod
             return previous
-        target = self._targets[name] = _LookupTarget(ensemble, pod, slots)
+
+        target = _LookupTarget(ensemble, pod, slots)
+        self._targets[name] = target
         if len(self._targets) > _MAX_TARGETS:
-            self._targets.pop(next(iter(self._targets)), None)
-        containers = (*pod.spec.containers, *pod.spec.sidecars)
-        value = slots.limit.value
-        if value is None and previous is not None and _is_same_server(ensemble, previous.pod, pod):
-            value = previous.slots.limit.value
-        if value is None and (server := _find_server_container(ensemble, pod)) is not None:
-            value = find_declared_limit(server)
+            oldest = next(iter(self._targets))
+            self._targets.pop(oldest, None)
+
+        limit = _guess_limit(target, previous)
         slots.conf_reply = ""
         slots.request_lookup = partial(self._request_lookup, target)
-        slots.set_limit(ConnectionLimit(value, exec_probes=any(c.has_exec_probe for c in containers)))
+        slots.set_limit(limit)
         return target
 
     def _request_lookup(self, target: _LookupTarget) -> None:
@@ -180,6 +182,7 @@ class LimitLookup:
             await self._threads.run(partial(self._send_conf, target, endpoint))
         if (value := parse_config_limit(slots.conf_reply)) is not None:
             return value
+
         if slots.limit.value is not None and not slots.limit.exec_probes:
             return None  # An image may ignore the spec's value, but no probe can fail because of that.
         value = await self._threads.run(partial(self._query_admin, target, endpoint))
@@ -205,19 +208,37 @@ class LimitLookup:
 
     async def _read_file(self, target: _LookupTarget) -> int | None:
         """Return the limit in zoo.cfg, unless the file changed after the server read it."""
-        if self._zoo_cfg is None or not (text := await self._zoo_cfg.read_config_file(target.ensemble, target.pod)):
+        if self._zoo_cfg is None:
+            return None
+        text = await self._zoo_cfg.read_config_file(target.ensemble, target.pod)
+        if not text:
             return None
         value = parse_config_limit(text + "\n")
         return DEFAULT_LIMIT if value is None else value
 
 
+def _guess_limit(target: _LookupTarget, previous: _LookupTarget | None) -> ConnectionLimit:
+    """Return the limit to apply until the lookup ends: the pod's last, its predecessor's, or the one in its spec."""
+    pod = target.pod
+    value = target.slots.limit.value
+    if value is None and previous is not None and _is_same_server(target.ensemble, previous.pod, pod):
+        value = previous.slots.limit.value
+    if value is None and (server := _find_server_container(target.ensemble, pod)) is not None:
+        value = find_declared_limit(server)
+
+    containers = (*pod.spec.containers, *pod.spec.sidecars)
+    return ConnectionLimit(value, exec_probes=any(container.has_exec_probe for container in containers))
+
+
 def _find_server_container(ensemble: Ensemble, pod: Pod) -> Container | None:
-    return next((c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == ensemble.container), None)
+    containers = (*pod.spec.containers, *pod.spec.sidecars)
+    return next((container for container in containers if container.name == ensemble.container), None)
 
 
 def _is_same_server(ensemble: Ensemble, old: Pod, new: Pod) -> bool:
     """Return whether a replacement pod runs the same image, command and environment."""
-    before, after = _find_server_container(ensemble, old), _find_server_container(ensemble, new)
+    before = _find_server_container(ensemble, old)
+    after = _find_server_container(ensemble, new)
     if before is None or after is None:
         return False
     return (before.image, before.command, before.env) == (after.image, after.command, after.env)

@@ -26,8 +26,9 @@ class ServingPods:
     def list(self, ensemble: Ensemble) -> Sequence[Pod]:
         """Return the pods of the whole ensemble, even if given one of its owner groups. Blocks for up to a second."""
         view = self._read_view()
+        polled = view.polled_ensembles if view is not None else ()
         group_keys = {group.key for group in ensemble.parts}
-        for known in view.polled_ensembles if view is not None else ():
+        for known in polled:
             if any(group.key in group_keys for group in known.ensemble.parts):
                 running = (member for member in known.members if member.pod.phase == "Running")
                 return [member.pod for member in running if member.report.mode.is_serving or member.is_unknown]

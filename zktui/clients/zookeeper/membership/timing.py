@@ -6,6 +6,9 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence
 
+from msgspec import Struct
+
+from zktui.clients.zookeeper.connection.endpoints import ServerStart, get_server_start
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.timing import UNKNOWN_TIMING, ServerTiming, find_slowest_timing, infer_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
@@ -18,10 +21,14 @@ RETRY_INTERVAL = 300.0
 FULL_CONFIG_SOURCES = ("conf", "zoo.cfg")
 """The membership sources that also contain a server's other settings."""
 
-ContainerStart = tuple[int, float | None]
-"""A container's restart count and start time."""
 ReadZooCfg = Callable[[Ensemble, Pod, float | None], Awaitable[EnsembleConfig | str]]
 """A function that returns the zoo.cfg that a pod's server was started with, or an error message."""
+
+
+class _CachedTiming(Struct, frozen=True):
+    start: ServerStart
+    timing: ServerTiming
+    expires_at: float
 
 
 class TimingReader:
@@ -29,9 +36,9 @@ class TimingReader:
 
     def __init__(self, read_zoo_cfg: ReadZooCfg) -> None:
         self._read_zoo_cfg = read_zoo_cfg
-        self._cache: dict[str, tuple[ContainerStart, ServerTiming, float]] = {}
-        """The start, its timing, and when to read again, by pod UID."""
-        self._tasks: dict[tuple[str, ContainerStart], asyncio.Task[None]] = {}
+        self._cache: dict[str, _CachedTiming] = {}
+        """The last result, by pod UID."""
+        self._tasks: dict[ServerStart, asyncio.Task[None]] = {}
         self._closed = False
 
     def close(self) -> None:
@@ -45,33 +52,40 @@ class TimingReader:
 
         If the membership's source or the manifest already has the settings, return `config.timing` without a read.
         """
-        template = ensemble.statefulset.template
-        container = next((c for c in template.containers if c.name == ensemble.container), None)
-        if config.source in FULL_CONFIG_SOURCES or (
-            container is not None and infer_timing(container.command, container.env).has_stabilization_period
-        ):
+        if config.source in FULL_CONFIG_SOURCES or _has_timing_in_manifest(ensemble):
             return config.timing
+
         tasks: list[asyncio.Task[None]] = []
         for pod in pods:
-            start = (pod.restarts, pod.get_start_time(ensemble.container))
-            cached, key = self._cache.get(pod.uid), (pod.uid, start)
-            due = cached is None or cached[0] != start or cached[2] <= time.monotonic()
-            if due and key not in self._tasks and not self._closed:
-                self._tasks[key] = spawn_task(self._load(ensemble, pod, start), f"timing of {pod.name}")
-            if key in self._tasks:
-                tasks.append(self._tasks[key])
+            start = get_server_start(ensemble, pod)
+            if self._is_due(start) and start not in self._tasks and not self._closed:
+                self._tasks[start] = spawn_task(self._load(ensemble, pod, start), f"timing of {pod.name}")
+            if start in self._tasks:
+                tasks.append(self._tasks[start])
+
         if tasks and self._get_slowest(pods) is None:
             await asyncio.wait(tasks, timeout=WAIT_TIMEOUT, return_when=asyncio.FIRST_COMPLETED)
         return self._get_slowest(pods)
 
-    def _get_slowest(self, pods: Sequence[Pod]) -> ServerTiming | None:
-        return find_slowest_timing(self._cache[pod.uid][1] for pod in pods if pod.uid in self._cache)
+    def _is_due(self, start: ServerStart) -> bool:
+        cached = self._cache.get(start.pod_uid)
+        return cached is None or cached.start != start or cached.expires_at <= time.monotonic()
 
-    async def _load(self, ensemble: Ensemble, pod: Pod, start: ContainerStart) -> None:
+    def _get_slowest(self, pods: Sequence[Pod]) -> ServerTiming | None:
+        return find_slowest_timing(self._cache[pod.uid].timing for pod in pods if pod.uid in self._cache)
+
+    async def _load(self, ensemble: Ensemble, pod: Pod, start: ServerStart) -> None:
         try:
-            config = await self._read_zoo_cfg(ensemble, pod, start[1])
+            config = await self._read_zoo_cfg(ensemble, pod, start.started_at)
         finally:
-            self._tasks.pop((pod.uid, start), None)
+            self._tasks.pop(start, None)
         timing = config.timing if isinstance(config, EnsembleConfig) else None
         expires_at = float("inf") if timing else time.monotonic() + RETRY_INTERVAL
-        self._cache[pod.uid] = start, timing or UNKNOWN_TIMING, expires_at
+        self._cache[pod.uid] = _CachedTiming(start, timing or UNKNOWN_TIMING, expires_at)
+
+
+def _has_timing_in_manifest(ensemble: Ensemble) -> bool:
+    for container in ensemble.statefulset.template.containers:
+        if container.name == ensemble.container:
+            return infer_timing(container.command, container.env).has_stabilization_period
+    return False

@@ -100,6 +100,12 @@ class MembershipReport(Struct, frozen=True):
         return VoterView(self.membership.servers, self.membership.source)
 
 
+class _CachedFile(Struct, frozen=True):
+    config: EnsembleConfig | str
+    """The parsed zoo.cfg, or an error message."""
+    expires_at: float
+
+
 class MembershipReader:
     """Reads each server's membership. A static membership is read only once per container start."""
 
@@ -134,8 +140,7 @@ class MembershipReader:
         """When each pod was last requested, by UID."""
         self._ids_by_slot: dict[MemberSlot, int] = {}
         """The server id of the last pod in each slot."""
-        self._file_cache: dict[ServerStart, tuple[EnsembleConfig | str, float]] = {}
-        """The parsed zoo.cfg or an error message, and when the file may be read again."""
+        self._file_cache: dict[ServerStart, _CachedFile] = {}
         self._diverged_at: dict[EnsembleKey, float] = {}
         """Since when each ensemble's voter lists have differed."""
 
@@ -152,35 +157,18 @@ class MembershipReader:
     async def read(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         """Return the merged membership with each server's voter list, or `NoResponse` if no server reports one."""
         requested_at = self._clock.now()
-        starts = {pod.uid: get_server_start(ensemble, pod) for pod in pods}
         self._prune(pods, requested_at)
-        now = time.monotonic()
-        for pod in pods:
-            start = starts[pod.uid]
-            cached = self._reports.get(start)
-            if not self._closed and start not in self._tasks and (cached is None or cached.expires_at <= now):
-                task = asyncio.ensure_future(self._load_report(ensemble, pod, start))
-                self._tasks[start] = task
-                task.add_done_callback(partial(self._store_report, start))
-        await self._wait_for_reports([self._tasks[start] for start in starts.values() if start in self._tasks], starts)
-        reports = {
-            pod.uid: self._reports.get(starts[pod.uid], MembershipReport(reason="no response yet", pending=True))
-            for pod in pods
-        }
+        reports = await self._collect_reports(ensemble, pods)
         merged = merge_reports([reports[pod.uid] for pod in pods])
         if merged is None:
-            reason, pending = _format_reasons(pods, reports), any(report.pending for report in reports.values())
+            reason = _format_reasons(pods, reports)
+            pending = any(report.pending for report in reports.values())
             return NoResponse(reason or "no member reported a voter list", requested_at, pending=pending)
+
         groups_known = any(report.covers_groups and report.membership is not None for report in reports.values())
         views = {uid: _get_trusted_view(report, merged, groups_known) for uid, report in reports.items()}
-        ids = {
-            uid: myid
-            for uid, report in reports.items()
-            if (myid := report.identity.resolve(merged.servers)) is not None
-        }
-        # A ReplicaSet never reuses a pod name.
-        stable_pods = (pod for pod in pods if pod.uid in ids and (pod.owner is None or pod.owner.kind != "ReplicaSet"))
-        self._ids_by_slot.update((MemberSlot.from_pod(pod), ids[pod.uid]) for pod in stable_pods)
+        ids = _resolve_ids(reports, merged.servers)
+        self._remember_slot_ids(pods, ids)
         config = replace(
             merged,
             servers=_with_own_hosts(merged.servers, ids, pods),
@@ -192,16 +180,42 @@ class MembershipReader:
         )
         return Success(config, requested_at)
 
+    async def _collect_reports(self, ensemble: Ensemble, pods: Sequence[Pod]) -> dict[str, MembershipReport]:
+        """Query the servers that have no current report, and return a report for each pod UID."""
+        starts = {pod.uid: get_server_start(ensemble, pod) for pod in pods}
+        now = time.monotonic()
+        for pod in pods:
+            start = starts[pod.uid]
+            cached = self._reports.get(start)
+            is_due = cached is None or cached.expires_at <= now
+            if is_due and not self._closed and start not in self._tasks:
+                task = asyncio.ensure_future(self._load_report(ensemble, pod, start))
+                self._tasks[start] = task
+                task.add_done_callback(partial(self._store_report, start))
+
+        running = [self._tasks[start] for start in starts.values() if start in self._tasks]
+        await self._wait_for_reports(running, starts)
+        no_report = MembershipReport(reason="no response yet", pending=True)
+        return {uid: self._reports.get(start, no_report) for uid, start in starts.items()}
+
+    def _remember_slot_ids(self, pods: Sequence[Pod], ids: Mapping[str, int]) -> None:
+        for pod in pods:
+            # A ReplicaSet never reuses a pod name.
+            has_stable_name = pod.owner is None or pod.owner.kind != "ReplicaSet"
+            if has_stable_name and pod.uid in ids:
+                self._ids_by_slot[MemberSlot.from_pod(pod)] = ids[pod.uid]
+
     def _prune(self, pods: Sequence[Pod], now: float) -> None:
         """Drop the cached results and the sessions of deleted pods."""
         self._requested_at.update((pod.uid, now) for pod in pods)
         expired = {uid for uid, at in self._requested_at.items() if now - at > CACHE_TTL}
         if not expired:
             return
+
         self._requested_at = {uid: at for uid, at in self._requested_at.items() if uid not in expired}
-        self._reports = {start: report for start, report in self._reports.items() if start[0] not in expired}
-        self._file_cache = {start: entry for start, entry in self._file_cache.items() if start[0] not in expired}
-        self._logs_due = {start: due for start, due in self._logs_due.items() if start[0] not in expired}
+        self._reports = {start: report for start, report in self._reports.items() if start.pod_uid not in expired}
+        self._file_cache = {start: entry for start, entry in self._file_cache.items() if start.pod_uid not in expired}
+        self._logs_due = {start: due for start, due in self._logs_due.items() if start.pod_uid not in expired}
         self._endpoints.forget(frozenset(expired))
         for uid in expired:
             if (session := self._sessions.take(uid)) is not None:
@@ -214,9 +228,7 @@ class MembershipReader:
         deadline = time.monotonic() + FIRST_REPLY_TIMEOUT
         grace_deadline = time.monotonic() + _REQUEST_TIMEOUT
         while tasks:
-            has_report = any(
-                report.authoritative for start in starts.values() if (report := self._reports.get(start)) is not None
-            )
+            has_report = any(self._reports[start].authoritative for start in starts.values() if start in self._reports)
             end = min(deadline, grace_deadline) if has_report else deadline
             if (remaining := end - time.monotonic()) <= 0:
                 return
@@ -237,9 +249,10 @@ class MembershipReader:
             )
         else:
             report = task.result()
+
         previous = self._reports.get(start, MembershipReport())
         # The report from an earlier start of the same pod is obsolete.
-        self._reports = {key: other for key, other in self._reports.items() if key[0] != start[0]}
+        self._reports = {key: other for key, other in self._reports.items() if key.pod_uid != start.pod_uid}
         self._reports[start] = replace(report, identity=report.identity.with_fallback(previous.identity))
 
     def _is_settling(self, key: EnsembleKey, merged: EnsembleConfig, views: Mapping[str, VoterView]) -> bool:
@@ -258,8 +271,11 @@ class MembershipReader:
             if identity == UNKNOWN_IDENTITY:
                 identity = await self._identify_from_log(self._logs, ensemble, pod, start)
             report = replace(report, identity=identity)
-        if (report.authoritative and report.covers_groups) or not report.responsive or self._zoo_cfg is None:
+
+        is_complete = report.authoritative and report.covers_groups
+        if is_complete or not report.responsive or self._zoo_cfg is None:
             return replace(report, expires_at=_get_expiry(report))
+
         file_config = await self._read_zoo_cfg(self._zoo_cfg, ensemble, pod, start, report.identity)
         if isinstance(file_config, str):
             return replace(report, reason=f"{report.reason}; {file_config}", expires_at=_get_expiry(report))
@@ -276,6 +292,7 @@ class MembershipReader:
             refused = not report.responsive and is_connection_refused(report.reason)
             if self._fallback is None or not refused or not await self._fallback.is_bound(ensemble, pod):
                 return report
+
         with contextlib.suppress(NoReplyError, InconclusiveError, ConfigParseError):
             reply = await self._fallback.send_word(ensemble, pod, "conf", _REQUEST_TIMEOUT)
             if (report := _report_from_conf(reply.value)) is not None:
@@ -297,11 +314,13 @@ class MembershipReader:
     ) -> EnsembleConfig | str:
         """Return the parsed zoo.cfg or an error message. A success is cached, and a failure is retried later."""
         cached = self._file_cache.get(start)
-        if cached is None or cached[1] <= time.monotonic():
-            config = await zoo_cfg.read_membership(ensemble, pod, start[2], identity)
-            cached = config, time.monotonic() + _RETRY_INTERVAL if isinstance(config, str) else float("inf")
-            self._file_cache[start] = cached
-        return cached[0]
+        if cached is not None and time.monotonic() < cached.expires_at:
+            return cached.config
+
+        config = await zoo_cfg.read_membership(ensemble, pod, start.started_at, identity)
+        ttl = _RETRY_INTERVAL if isinstance(config, str) else float("inf")
+        self._file_cache[start] = _CachedFile(config, expires_at=time.monotonic() + ttl)
+        return config
 
     def _query_server(self, ensemble: Ensemble, pod: Pod, start: ServerStart, endpoint: Endpoint) -> MembershipReport:
         """Query by `conf`, else by a session and the AdminServer. Blocks."""
@@ -313,6 +332,7 @@ class MembershipReader:
             return self._report_from_admin(pod, start, endpoint, endpoint.tls_note)
         if endpoint.non_serving_leader:
             return self._report_from_admin(pod, start, endpoint, "the leader accepts no clients")
+
         try:
             text = send_word(self._dialer, pod.key, endpoint.port, "conf", _REQUEST_TIMEOUT)
             if text.startswith(NOT_SERVING_MESSAGE):
@@ -325,12 +345,14 @@ class MembershipReader:
     def _query_without_conf(
         self, ensemble: Ensemble, pod: Pod, start: ServerStart, endpoint: Endpoint
     ) -> MembershipReport:
+        """Read the config znode in a session, and fall back to the AdminServer."""
         try:
             session = self._get_session(ensemble, pod)
         except SessionLostError as error:
             reason = describe_error(error)
             return self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
         identity = identity_from_session(session.id[0]) if session.id is not None else UNKNOWN_IDENTITY
+
         try:
             znode_config, mtime = self._read_config_znode(session, pod)
         except RequestRejectedError as error:
@@ -348,11 +370,13 @@ class MembershipReader:
         self, znode_config: EnsembleConfig, mtime: float, pod: Pod, start: ServerStart, endpoint: Endpoint
     ) -> MembershipReport:
         """Use the config znode if it is known to be the voter list in use. Otherwise query the AdminServer."""
-        if znode_config.servers and start[2] is not None and mtime >= start[2]:
+        is_written_since_start = start.started_at is not None and mtime >= start.started_at
+        if znode_config.servers and is_written_since_start:
             return MembershipReport(znode_config, authoritative=True)
         if znode_config.is_hierarchical:
             reason = f"{CONFIG_PATH} may be stale, conf is disabled, and {_NO_WEIGHTS_MESSAGE}"
             return MembershipReport(znode_config, reason=reason, responsive=True)
+
         view = self._read_voting_view(pod, endpoint)
         if isinstance(view, EnsembleConfig):
             return MembershipReport(_with_hosts(view, znode_config), authoritative=True)
@@ -370,6 +394,7 @@ class MembershipReader:
             return MembershipReport(
                 reason=f"{reason}; {adminserver.SOURCE}: {view}", responsive=True, identity=identity, indirect=True
             )
+
         membership = replace(view, version=_LIVE_VERSION)
         return MembershipReport(
             membership,
@@ -412,7 +437,8 @@ class MembershipReader:
             return str(error)
 
     def _query_admin(self, pod: Pod, endpoint: Endpoint, command: str) -> bytes:
-        return adminserver.query(self._dialer, self._clock, pod.key, endpoint, command, _REQUEST_TIMEOUT)[0]
+        reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, command, _REQUEST_TIMEOUT)
+        return reply
 
 
 _LEGACY_RELEASE = "ZooKeeper 3.4.x"
@@ -431,6 +457,16 @@ def _report_from_conf(text: str) -> MembershipReport | None:
     if "electionPort=" not in text:
         return MembershipReport(reason="a standalone server has no voter list")
     return MembershipReport(reason=f"{_LEGACY_RELEASE} does not report its voters", responsive=True, identity=identity)
+
+
+def _resolve_ids(reports: Mapping[str, MembershipReport], servers: Sequence[Server]) -> dict[str, int]:
+    """Return the server ids that are known, by pod UID."""
+    ids: dict[str, int] = {}
+    for uid, report in reports.items():
+        myid = report.identity.resolve(servers)
+        if myid is not None:
+            ids[uid] = myid
+    return ids
 
 
 def _format_reasons(pods: Sequence[Pod], reports: Mapping[str, MembershipReport]) -> str:
@@ -467,16 +503,24 @@ def _with_file(report: MembershipReport, file_config: EnsembleConfig) -> Members
 
 def _with_hosts(view: EnsembleConfig, znode_config: EnsembleConfig) -> EnsembleConfig:
     """Take the host names from the znode, because the AdminServer may report resolved addresses."""
-    named = {server.myid: server for server in znode_config.servers}
-    pairs = ((server, named.get(server.myid, server)) for server in view.servers)
-    servers = (replace(own, host=other.host, addresses=own.addresses or other.addresses) for own, other in pairs)
+    znode_servers = {server.myid: server for server in znode_config.servers}
+    servers: list[Server] = []
+    for server in view.servers:
+        named = znode_servers.get(server.myid, server)
+        servers.append(replace(server, host=named.host, addresses=server.addresses or named.addresses))
     return replace(view, servers=tuple(servers), version=znode_config.version)
 
 
 def _with_own_hosts(servers: Sequence[Server], ids: Mapping[str, int], pods: Sequence[Pod]) -> tuple[Server, ...]:
     """Replace a host of 0.0.0.0 with the name of the pod that runs that server."""
     names = {ids[pod.uid]: pod.name for pod in pods if pod.uid in ids}
-    return tuple(replace(s, host=names.get(s.myid, s.host)) if is_wildcard_host(s.host) else s for s in servers)
+    named: list[Server] = []
+    for server in servers:
+        if is_wildcard_host(server.host) and server.myid in names:
+            named.append(replace(server, host=names[server.myid]))
+        else:
+            named.append(server)
+    return tuple(named)
 
 
 def _get_trusted_view(report: MembershipReport, merged: EnsembleConfig, groups_known: bool) -> VoterView:
@@ -499,19 +543,27 @@ def merge_reports(reports: Sequence[MembershipReport]) -> EnsembleConfig | None:
     configs = [config for config in authoritative if config.servers] or reported
     if not configs:
         return None
+
     newest = max(config.version_number for config in configs)
     configs = [config for config in configs if config.version_number == newest or config.version == _LIVE_VERSION]
-    configs.sort(key=lambda config: config.version == _LIVE_VERSION)
+    configs.sort(key=lambda config: config.version == _LIVE_VERSION)  # The first supplies the version and the source.
+
     servers: dict[int, Server] = {}
-    for server in (server for config in configs for server in config.servers):
-        previous = servers.get(server.myid)
-        # A server is a voter if any member lists it as one. A group or weight that any member reports is in use.
-        promoted = server.role is ServerRole.PARTICIPANT and previous is not None and previous.role is not server.role
-        if previous is None or promoted or (server.group, server.weight) != (None, 1):
-            servers[server.myid] = server
-        elif is_wildcard_host(previous.host):  # A server's own line may be 0.0.0.0, but its peers' lines have its name.
-            servers[server.myid] = replace(
-                previous, host=server.host, extra_hosts=server.extra_hosts, addresses=server.addresses
-            )
+    for config in configs:
+        for server in config.servers:
+            previous = servers.get(server.myid)
+            servers[server.myid] = server if previous is None else _merge_server(previous, server)
     timing = find_slowest_timing(config.timing for config in authoritative if config.timing is not None)
     return replace(configs[0], servers=tuple(servers[myid] for myid in sorted(servers)), timing=timing)
+
+
+def _merge_server(previous: Server, server: Server) -> Server:
+    """Combine two members' entries for the same server."""
+    # A server is a voter if any member lists it as one. A group or weight that any member reports is in use.
+    is_promoted = server.role is ServerRole.PARTICIPANT and previous.role is not ServerRole.PARTICIPANT
+    has_group_or_weight = server.group is not None or server.weight != 1
+    if is_promoted or has_group_or_weight:
+        return server
+    if is_wildcard_host(previous.host):  # A server's own line may be 0.0.0.0, but its peers' lines have its name.
+        return replace(previous, host=server.host, extra_hosts=server.extra_hosts, addresses=server.addresses)
+    return previous

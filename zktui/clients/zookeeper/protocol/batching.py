@@ -21,11 +21,16 @@ from zktui.core.kube.objects import PodKey
 _BATCH_OPCODE = 0x7A6B7475
 """A private opcode that never leaves this process."""
 MAX_BATCH_SIZE = 400
-"""By default, a server stops reading from clients at 1,000 outstanding requests."""
+"""The most requests in one batch. By default, a server stops reading from clients at 1,000 outstanding requests."""
 _PART_HEADER = struct.Struct("!ii")
+"""The opcode or error code, and the length, of one part of a batch."""
 _REQUEST_HEADER = struct.Struct("!iii")
+"""The length of the rest of the frame, the xid and the opcode."""
 _REPLY_HEADER = struct.Struct("!iqi")
+"""The xid, the zxid and the error code."""
 _INT = struct.Struct("!i")
+_LENGTH_BYTES = _INT.size
+_MIN_REPLY_BYTES = _LENGTH_BYTES + _REPLY_HEADER.size
 _RECV_BYTES = 1 << 18
 _COALESCE_THRESHOLD = 16
 _SECONDS_PER_REPLY = 15e-6
@@ -111,25 +116,19 @@ class _BatchingSocket:
 
     def send(self, data: memoryview) -> int:
         """Send data. A batch is sent in full, because it is small and its replies are read later."""
-        if (
-            len(data) < 12
-            or (frame := _REQUEST_HEADER.unpack_from(data))[2] != _BATCH_OPCODE
-            or frame[0] != len(data) - 4
-        ):
+        if len(data) < _REQUEST_HEADER.size:
             return self._sock.send(data)
-        raw, offset = bytes(data), _REQUEST_HEADER.size
-        xid = frame[1]
-        parts: list[bytes] = []
-        while offset < len(raw):
-            opcode, length = _PART_HEADER.unpack_from(raw, offset)
-            offset += _PART_HEADER.size
-            parts += (_REQUEST_HEADER.pack(length + 8, xid, opcode), raw[offset : offset + length])
-            offset += length
-        self._outstanding[xid] = len(parts) // 2
-        outgoing = memoryview(b"".join(parts))
+        length, xid, opcode = _REQUEST_HEADER.unpack_from(data)
+        if opcode != _BATCH_OPCODE or length != len(data) - _LENGTH_BYTES:
+            return self._sock.send(data)
+
+        frames = _split_batch(bytes(data), xid)
+        self._outstanding[xid] = len(frames)
+        outgoing = memoryview(b"".join(frames))
         while outgoing:
             try:
-                outgoing = outgoing[self._sock.send(outgoing) :]
+                sent = self._sock.send(outgoing)
+                outgoing = outgoing[sent:]
             except (BlockingIOError, ssl.SSLWantWriteError):
                 select.select([], [self._sock], [], 5.0)
         return len(data)
@@ -147,8 +146,11 @@ class _BatchingSocket:
         return data
 
     def _fill(self) -> None:
-        if (outstanding := next(iter(self._outstanding.values()), 0)) > _COALESCE_THRESHOLD:
+        """Read from the socket. Raises `SSLWantReadError` unless a frame is ready or the connection has ended."""
+        outstanding = next(iter(self._outstanding.values()), 0)
+        if outstanding > _COALESCE_THRESHOLD:
             time.sleep(outstanding * _SECONDS_PER_REPLY)  # Replies arrive singly, and a wake-up costs more than a read.
+
         try:
             chunk = self._sock.recv(_RECV_BYTES)
         except BlockingIOError:
@@ -158,19 +160,24 @@ class _BatchingSocket:
         self._received += chunk or b""
         while isinstance(self._sock, ssl.SSLSocket) and (buffered := self._sock.pending()):
             self._received += self._sock.recv(buffered)  # select() does not report data that is already decrypted.
+
         self._route_frames()
         if not self.pending():
             raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "no complete packet yet")
 
     def _route_frames(self) -> None:
         """Pass complete frames on to kazoo, merging the replies to a `Batch` into one frame."""
-        received, offset = self._received, 0
-        while len(received) - offset >= 4:
-            end = offset + 4 + _INT.unpack_from(received, offset)[0]
+        received = self._received
+        offset = 0
+        while len(received) - offset >= _LENGTH_BYTES:
+            (length,) = _INT.unpack_from(received, offset)
+            start = offset + _LENGTH_BYTES
+            end = start + length
             if end > len(received):
                 break
-            if end - offset >= 20 and _INT.unpack_from(received, offset + 4)[0] in self._outstanding:
-                self._collect_reply(bytes(received[offset + 4 : end]))
+            xid = _INT.unpack_from(received, start)[0] if end - offset >= _MIN_REPLY_BYTES else None
+            if xid in self._outstanding:
+                self._collect_reply(bytes(received[start:end]))
             else:
                 self._ready += received[offset:end]
             offset = end
@@ -178,10 +185,24 @@ class _BatchingSocket:
 
     def _collect_reply(self, frame: bytes) -> None:
         xid, zxid, code = _REPLY_HEADER.unpack_from(frame)
-        self._replies += (_PART_HEADER.pack(code, len(frame) - _REPLY_HEADER.size), frame[_REPLY_HEADER.size :])
+        result = frame[_REPLY_HEADER.size :]
+        self._replies += (_PART_HEADER.pack(code, len(result)), result)
         self._outstanding[xid] -= 1
         if not self._outstanding[xid]:
             del self._outstanding[xid]
             body = b"".join(self._replies)
             self._replies.clear()
             self._ready += _INT.pack(_REPLY_HEADER.size + len(body)) + _REPLY_HEADER.pack(xid, zxid, 0) + body
+
+
+def _split_batch(batch: bytes, xid: int) -> list[bytes]:
+    """Return an ordinary request frame for each part of a batch's frame. They all have the batch's xid."""
+    header_length = _REQUEST_HEADER.size - _LENGTH_BYTES
+    frames: list[bytes] = []
+    offset = _REQUEST_HEADER.size
+    while offset < len(batch):
+        opcode, length = _PART_HEADER.unpack_from(batch, offset)
+        offset += _PART_HEADER.size
+        frames.append(_REQUEST_HEADER.pack(header_length + length, xid, opcode) + batch[offset : offset + length])
+        offset += length
+    return frames

@@ -70,7 +70,9 @@ class DialerHandler(SequentialThreadingHandler):
     def __init__(self, dialer: Dialer, pod: PodKey, port: int, timeout: float) -> None:
         super().__init__()
         self._dial = dialer.dial
-        self._pod, self._port, self._timeout = pod, port, timeout
+        self._pod = pod
+        self._port = port
+        self._timeout = timeout
         self.member_name = pod.name
         self.member_uid = pod.uid
         self.sock: socket.socket | None = None
@@ -115,19 +117,22 @@ class DialerHandler(SequentialThreadingHandler):
         """Select as kazoo does, but also report data that is buffered by TLS or the batching socket."""
         sock: Any = self.sock
         base_select = cast("_Select", super().select)  # pyright: ignore[reportUnknownMemberType]  # kazoo has no types
-        if sock not in args[0] or not hasattr(sock, "pending") or not sock.pending():
+        readers, writers, errors = args[:3]
+        has_buffered_data = sock in readers and hasattr(sock, "pending") and sock.pending()
+        if not has_buffered_data:
             return base_select(*args, **options)
-        ready = base_select(args[0], args[1], args[2], 0)
-        return [sock, *(other for other in ready[0] if other is not sock)], ready[1], ready[2]
+
+        readable, writable, failed = base_select(readers, writers, errors, 0)
+        others = [other for other in readable if other is not sock]
+        return [sock, *others], writable, failed
 
     def get_result(self, pending: PendingResult[T], timeout: float) -> T:
         """Wait for the server's reply. Raises `RequestRejectedError`, or `SessionLostError` if no reply can arrive."""
         try:
             return pending.get(timeout=timeout)
         except NoNodeError:
-            raise RequestRejectedError(
-                "znode does not exist", no_node=True, code=_get_error_code(NoNodeError)
-            ) from None
+            code = _get_error_code(NoNodeError)
+            raise RequestRejectedError("znode does not exist", no_node=True, code=code) from None
         except NoAuthError:
             code = _get_error_code(NoAuthError)
             raise RequestRejectedError("denied by the znode's ACL", no_auth=True, code=code) from None

@@ -28,9 +28,18 @@ _INT = struct.Struct("!i")
 _LONG = struct.Struct("!q")
 _MULTI_HEADER = struct.Struct("!iBi")
 _STAT = struct.Struct("!qqqqiiiqiiq")
-_OP_CREATE, _OP_DELETE, _OP_GET_DATA, _OP_SET_DATA = 1, 2, 4, 5
-_OP_GET_ACL, _OP_SET_ACL, _OP_GET_CHILDREN, _OP_CHECK = 6, 7, 8, 13
-_OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL, _OP_ERROR = 15, 19, 21, -1
+_OP_CREATE = 1
+_OP_DELETE = 2
+_OP_GET_DATA = 4
+_OP_SET_DATA = 5
+_OP_GET_ACL = 6
+_OP_SET_ACL = 7
+_OP_GET_CHILDREN = 8
+_OP_CHECK = 13
+_OP_CREATE2 = 15
+_OP_CREATE_CONTAINER = 19
+_OP_CREATE_TTL = 21
+_OP_ERROR = -1
 _MULTI_END = _MULTI_HEADER.pack(-1, 1, -1)
 _ROLLBACK_CODES = (0, -2)
 """The codes of valid operations that were not applied because another operation failed."""
@@ -62,7 +71,8 @@ def _read_names(raw: bytes, offset: int) -> tuple[list[str], int]:
     (count,) = _INT.unpack_from(raw, offset)
     offset += 4
     names: list[str] = []
-    unpack_length, append = _INT.unpack_from, names.append
+    unpack_length = _INT.unpack_from
+    append = names.append
     for _ in range(count):
         start = offset + 4
         offset = start + unpack_length(raw, offset)[0]
@@ -77,7 +87,8 @@ def _read_value(raw: bytes, offset: int) -> tuple[ZnodeValue, int]:
     if length >= 0:
         data = raw[offset : offset + length]
         offset += length
-    return make_tuple(ZnodeValue, (data, make_tuple(Stat, _STAT.unpack_from(raw, offset)))), offset + _STAT.size
+    stat = make_tuple(Stat, _STAT.unpack_from(raw, offset))
+    return make_tuple(ZnodeValue, (data, stat)), offset + _STAT.size
 
 
 class _PathRequest:
@@ -124,14 +135,17 @@ class GetAclRequest(_PathRequest):
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> ZnodeAcl:
         acl = _parse_acl(raw[offset : -_STAT.size])
-        return make_tuple(ZnodeAcl, (acl, make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size))))
+        stat = make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size))
+        return make_tuple(ZnodeAcl, (acl, stat))
 
 
 @lru_cache(1024)
 def _parse_acl(raw: bytes) -> tuple[AclEntry, ...]:
     """Parse an ACL. The result is cached, because most znodes have the same ACL as the previous one."""
-    offset, entries = 4, list[AclEntry]()
-    for _ in range(_INT.unpack_from(raw)[0]):
+    (count,) = _INT.unpack_from(raw)
+    offset = 4
+    entries: list[AclEntry] = []
+    for _ in range(count):
         (perms,) = _INT.unpack_from(raw, offset)
         scheme, offset = _read_string(raw, offset + 4)
         name, offset = _read_string(raw, offset)
@@ -222,7 +236,8 @@ class MultiReadRequest:
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> list[ZnodeValue | list[str] | ErrorCode]:
         results: list[ZnodeValue | list[str] | ErrorCode] = []
-        unpack_header, header_size = _MULTI_HEADER.unpack_from, _MULTI_HEADER.size
+        unpack_header = _MULTI_HEADER.unpack_from
+        header_size = _MULTI_HEADER.size
         while True:
             opcode, done, _ = unpack_header(raw, offset)
             offset += header_size
@@ -233,7 +248,8 @@ class MultiReadRequest:
             elif opcode == _OP_GET_CHILDREN:
                 result, offset = _read_names(raw, offset)
             else:
-                result, offset = ErrorCode(_INT.unpack_from(raw, offset)[0]), offset + 4
+                result = ErrorCode(_INT.unpack_from(raw, offset)[0])
+                offset += 4
             results.append(result)
 
 
@@ -247,8 +263,12 @@ class SingleChangeRequest:
         return self._body
 
     def deserialize(self, raw: bytes, offset: int) -> tuple[str, Stat | None]:
-        path, offset = ("", offset) if self.type == _OP_SET_DATA else _read_string(raw, offset)
-        return path, Stat(*_STAT.unpack_from(raw, offset)) if len(raw) - offset >= _STAT.size else None
+        path = ""
+        if self.type != _OP_SET_DATA:
+            path, offset = _read_string(raw, offset)
+        if len(raw) - offset < _STAT.size:
+            return path, None
+        return path, Stat(*_STAT.unpack_from(raw, offset))
 
 
 class TransactionRequest:
@@ -275,13 +295,15 @@ class TransactionRequest:
             offset += _MULTI_HEADER.size
             if done:
                 return results
-            path, stat = "", None
-            if opcode in (_OP_CREATE, _OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL):
-                path, offset = _read_string(raw, offset)
             if opcode == _OP_ERROR:
                 results.append(ErrorCode(_INT.unpack_from(raw, offset)[0]))
                 offset += 4
                 continue
+
+            path = ""
+            stat = None
+            if opcode in (_OP_CREATE, _OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL):
+                path, offset = _read_string(raw, offset)
             if opcode in (_OP_SET_DATA, _OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL):
                 stat = Stat(*_STAT.unpack_from(raw, offset))
                 offset += _STAT.size
@@ -290,8 +312,11 @@ class TransactionRequest:
 
 def find_failed_op(results: Sequence[object]) -> tuple[int, int] | None:
     """Return the index and error code of the operation that aborted a transaction, or None if it was committed."""
-    codes = [(index, int(result)) for index, result in enumerate(results) if isinstance(result, ErrorCode)]
-    return next((pair for pair in codes if pair[1] not in _ROLLBACK_CODES), codes[0] if codes else None)
+    failures = [(index, int(result)) for index, result in enumerate(results) if isinstance(result, ErrorCode)]
+    for index, code in failures:
+        if code not in _ROLLBACK_CODES:
+            return index, code
+    return failures[0] if failures else None
 
 
 def _encode_change(change: ZnodeOp, path: str, legacy: bool) -> tuple[int, bytes]:

@@ -44,7 +44,8 @@ class DigestMd5:
             return _md5(f"{key}:{nonce}:00000001:{cnonce}:auth:{target}".encode()).hex()
 
         self._expected_rspauth = compute_digest("")
-        user, escaped_realm = _escape(self._user), _escape(realm)
+        user = _escape(self._user)
+        escaped_realm = _escape(realm)
         return (
             f'charset=utf-8,username="{user}",realm="{escaped_realm}",nonce="{_escape(nonce)}",'
             f'nc=00000001,cnonce="{cnonce}",'

@@ -73,7 +73,8 @@ class ZooKeeperSession:
         `timeout` counts from when the connection is established. Dialing has the `Dialer`'s own timeout. Raises
         `SessionLostError` on a timeout, and `SessionExpiredError` if the session to resume has expired.
         """
-        with log_request(zookeeper_log, f"{'resume' if resume else 'open'} session {self.pod.name}"):
+        action = "resume" if resume else "open"
+        with log_request(zookeeper_log, f"{action} session {self.pod.name}"):
             self._open(timeout, resume)
 
     def _open(self, timeout: float, resume: SessionId | None) -> None:
@@ -81,23 +82,28 @@ class ZooKeeperSession:
 
         handler = kazoo_client.DialerHandler(self._dialer, self.pod, self._port, timeout)
         client = kazoo_client.create_client(
-            handler, self._port, SESSION_TIMEOUT, resume, self._is_closed, allow_read_only=self._allow_read_only
+            handler,
+            self._port,
+            timeout=SESSION_TIMEOUT,
+            resume=resume,
+            should_stop=self._is_closed,
+            allow_read_only=self._allow_read_only,
         )
         client.track_connection(self._track)
+
         with self._lock:  # If the session was closed first, nothing would ever stop the started client.
             if self._closed:
                 raise SessionLostError("the session is closed")
-            self._handler, self._client = handler, client
+            self._handler = handler
+            self._client = client
             if resume is None:
                 self._settle_request = record_request(self.pod.uid, _CLOCK.now())
             connected = client.start_async()
+
         while not connected.wait(_POLL_INTERVAL):
-            if handler.is_disconnected or time.monotonic() - handler.connected_at > timeout or self._closed:
-                reason = handler.dial_error or (
-                    "not accepting sessions"
-                    if handler.is_disconnected
-                    else f"no session after {format_duration(timeout)}"
-                )
+            has_timed_out = time.monotonic() - handler.connected_at > timeout
+            if handler.is_disconnected or has_timed_out or self._closed:
+                reason = _describe_open_failure(handler, timeout)
                 expired = kazoo_client.is_expired(client)
                 if handler.is_disconnected or handler.sock is None:
                     self._settle_request()
@@ -105,7 +111,9 @@ class ZooKeeperSession:
                 self.close(graceful=not self._resumable or resume is None)
                 if expired:
                     raise SessionExpiredError("the session has expired")
-                raise (SessionDeniedError if handler.permanent_failure else SessionLostError)(reason)
+                if handler.permanent_failure:
+                    raise SessionDeniedError(reason)
+                raise SessionLostError(reason)
         self._remember_id()
 
     def _track(self, session_id: int, is_connected: bool) -> None:
@@ -197,3 +205,11 @@ class ZooKeeperSession:
             close_thread = self._close_thread
         if close_thread is not None and timeout > 0:
             close_thread.join(timeout)
+
+
+def _describe_open_failure(handler: DialerHandler, timeout: float) -> str:
+    if handler.dial_error:
+        return handler.dial_error
+    if handler.is_disconnected:
+        return "not accepting sessions"
+    return f"no session after {format_duration(timeout)}"

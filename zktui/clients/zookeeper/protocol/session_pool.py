@@ -37,8 +37,10 @@ class SessionPool(Generic[K]):
             session.close()
             return
         with self._lock:
-            discarded = session if self._drained else self._sessions.pop(key, None)
-            if not self._drained:
+            if self._drained:
+                discarded = session
+            else:
+                discarded = self._sessions.pop(key, None)
                 self._sessions[key] = session
         if discarded is not None:
             discarded.close()

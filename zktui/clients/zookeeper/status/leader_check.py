@@ -37,6 +37,7 @@ class LeaderLivenessCheck:
             session = ZooKeeperSession(self._dialer, pod, ensemble.client_port)
             self._resumer.close_when_lost(ensemble, session)
             session.open(timeout)
+
         sent_at = self._clock.now()
         try:
             session.call(lambda client: client.sync_async("/"), timeout)

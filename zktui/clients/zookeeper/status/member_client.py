@@ -78,8 +78,10 @@ _SYNC_RETRY_INTERVAL = 5.0
 """Seconds until a leader is checked again after a `sync` got no reply."""
 _MAX_POLL_RETRIES = 2
 """How often a poll is repeated if the server closes the connection without a reply."""
-_REFUSAL_TTL_STARTING, _REFUSAL_TTL_TERMINATING = 0.5, 3.0
+_REFUSAL_TTL_STARTING = 0.5
 """Seconds for which a refused connection is not tried again, because each try needs a port-forward of its own."""
+_REFUSAL_TTL_TERMINATING = 3.0
+"""The same for a pod that is terminating."""
 _QUEUE_THREADS = 64
 
 T = TypeVar("T")
@@ -109,9 +111,10 @@ class _LeaderEvidence:
         if pod.uid == self.follower_uid:
             self.follower_uid = "" if pod.is_terminating else pod.uid
             self.follower_seen_at = now
-        return not pod.is_terminating and (
-            self.follower_uid in ("", pod.uid) or now - self.follower_seen_at > EVIDENCE_MAX_AGE
-        )
+        if pod.is_terminating:
+            return False
+        has_other_follower = self.follower_uid not in ("", pod.uid) and now - self.follower_seen_at <= EVIDENCE_MAX_AGE
+        return not has_other_follower
 
     def has_slow_poll(self, now: float) -> bool:
         """Return whether any member is slow to reply. That member may be the leader."""
@@ -119,9 +122,8 @@ class _LeaderEvidence:
 
     def get_last_sync_time(self, at: float) -> float:
         """Return the send time of the last successful `sync`, preferably one that precedes a report made at `at`."""
-        return max(
-            (sent_at for sent_at in self.sync_times if sent_at <= at), default=max(self.sync_times, default=-math.inf)
-        )
+        earlier = [sent_at for sent_at in self.sync_times if sent_at <= at]
+        return max(earlier or self.sync_times, default=-math.inf)
 
 
 class PodMemberClient:
@@ -154,6 +156,7 @@ class PodMemberClient:
         """The pool for requests that must wait for a connection, so that they take no threads from other members."""
         self._in_flight = Counter[str]()
         """The number of requests in progress, by pod UID."""
+
         self._endpoints = EndpointCache()
         self.probe_dialer = SessionDialer(BackgroundDialer(self.limiter), self._endpoints)
         self.session_dialer = SessionDialer(self.limiter, self._endpoints)
@@ -163,22 +166,27 @@ class PodMemberClient:
         self._leaders: dict[EnsembleKey, _LeaderEvidence] = {}
         self._missed_at: dict[str, float] = {}
         """When a member was last unreachable or not serving, by namespace. It may be the leader of any owner group."""
+
         self._executor = executor
         self._zoo_cfg = ZooCfgReader(executor) if executor is not None else None
         self.limits = LimitLookup(self.limiter, self._endpoints, clock, self._zoo_cfg)
         self.resumer = PodSessionResumer(self.session_dialer, ServingPods(self.limits, get_view).list)
         self._leader_check = LeaderLivenessCheck(SessionDialer(self._dialer, self._endpoints), clock, self.resumer)
+
         counted_executor = CountedExecutor(executor, self.limiter) if executor is not None else None
-        self._tls_exec = (
-            TlsExecClient(clock, counted_executor, self._zoo_cfg)
-            if counted_executor is not None and self._zoo_cfg
-            else None
-        )
+        self._tls_exec: TlsExecClient | None = None
+        if counted_executor is not None and self._zoo_cfg is not None:
+            self._tls_exec = TlsExecClient(clock, counted_executor, self._zoo_cfg)
         self._timings = TimingReader(self._zoo_cfg.read_membership) if self._zoo_cfg is not None else None
         self._role_poller = RolePoller(dialer, clock, self._threads)
         self._logged_roles = LoggedRoleCache(logs) if logs is not None else None
         self._fallback = PodAddressFallback(
-            self._poller, clock, self._threads, self._endpoints, counted_executor, self._tls_exec
+            poller=self._poller,
+            clock=clock,
+            threads=self._threads,
+            endpoints=self._endpoints,
+            executor=counted_executor,
+            tls_exec=self._tls_exec,
         )
         self._membership = MembershipReader(
             self._dialer,
@@ -202,9 +210,10 @@ class PodMemberClient:
         self._dialer.close()
         self.limits.close()
         self._role_poller.close()
+
         sessions = [*self._membership.take_sessions(), *self._leader_check.take_sessions()]
         deadline = time.monotonic() + timeout
-        for session in sessions:
+        for session in sessions:  # Start every close before waiting for any.
             session.close()
         for session in sessions:
             session.close(max(0.0, deadline - time.monotonic()))
@@ -241,6 +250,7 @@ class PodMemberClient:
                 return await self._add_leader_evidence(ensemble, pod, PollOutcome(cached_report, reached=True), leader)
             if timeout is None and (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
                 timeout = round(DEFAULT_TIMEOUT - elapsed, 1)  # Detect a hung server as early as a direct poll would.
+
         outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
         self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod))
         return outcome
@@ -255,7 +265,8 @@ class PodMemberClient:
     async def _run(self, ensemble: Ensemble, pod: Pod, work: Callable[[], T]) -> T:
         """Run a request to a member in a thread. It is counted until it ends, even if its caller is cancelled."""
         has_to_wait = self._in_flight[pod.uid] >= self.limits.track(ensemble, pod).limit.capacity
-        future = (self._queue_threads if has_to_wait else self._threads).submit(work)
+        threads = self._queue_threads if has_to_wait else self._threads
+        future = threads.submit(work)
         self._in_flight[pod.uid] += 1
 
         def on_done(done: asyncio.Future[T]) -> None:
@@ -272,10 +283,12 @@ class PodMemberClient:
         if reason := not_running_reason(pod) or self._recall_refusal(ensemble, pod):
             report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason)
             return PollOutcome(report, reached=True)
+
         slots = self.limits.track(ensemble, pod)
         retries = _MAX_POLL_RETRIES
         while True:
-            started_at = slots.polled_at = time.monotonic()
+            started_at = time.monotonic()
+            slots.polled_at = started_at
             outcome = await self._poll_once(ensemble, pod, timeout, detail=detail)
             report = outcome.report
             if is_refused(outcome):
@@ -283,6 +296,7 @@ class PodMemberClient:
             if not outcome.reached and slots.stalled_at >= started_at:
                 report = replace(report, mode=ServerMode.UNREACHABLE, error="no response to an earlier request")
                 return PollOutcome(report, reached=True)
+
             is_rejected = report.mode is ServerMode.UNREACHABLE and slots.rejected_at >= started_at
             if not is_rejected or not self._is_limit_plausible(ensemble, pod):
                 return outcome._replace(report=self.limits.annotate(report))
@@ -297,7 +311,12 @@ class PodMemberClient:
     def _recall_refusal(self, ensemble: Ensemble, pod: Pod) -> str:
         """Return the error of a recent refusal by a server that is starting or has shut down, or ""."""
         endpoint = self._endpoints.get(ensemble, pod)
-        ttl = _REFUSAL_TTL_TERMINATING if pod.is_terminating else 0.0 if pod.ready else _REFUSAL_TTL_STARTING
+        if pod.is_terminating:
+            ttl = _REFUSAL_TTL_TERMINATING
+        elif pod.ready:
+            ttl = 0.0
+        else:
+            ttl = _REFUSAL_TTL_STARTING
         return REFUSED_MESSAGE if self._clock.now() - endpoint.refused_at < ttl else ""
 
     def _is_limit_plausible(self, ensemble: Ensemble, pod: Pod) -> bool:
@@ -310,21 +329,12 @@ class PodMemberClient:
     async def _poll_once(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> PollOutcome:
         sent_at = self._clock.now()
         endpoint = self._track(ensemble, pod)
-        work = partial(self._poller.poll, endpoint, pod.key, timeout, detail)
         leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
         leader.polls_in_flight[pod.uid] = sent_at
         max_wait = 2 * ((timeout or DEFAULT_TIMEOUT) + MAX_DIAL_WAIT)  # Exceeded only if no thread was free.
         try:
             async with asyncio.timeout(max_wait):
-                outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout)
-                if outcome is None:
-                    outcome = await self._run(ensemble, pod, work)
-                    may_be_wrong_port = outcome.reached and not endpoint.identified
-                    if may_be_wrong_port and await self._discover_ports(ensemble, pod, endpoint):
-                        outcome = await self._run(ensemble, pod, work)
-                    outcome = await self._fallback.recheck(ensemble, pod, outcome, timeout)
-                    if outcome.report.mode is ServerMode.UNKNOWN:
-                        outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout) or outcome
+                outcome = await self._poll_any_route(ensemble, pod, endpoint, timeout, detail=detail)
         except TimeoutError:
             report = MemberReport(
                 pod.key, sent_at, error=f"request not sent within {format_duration(max_wait)}", duration=max_wait
@@ -334,12 +344,32 @@ class PodMemberClient:
             return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNKNOWN, error=str(error)), reached=False)
         finally:
             leader.polls_in_flight.pop(pod.uid, None)
+
         is_role_hidden = endpoint.tls_only and outcome.reached and outcome.report.mode is ServerMode.UNKNOWN
         if is_role_hidden and self._logged_roles is not None:
             logged_role = await self._logged_roles.describe_role(pod.key, ensemble.container)
             outcome = outcome._replace(report=replace(outcome.report, error=f"{outcome.report.error}; {logged_role}"))
         outcome = outcome._replace(report=self._exclude_own_connections(endpoint, outcome.report))
         return await self._add_leader_evidence(ensemble, pod, outcome, leader)
+
+    async def _poll_any_route(
+        self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float | None, *, detail: bool
+    ) -> PollOutcome:
+        """Poll by port-forward, and by exec or the AdminServer if the client port cannot be used that way."""
+        outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout)
+        if outcome is not None:
+            return outcome
+
+        poll = partial(self._poller.poll, endpoint, pod.key, timeout, detail)
+        outcome = await self._run(ensemble, pod, poll)
+        may_be_wrong_port = outcome.reached and not endpoint.identified
+        if may_be_wrong_port and await self._discover_ports(ensemble, pod, endpoint):
+            outcome = await self._run(ensemble, pod, poll)
+
+        outcome = await self._fallback.recheck(ensemble, pod, outcome, timeout)
+        if outcome.report.mode is ServerMode.UNKNOWN:  # This poll may have shown that a client certificate is needed.
+            return await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout) or outcome
+        return outcome
 
     async def _poll_by_tls_exec(
         self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float | None
@@ -363,14 +393,21 @@ class PodMemberClient:
         """
         if report.connections is None:
             return report
+
         sent_at = time.monotonic() - report.age(self._clock.now())
-        fewest, most = self.limiter.get_slots(report.pod).count_own(endpoint.port, sent_at, sent_at + report.duration)
-        fewest += report.source != adminserver.SOURCE  # the connection that sent `srvr`
-        low, high = (max(0, report.connections - own) for own in (max(most, fewest), fewest))
-        if low == high:
-            endpoint.last_client_count = low, report.at
+        slots = self.limiter.get_slots(report.pod)
+        fewest_own, most_own = slots.count_own(endpoint.port, since=sent_at, until=sent_at + report.duration)
+        if report.source != adminserver.SOURCE:
+            fewest_own += 1  # the connection that sent `srvr`
+        most_own = max(most_own, fewest_own)
+
+        fewest_clients = max(0, report.connections - most_own)
+        most_clients = max(0, report.connections - fewest_own)
+        if fewest_clients == most_clients:
+            endpoint.last_client_count = fewest_clients, report.at
+
         count, counted_at = endpoint.last_client_count or (0, -math.inf)
-        is_known = low <= count <= high and report.at - counted_at <= STATS_MAX_AGE
+        is_known = fewest_clients <= count <= most_clients and report.at - counted_at <= STATS_MAX_AGE
         return replace(report, connections=count if is_known else None, has_ambiguous_connections=not is_known)
 
     async def _discover_ports(self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint) -> bool:
@@ -386,24 +423,25 @@ class PodMemberClient:
         self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome, leader: _LeaderEvidence
     ) -> PollOutcome:
         """Add the time of the leader's last `sync` to a follower's report, if the leader cannot be polled."""
-        now, mode = self._clock.now(), outcome.report.mode
+        now = self._clock.now()
+        mode = outcome.report.mode
         if mode is ServerMode.LEADER:
             leader.last_seen_at = now
         elif not outcome.reached or mode is ServerMode.LOOKING:
             self._missed_at[ensemble.namespace] = now
         if mode is not ServerMode.FOLLOWER or now - leader.last_seen_at <= EVIDENCE_MAX_AGE:
             return outcome
+
         recently_missed = now - self._missed_at.get(ensemble.namespace, -math.inf) < 2 * _SYNC_RETRY_INTERVAL
-        if (
-            leader.select_follower(pod, now)
-            and now >= leader.next_sync_at
-            and (recently_missed or leader.has_slow_poll(now))
-        ):
+        is_leader_in_doubt = recently_missed or leader.has_slow_poll(now)
+        is_selected = leader.select_follower(pod, now)
+        if is_selected and is_leader_in_doubt and now >= leader.next_sync_at:
             leader.next_sync_at = math.inf  # Only one `sync` runs at a time.
             leader.sync_task = asyncio.ensure_future(self._sync_with_leader(ensemble, pod, leader))
             if now - leader.get_last_sync_time(now) > EVIDENCE_MAX_AGE:
                 # Wait only briefly, because this report is aging.
                 await asyncio.wait((leader.sync_task,), timeout=_FIRST_SYNC_WAIT)
+
         synced_at = leader.get_last_sync_time(outcome.report.at)
         if self._clock.now() - synced_at > EVIDENCE_MAX_AGE:
             return outcome
@@ -414,11 +452,13 @@ class PodMemberClient:
         now = self._clock.now()
         if isinstance(reply, Success):
             leader.sync_times = (*leader.sync_times[-3:], reply.value)
-            leader.follower_uid, leader.follower_seen_at = follower.uid, now
+            leader.follower_uid = follower.uid
+            leader.follower_seen_at = now
             leader.next_sync_at = now + _SYNC_TIMEOUT / 2
             return
         # If the follower that last succeeded has failed, retry soon, because another follower may succeed.
-        leader.next_sync_at = now + (_SYNC_TIMEOUT / 2 if leader.follower_uid == follower.uid else _SYNC_RETRY_INTERVAL)
+        delay = _SYNC_TIMEOUT / 2 if leader.follower_uid == follower.uid else _SYNC_RETRY_INTERVAL
+        leader.next_sync_at = now + delay
         leader.follower_uid = ""
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
@@ -439,6 +479,7 @@ class PodMemberClient:
         sent_at = self._clock.now()
         if reason := not_running_reason(pod):
             return NoResponse(reason, sent_at, sent=False)
+
         try:
             async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
                 if self._track(ensemble, pod).bound:
@@ -450,6 +491,7 @@ class PodMemberClient:
             return NoResponse(f"no response in {timeout:g}s", sent_at)
         except (NoReplyError, InconclusiveError, OSError, RuntimeError) as error:
             return NoResponse(describe_error(error), sent_at)
+
         if rejection_message := disabled_reason(text):
             return Rejection(403, "Forbidden", rejection_message, sent_at)
         return Success(text, sent_at)
@@ -507,7 +549,14 @@ class PodMemberClient:
         # Imported late, because `status` and the first screen do not need it.
         from zktui.clients.zookeeper.membership.data_dirs import DataDirReader  # noqa: PLC0415
 
-        return DataDirReader(self._dialer, self._clock, self._threads, self._endpoints, self._zoo_cfg, self._executor)
+        return DataDirReader(
+            dialer=self._dialer,
+            clock=self._clock,
+            threads=self._threads,
+            endpoints=self._endpoints,
+            zoo_cfg=self._zoo_cfg,
+            executor=self._executor,
+        )
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         self._track(ensemble, pod)
@@ -522,7 +571,9 @@ class PodMemberClient:
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
         from zktui.core.peer_connections import try_paths  # noqa: PLC0415 - late, as `_data_dirs` is
 
-        return {} if self._executor is None else await try_paths(self._executor, pod.key, ensemble.container, paths)
+        if self._executor is None:
+            return {}
+        return await try_paths(self._executor, pod.key, ensemble.container, paths)
 
     async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
         return await self._read_load(METRICS, ensemble, pod, timeout)
@@ -588,9 +639,9 @@ def _parse_sessions(conf: str, cons: str, dump: str) -> MemberSessions:
         session: timeout for session, timeout in parse_cons(cons).items() if not is_own_session(int(session, 16))
     }
     return MemberSessions(
-        parsed_conf.min_session_timeout if parsed_conf is not None else None,
-        min(sessions.values(), default=None),
-        sum(ephemerals.get(session, 0) for session in sessions) if cons and dump else None,
+        min_timeout=parsed_conf.min_session_timeout if parsed_conf is not None else None,
+        shortest_timeout=min(sessions.values(), default=None),
+        ephemerals=sum(ephemerals.get(session, 0) for session in sessions) if cons and dump else None,
     )
 
 

@@ -87,8 +87,7 @@ class MultiOwnerClient:
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         """Return the merged configuration of all owner groups. It fails only if no group reports one."""
-        groups = [(group, tuple(pod for pod in pods if group.owns(pod))) for group in ensemble.parts]
-        groups = [(group, group_pods) for group, group_pods in groups if group_pods] or [(ensemble.parts[0], ())]
+        groups = _group_pods(ensemble, pods)
         replies = await asyncio.gather(*(self._members.read_config(group, group_pods) for group, group_pods in groups))
         merged = self._merge_replies(groups, replies)
         if isinstance(merged, Success):
@@ -102,7 +101,21 @@ class MultiOwnerClient:
     ) -> Reply[EnsembleConfig]:
         if len(replies) == 1 or not any(isinstance(reply, Success) for reply in replies):
             return replies[0]
-        configs = [reply.value if isinstance(reply, Success) else None for reply in replies]
-        merged = merge_configs([OwnerGroup(*group, config) for group, config in zip(groups, configs, strict=True)])
+
+        owner_groups: list[OwnerGroup] = []
+        for (group, pods), reply in zip(groups, replies, strict=True):
+            config = reply.value if isinstance(reply, Success) else None
+            owner_groups.append(OwnerGroup(group, pods, config))
+        merged = merge_configs(owner_groups)
         assert merged is not None, "at least one group has a configuration"
         return Success(merged, min(reply.at for reply in replies))
+
+
+def _group_pods(ensemble: Ensemble, pods: Sequence[Pod]) -> list[tuple[Ensemble, tuple[Pod, ...]]]:
+    """Return the owner groups that have pods, with those pods. If none has any, return the first group alone."""
+    groups: list[tuple[Ensemble, tuple[Pod, ...]]] = []
+    for group in ensemble.parts:
+        owned = tuple(pod for pod in pods if group.owns(pod))
+        if owned:
+            groups.append((group, owned))
+    return groups or [(ensemble.parts[0], ())]

@@ -95,11 +95,14 @@ class AdminConnection(asyncio.Protocol):
             self.close()
         if self._transport is None or self._sent_at is not None:
             return None
-        waiter = self._waiter = asyncio.get_running_loop().create_future()
+
+        adaptive_timeout = min(_MAX_REPLY_TIMEOUT, max(MIN_REPLY_TIMEOUT, 4 * self.latency))
+        waiter = asyncio.get_running_loop().create_future()
+        self._waiter = waiter
         self._sent_at = now
         self._transport.write(_LEADER_REQUEST)
         try:
-            async with asyncio.timeout(timeout or min(_MAX_REPLY_TIMEOUT, max(MIN_REPLY_TIMEOUT, 4 * self.latency))):
+            async with asyncio.timeout(timeout or adaptive_timeout):
                 return await waiter
         except TimeoutError:
             return None
@@ -107,7 +110,8 @@ class AdminConnection(asyncio.Protocol):
             self._waiter = None
 
     def close(self) -> None:
-        transport, self._transport = self._transport, None
+        transport = self._transport
+        self._transport = None
         if transport is not None:
             transport.abort()
 
@@ -154,33 +158,28 @@ class RolePoller:
             self._prune()
             self._members[pod.uid] = _MemberState(report)
             return
+
         member.idle = report.mode in _QUORUM_MODES and _get_stable_stats(report) == _get_stable_stats(member.report)
         member.idle &= not report.has_ambiguous_connections  # The next poll counts them again.
-        member.report, member.last_reply = report, None
-        if (
-            not member.idle
-            or member.connection is not None
-            or member.connect_task is not None
-            or endpoint.admin_port is None
-        ):
+        member.report = report
+        member.last_reply = None
+
+        needs_connection = member.idle and member.connection is None and member.connect_task is None
+        if not needs_connection or endpoint.admin_port is None or report.at < member.not_before:
             return
-        if (
-            report.at >= member.not_before
-            and sum(other.connection is not None for other in self._members.values()) < MAX_CONNECTIONS
-        ):
+        open_connections = sum(other.connection is not None for other in self._members.values())
+        if open_connections < MAX_CONNECTIONS:
             member.connect_task = spawn_task(self._connect(pod, member, endpoint.admin_port), f"standing {pod.name}")
 
     async def confirm(self, pod: PodKey) -> MemberReport | None:
         """Return the member's last report with a fresh time if its role is unchanged, or None if `srvr` is needed."""
         member = self._members.get(pod.uid)
         sent_at = self._clock.now()
-        if (
-            member is None
-            or not member.idle
-            or member.connection is None
-            or sent_at - member.report.at >= STATS_MAX_AGE
-        ):
+        if member is None or not member.idle or member.connection is None:
             return None
+        if sent_at - member.report.at >= STATS_MAX_AGE:
+            return None
+
         connection = member.connection
         with log_request(zookeeper_log, f"GET /commands/leader {pod.name}") as record:
             reply = await connection.query_leader()
@@ -191,8 +190,11 @@ class RolePoller:
                 is_unusable = connection.unsupported or not connection.latency
                 member.not_before = sent_at + _RETRY_INTERVAL if is_unusable else 0.0
             return None
-        previous, member.last_reply = member.last_reply, reply
-        if reply.is_leader is not (member.report.mode is ServerMode.LEADER) or previous not in (None, reply):
+
+        was_leader = member.report.mode is ServerMode.LEADER
+        has_reply_changed = member.last_reply not in (None, reply)
+        member.last_reply = reply
+        if reply.is_leader != was_leader or has_reply_changed:
             member.idle = False
             return None
         return replace(member.report, at=sent_at, duration=self._clock.now() - sent_at)
@@ -205,7 +207,8 @@ class RolePoller:
     def _prune(self) -> None:
         """Drop the pods that are no longer polled."""
         now = self._clock.now()
-        for uid in [uid for uid, member in self._members.items() if now - member.report.at > _MEMBER_TTL]:
+        expired = [uid for uid, member in self._members.items() if now - member.report.at > _MEMBER_TTL]
+        for uid in expired:
             self._members.pop(uid).close()
 
     async def _connect(self, pod: PodKey, member: _MemberState, port: int) -> None:
@@ -230,15 +233,21 @@ def _get_stable_stats(report: MemberReport) -> tuple[object, ...]:
 def parse_leader_reply(response: bytes) -> LeaderReply | Literal[False] | None:
     """Parse an HTTP response to `leader`. Return False if it is not understood, and None if it is incomplete."""
     head, separator, body = response.partition(b"\r\n\r\n")
-    length = _CONTENT_LENGTH_PATTERN.search(head + b"\r\n")
     if not separator:
         return False if len(response) > _MAX_REPLY_BYTES else None
-    if length is None or int(length[1]) > _MAX_REPLY_BYTES or not head.startswith(b"HTTP/1.1 200 "):
+
+    length_header = _CONTENT_LENGTH_PATTERN.search(head + b"\r\n")
+    if length_header is None:
         return False
-    if len(body) < int(length[1]):
+    length = int(length_header[1])
+    if length > _MAX_REPLY_BYTES or not head.startswith(b"HTTP/1.1 200 "):
+        return False
+    if len(body) < length:
         return None
+
     reply = parse_object(body)
-    is_leader, leader = reply.get("is_leader"), reply.get("leader_id")
+    is_leader = reply.get("is_leader")
+    leader = reply.get("leader_id")
     if reply.get("error") is not None or not isinstance(is_leader, bool) or not isinstance(leader, int):
         return False
     return LeaderReply(is_leader, leader)

@@ -71,6 +71,11 @@ class _MemberSchedule:
     def mode(self) -> ServerMode:
         return self.report.mode if self.report is not None else ServerMode.UNKNOWN
 
+    @property
+    def may_be_up(self) -> bool:
+        """Whether the member serves, or is running and has not been polled yet."""
+        return self.mode.is_serving or (self.report is None and not self.absent)
+
 
 @dataclass
 class _ConfigSchedule:
@@ -91,6 +96,7 @@ class _WatchState:
     members: dict[str, _MemberSchedule] = field(default_factory=dict[str, _MemberSchedule])
     configs: dict[EnsembleKey, _ConfigSchedule] = field(default_factory=dict[EnsembleKey, _ConfigSchedule])
     tasks: dict[tuple[str, str], asyncio.Task[None]] = field(default_factory=dict[tuple[str, str], asyncio.Task[None]])
+    """The running requests, by ("poll", pod UID) or ("config", ensemble UID)."""
     failure: str = ""
     scanned_at: float = float("-inf")
     """When the ensembles were last scanned."""
@@ -98,6 +104,13 @@ class _WatchState:
     """Seconds until the next scan is allowed. It is short at startup, while the lists arrive one by one."""
     changed: asyncio.Event | None = None
     """An event that is set when the ensembles may have changed, or None without change notifications."""
+
+    def queue_report(self, ensemble: Ensemble, pod: Pod, report: MemberReport) -> None:
+        """Add a report to the next batch."""
+        self.reports.setdefault(ensemble.key, {})[pod.uid] = report
+
+    def is_polling(self, uid: str) -> bool:
+        return ("poll", uid) in self.tasks
 
 
 class MemberWatcher:
@@ -134,8 +147,10 @@ class MemberWatcher:
     async def open(self) -> AsyncGenerator[Batch]:
         """Yield batches until the generator is closed with `aclose`, which also stops all background work."""
         state = _WatchState()
+        changes = self._changes() if self._changes is not None else nullcontext()
         try:
-            async with self._changes() if self._changes is not None else nullcontext() as state.changed:
+            async with changes as changed:
+                state.changed = changed
                 while True:
                     self._start_due_requests(state)
                     await self._wait_for_work(state)
@@ -152,13 +167,7 @@ class MemberWatcher:
 
     async def _wait_for_work(self, state: _WatchState) -> None:
         """Wait until a reply arrives or a request may be due. Replies that arrive together go into one batch."""
-        idle = (
-            member for uid, member in state.members.items() if not member.absent and ("poll", uid) not in state.tasks
-        )
-        due_times = [member.due for member in idle]
-        due_times += [schedule.due for schedule in state.configs.values() if schedule.uids]
-        max_delay = _SCAN_INTERVAL if state.changed is None else self.interval
-        delay = min(max_delay, max(_BATCH_WINDOW, min(due_times, default=float("inf")) - self._clock.now()))
+        delay = self._compute_delay(state)
         ready = asyncio.ensure_future(state.ready.wait())
         waiters = {ready, asyncio.ensure_future(self._clock.sleep(delay))}
         if state.changed is not None:
@@ -172,6 +181,17 @@ class MemberWatcher:
                 waiter.cancel()
         state.ready.clear()
 
+    def _compute_delay(self, state: _WatchState) -> float:
+        """Return the seconds until the next request or scan is due."""
+        due_times = [schedule.due for schedule in state.configs.values() if schedule.uids]
+        for uid, member in state.members.items():
+            if not member.absent and not state.is_polling(uid):
+                due_times.append(member.due)
+
+        until_due = min(due_times, default=float("inf")) - self._clock.now()
+        max_delay = _SCAN_INTERVAL if state.changed is None else self.interval
+        return min(max_delay, max(_BATCH_WINDOW, until_due))
+
     async def _wait_for_change(self, state: _WatchState, changed: asyncio.Event) -> Literal[True]:
         """Wait for a change. This is rate-limited, so that a busy cluster does not cause a view per event."""
         await changed.wait()
@@ -181,43 +201,61 @@ class MemberWatcher:
 
     def _start_due_requests(self, state: _WatchState) -> None:
         """Start every request that is due and not already running."""
-        now = state.scanned_at = self._clock.now()
+        now = self._clock.now()
+        state.scanned_at = now
         if state.changed is not None:
             state.changed.clear()
+
         ensembles = self._list_ensembles()
         uids = {pod.uid for _, pods in ensembles for pod in pods}
         state.scan_interval = _SCAN_INTERVAL if uids else min(_SCAN_INTERVAL, 2 * state.scan_interval)
         state.members = {uid: state.members.get(uid) or _MemberSchedule() for uid in uids}
         keys = {ensemble.key for ensemble, _ in ensembles}
         state.configs = {key: state.configs.get(key) or _ConfigSchedule() for key in keys}
+
         for ensemble, pods in ensembles:
-            running = frozenset(pod.uid for pod in pods if not not_running_reason(pod))
             for pod in pods:
-                member = state.members[pod.uid]
-                member.absent = pod.uid not in running
-                previous, member.container_state = member.container_state, (pod.ready, pod.restarts, pod.status)
-                if member.container_state != previous:
-                    member.due = 0.0  # The server has died or come back, so poll at once.
-                if member.absent:
-                    self._report_absent(state, ensemble, pod, member)
-                elif member.due <= now and ("poll", pod.uid) not in state.tasks:
-                    member.due = now + self.interval
-                    self._start_task(state, ("poll", pod.uid), self._poll(state, ensemble, pod, member))
-            schedule = state.configs[ensemble.key]
-            if pods and (schedule.uids != running or (running and schedule.due <= now)):
-                task_key = ("config", ensemble.key.uid)
-                if task_key not in state.tasks:
-                    schedule.due, schedule.uids = now + CONFIG_INTERVAL, running
-                    self._start_task(state, task_key, self._read_config(state, ensemble, pods, schedule))
+                self._start_poll_if_due(state, ensemble, pod, now)
+            self._start_config_read_if_due(state, ensemble, pods, now)
+
+    def _start_poll_if_due(self, state: _WatchState, ensemble: Ensemble, pod: Pod, now: float) -> None:
+        member = state.members[pod.uid]
+        container_state = (pod.ready, pod.restarts, pod.status)
+        if container_state != member.container_state:
+            member.container_state = container_state
+            member.due = 0.0  # The server has died or come back, so poll at once.
+
+        member.absent = bool(not_running_reason(pod))
+        if member.absent:
+            self._report_absent(state, ensemble, pod, member)
+        elif member.due <= now and not state.is_polling(pod.uid):
+            member.due = now + self.interval
+            self._start_task(state, ("poll", pod.uid), self._poll(state, ensemble, pod, member))
+
+    def _start_config_read_if_due(
+        self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], now: float
+    ) -> None:
+        task_key = ("config", ensemble.key.uid)
+        if not pods or task_key in state.tasks:
+            return
+
+        schedule = state.configs[ensemble.key]
+        running = frozenset(pod.uid for pod in pods if not state.members[pod.uid].absent)
+        if schedule.uids != running or (running and schedule.due <= now):
+            schedule.due = now + CONFIG_INTERVAL
+            schedule.uids = running
+            self._start_task(state, task_key, self._read_config(state, ensemble, pods, schedule))
 
     def _report_absent(self, state: _WatchState, ensemble: Ensemble, pod: Pod, member: _MemberSchedule) -> None:
         """Report a pod that is not running, once per distinct reason. It is polled as soon as it runs."""
         reason = not_running_reason(pod)
         member.due = 0.0
         if member.report is None or member.report.error != reason:
-            member.detail, member.detail_due, member.reached = None, 0.0, True
+            member.detail = None
+            member.detail_due = 0.0
+            member.reached = True
             member.report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason)
-            state.reports.setdefault(ensemble.key, {})[pod.uid] = member.report
+            state.queue_report(ensemble, pod, member.report)
             state.ready.set()
 
     def _start_task(self, state: _WatchState, key: tuple[str, str], request: Coroutine[None, None, None]) -> None:
@@ -236,25 +274,34 @@ class MemberWatcher:
             report, reached = await self._members.poll_for_display(ensemble, pod, detail=detail)
         except Exception as error:  # noqa: BLE001 - one unreadable reply must not affect the other members
             reason = report_handled_error(error, f"asking {pod.name}")
-            report, reached = MemberReport(pod.key, self._clock.now(), error=reason), True
+            report = MemberReport(pod.key, self._clock.now(), error=reason)
+            reached = True
+
         if detail and report.mode.is_serving:
             member.detail_due = report.at + (DETAIL_RETRY_INTERVAL if report.detail is None else DETAIL_INTERVAL)
             member.detail = report.detail
         elif report.mode is not member.mode:
-            member.detail, member.detail_due = None, 0.0  # A different role has different details.
+            member.detail = None  # A different role has different details.
+            member.detail_due = 0.0
         if report.detail is None and member.detail is not None:
             report = replace(report, detail=member.detail)
+
         if report.mode.is_serving:
-            member.due = min(member.due, report.at + EVIDENCE_MAX_AGE - _EVIDENCE_MARGIN - report.duration)
-            if member.report is not None and not member.mode.is_serving and ensemble.key in state.configs:
+            stale_at = report.at + EVIDENCE_MAX_AGE
+            member.due = min(member.due, stale_at - _EVIDENCE_MARGIN - report.duration)
+            has_started_serving = member.report is not None and not member.mode.is_serving
+            if has_started_serving and ensemble.key in state.configs:
                 state.configs[ensemble.key].due = 0.0  # A server can report its voter list only once it serves.
-        member.report, member.reached = report, reached
-        state.reports.setdefault(ensemble.key, {})[pod.uid] = report
+
+        member.report = report
+        member.reached = reached
+        state.queue_report(ensemble, pod, report)
 
     async def _read_config(
         self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], schedule: _ConfigSchedule
     ) -> None:
         def rank_pod(pod: Pod) -> tuple[bool, bool]:
+            """Sort followers and observers first, then the leader, then the members that do not serve."""
             mode = state.members[pod.uid].mode if pod.uid in state.members else ServerMode.UNKNOWN
             return not mode.is_serving, mode is ServerMode.LEADER
 
@@ -264,17 +311,16 @@ class MemberWatcher:
             reply = NoResponse(report_handled_error(error, f"the configuration of {ensemble.name}"), self._clock.now())
         if self._limits is not None:
             await self._annotate_limits(state, ensemble, pods, self._limits)
+
         match reply:
             case Success(config):
-                update = ConfigUpdate(ensemble.key, config, "", reply.at)
-                for member in (state.members[pod.uid] for pod in pods if pod.uid in state.members):
-                    if member.detail is not None and member.detail.quorum_size not in (None, len(config.voters)):
-                        member.detail_due = 0.0  # It may predate a reconfiguration.
+                update = ConfigUpdate(ensemble.key, config=config, error="", seen_at=reply.at)
+                _expire_outdated_details(state, pods, config)
                 if config.has_pending_views:
                     schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
             case Rejection(message=reason) | NoResponse(error=reason):
                 pending = isinstance(reply, NoResponse) and reply.pending
-                update = ConfigUpdate(ensemble.key, None, reason, reply.at, pending)
+                update = ConfigUpdate(ensemble.key, config=None, error=reason, seen_at=reply.at, pending=pending)
                 schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
         state.config_updates[ensemble.key] = update
 
@@ -283,26 +329,35 @@ class MemberWatcher:
     ) -> None:
         """Look up the limits of the members that are up, and add a low one to the reports that were already sent."""
         members = [(pod, state.members[pod.uid]) for pod in pods if pod.uid in state.members]
-        up = [pod for pod, member in members if member.mode.is_serving or (member.report is None and not member.absent)]
+        up = [pod for pod, member in members if member.may_be_up]
         await limits.look_up(ensemble, up, _LIMIT_WAIT)
         for pod, member in members:
-            if member.report is not None and (report := limits.annotate(member.report)) is not member.report:
-                member.report = state.reports.setdefault(ensemble.key, {})[pod.uid] = report
+            if member.report is None:
+                continue
+            annotated = limits.annotate(member.report)
+            if annotated is not member.report:
+                member.report = annotated
+                state.queue_report(ensemble, pod, annotated)
 
     def _collect_batch(self, state: _WatchState) -> Batch:
         now = self._clock.now()
         deltas: list[Delta] = [PollResult(key, tuple(reports.values()), now) for key, reports in state.reports.items()]
         deltas.extend(state.config_updates.values())
-        state.reports, state.config_updates = {}, {}
-        previous, state.failure = state.failure, _unreachable_reason(state)
+        state.reports = {}
+        state.config_updates = {}
+
+        previous_failure = state.failure
+        state.failure = _unreachable_reason(state)
         if not state.failure:
-            if previous:  # Otherwise the configuration would stay stale until its next read.
+            if previous_failure:  # Otherwise the configuration would stay stale until its next read.
                 state.configs = {key: _ConfigSchedule() for key in state.configs}
             return tuple(deltas)
+
         failures = tuple(SourceFailure(kind, state.failure, now) for kind in self.kinds)
-        if previous:  # Any report would mark the sources as live again, so emit only a changed reason.
-            return failures if state.failure != previous else ()
-        return (*(PollResult(key, reports, now) for key, reports in self._iter_unknown_reports(state)), *failures)
+        if previous_failure:  # Any report would mark the sources as live again, so emit only a changed reason.
+            return failures if state.failure != previous_failure else ()
+        unknown = [PollResult(key, reports, now) for key, reports in self._iter_unknown_reports(state)]
+        return (*unknown, *failures)
 
     def _iter_unknown_reports(self, state: _WatchState) -> Iterator[tuple[EnsembleKey, tuple[MemberReport, ...]]]:
         """Yield all members as UNKNOWN. If none is reachable, the silence is no evidence about them."""
@@ -312,8 +367,21 @@ class MemberWatcher:
             yield ensemble.key, unknown
 
 
+def _expire_outdated_details(state: _WatchState, pods: Sequence[Pod], config: EnsembleConfig) -> None:
+    """Make `mntr` due for each member that counted other voters, because it may have replied before a reconfig."""
+    for pod in pods:
+        member = state.members.get(pod.uid)
+        if member is None or member.detail is None:
+            continue
+        if member.detail.quorum_size not in (None, len(config.voters)):
+            member.detail_due = 0.0
+
+
 def _unreachable_reason(state: _WatchState) -> str:
     """Return why no member is reachable, or "" if one is reachable or has not been polled yet."""
-    if not state.members or any(member.reached or member.report is None for member in state.members.values()):
-        return ""
-    return next(member.report.error for member in state.members.values() if member.report is not None)
+    errors: list[str] = []
+    for member in state.members.values():
+        if member.reached or member.report is None:
+            return ""
+        errors.append(member.report.error)
+    return errors[0] if errors else ""
