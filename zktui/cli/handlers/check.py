@@ -37,6 +37,7 @@ async def run_check(
         )
     if writes:
         selected = (*selected, Chapter.SANITY) if selected else tuple(Chapter)
+
     await wait_for_sync(session, "missing data is reported as unknown")
     views = await require_ensembles(session, writes=Chapter.SANITY in selected and not session.settings.read_only)
 
@@ -49,6 +50,7 @@ async def run_check(
     finally:
         if output != "json":
             _show_status("")
+
     if output == "json":
         entries: list[JsonValue] = [build_report_json(report) for report in reports]
         echo_json({"apiVersion": "zktui/v1", "kind": "Check", "ensembles": entries}, indent=2)
@@ -64,23 +66,28 @@ def _show_status(text: str) -> None:
     if terminal.is_plain() or os.environ.get("TERM") == "dumb":
         terminal.write_stderr(f"{sanitize(text)}\n" if text else "")
     else:
-        terminal.write_stderr(f"\r\x1b[K{sanitize(text)[: shutil.get_terminal_size().columns - 1]}")
+        width = shutil.get_terminal_size().columns - 1
+        terminal.write_stderr(f"\r\x1b[K{sanitize(text)[:width]}")
 
 
 def parse_chapters(names: Sequence[str]) -> tuple[Chapter, ...]:
     """Return the chapters given by number, name or name prefix. Raises UsageError."""
-    chapters: list[Chapter] = []
-    for name in names:
-        query = name.lower().replace(" ", "-")
-        by_name = [c for c in Chapter if c.cli_name.startswith(query)]
-        exact = [c for c in by_name if c.cli_name == query]
-        matches = [c for c in Chapter if query == str(int(c))] or exact or by_name
-        if len(matches) != 1:
-            available = ", ".join(f"{int(c)} {c.cli_name}" for c in Chapter)
-            problem = "Ambiguous" if name and matches else "Unknown"
-            raise UsageError(f"{problem} chapter '{sanitize(name)}'.", f"Use one of: {available}.")
-        chapters += matches
-    return tuple(dict.fromkeys(chapters))
+    return tuple(dict.fromkeys(_parse_chapter(name) for name in names))
+
+
+def _parse_chapter(name: str) -> Chapter:
+    query = name.lower().replace(" ", "-")
+    for chapter in Chapter:
+        if query in (str(int(chapter)), chapter.cli_name):
+            return chapter
+
+    by_prefix = [chapter for chapter in Chapter if chapter.cli_name.startswith(query)]
+    if len(by_prefix) == 1:
+        return by_prefix[0]
+
+    available = ", ".join(f"{int(chapter)} {chapter.cli_name}" for chapter in Chapter)
+    problem = "Ambiguous" if name and by_prefix else "Unknown"
+    raise UsageError(f"{problem} chapter '{sanitize(name)}'.", f"Use one of: {available}.")
 
 
 def get_exit_code(reports: Sequence[CheckReport]) -> int:

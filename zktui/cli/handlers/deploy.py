@@ -45,7 +45,7 @@ class DeployRequest(Struct, frozen=True):
     spec: DeploySpec
     """The desired deployment. Its namespace, and its name if --ensemble has one, come from the session."""
     diff: bool = False
-    """Only show what would change."""
+    """Whether to show the changes without applying them."""
     force: bool = False
     """Take over fields that other managers own."""
     options: ChangeOptions = ChangeOptions()
@@ -55,6 +55,12 @@ class DeployRequest(Struct, frozen=True):
         return self.options.output == "json"
 
 
+class _DeployEnding(Struct, frozen=True):
+    status: str
+    exit_code: int
+    json_fields: dict[str, JsonValue] = {}
+
+
 async def run_deploy(session: Session, request: DeployRequest) -> int:
     """Deploy the ensemble and return the exit code. Raises ZktuiError if the deployment cannot start.
 
@@ -62,7 +68,9 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     """
     if session.settings.all_namespaces:
         raise UsageError("deploy needs a single namespace.", "Nothing was changed. Use --namespace instead of -A.")
-    workloads, options = require_workloads(session), request.options
+
+    workloads = require_workloads(session)
+    options = request.options
     deployment = await workloads.plan_deploy(
         await _select_target(session, request.spec),
         lambda reason: warn(sanitize(to_sentence(reason))),
@@ -72,6 +80,7 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     preview = build_deploy_preview(deployment, diff_only=request.diff)
     if not request.is_json and deployment.results:
         echo(format_document(preview.document) + "\n")
+
     if not all(outcome.status.is_accepted for outcome in deployment.results):
         return _report_rejection(deployment, request)
     if deployment.fatal_obstacle is None:
@@ -79,20 +88,23 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     confirmation = await check_obstacles(
         deployment.obstacles, deployment.spec.name, options.override, quiet=request.is_json
     )
+
     if request.diff:
         if request.is_json:
             echo_json(_build_json(deployment.spec, deployment.results, "diff"), indent=2)
         return EXIT_OK
-    if deployment.change_count:
-        objects, namespace = format_count(deployment.change_count, "object"), sanitize(deployment.spec.namespace)
-        question = f"Apply {objects} in namespace {namespace} of context {sanitize(session.context.context)}?"
-        if not await confirm_change(question, options):
-            return EXIT_FAILED
+    if deployment.change_count and not await _confirm_deploy(session, deployment, options):
+        return EXIT_FAILED
+
+    def print_applied(outcome: ApplyResult) -> None:
+        if not request.is_json:
+            echo(sanitize(outcome.summary))
+
     result = await run_interruptible(
         lambda is_stopped: workloads.execute_deploy(
             deployment,
             confirmation,
-            lambda outcome: None if request.is_json else echo(sanitize(outcome.summary)),
+            print_applied,
             build_progress_printer(options),
             is_stopped,
             timeout=options.timeout,
@@ -101,6 +113,13 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
         )
     )
     return _report_result(deployment, result, request)
+
+
+async def _confirm_deploy(session: Session, deployment: DeployPlan, options: ChangeOptions) -> bool:
+    objects = format_count(deployment.change_count, "object")
+    namespace = sanitize(deployment.spec.namespace)
+    question = f"Apply {objects} in namespace {namespace} of context {sanitize(session.context.context)}?"
+    return await confirm_change(question, options)
 
 
 async def _select_target(session: Session, spec: DeploySpec) -> DeploySpec:
@@ -127,39 +146,46 @@ def _report_rejection(deployment: DeployPlan, request: DeployRequest) -> int:
 
 def _report_result(deployment: DeployPlan, result: DeployResult, request: DeployRequest) -> int:
     """Print the result, as text on standard error if the deploy did not succeed, and return the exit code."""
-    is_partial = result.rejected is not None or len(result.results) < len(deployment.results)
-    fields: dict[str, JsonValue] = {}
-    if result.rejected is not None:
-        status = "unknown" if result.is_unknown else "refused"
-        code = EXIT_FORBIDDEN if result.rejected.forbidden else EXIT_FAILED
-    elif is_partial:
-        status, code = "interrupted", EXIT_INTERRUPTED
-    elif result.rollout is not None:
-        status, code = result.rollout.status.value, get_exit_code(result.rollout)
-        fields = {"rollout": build_result_fields(result.rollout)}
-    elif result.snapshot is not None:
-        unfinished = ("interrupted", EXIT_INTERRUPTED) if result.stopped else ("waiting", EXIT_BLOCKED)
-        status, code = ("done", EXIT_OK) if result.is_healthy else unfinished
-        fields = {**_build_member_fields(result.snapshot), "waitsFor": [*result.unready_reasons]}
-    else:
-        restart = " Restart the members to load the changed ConfigMap." if result.needs_restart else ""
-        raise ConnectionFailedError(sanitize(to_sentence(result.error)), f"All objects were applied.{restart}")
+    ending = _classify_result(deployment, result)
     text = format_document(build_deploy_result(deployment, result).document)
     if request.is_json:
-        echo_json({**_build_json(deployment.spec, result.results, status), **fields}, indent=2)
-    if code != EXIT_OK or (request.is_json and result.needs_restart):
+        echo_json(_build_json(deployment.spec, result.results, ending.status) | ending.json_fields, indent=2)
+    if ending.exit_code != EXIT_OK or (request.is_json and result.needs_restart):
         warn(text)
     elif not request.is_json:
         echo(f"\n{text}")
-    return code
+    return ending.exit_code
+
+
+def _classify_result(deployment: DeployPlan, result: DeployResult) -> _DeployEnding:
+    """Return how the deploy ended. Raises ConnectionFailedError if the ensemble could not be read afterwards."""
+    if result.rejected is not None:
+        status = "unknown" if result.is_unknown else "refused"
+        return _DeployEnding(status, EXIT_FORBIDDEN if result.rejected.forbidden else EXIT_FAILED)
+    if len(result.results) < len(deployment.results):
+        return _DeployEnding("interrupted", EXIT_INTERRUPTED)
+
+    if (rollout := result.rollout) is not None:
+        return _DeployEnding(rollout.status.value, get_exit_code(rollout), {"rollout": build_result_fields(rollout)})
+    if result.snapshot is None:
+        restart = " Restart the members to load the changed ConfigMap." if result.needs_restart else ""
+        raise ConnectionFailedError(sanitize(to_sentence(result.error)), f"All objects were applied.{restart}")
+
+    fields = _build_member_fields(result.snapshot)
+    fields["waitsFor"] = [*result.unready_reasons]
+    if result.is_healthy:
+        return _DeployEnding("done", EXIT_OK, fields)
+    if result.stopped:
+        return _DeployEnding("interrupted", EXIT_INTERRUPTED, fields)
+    return _DeployEnding("waiting", EXIT_BLOCKED, fields)
 
 
 def _build_member_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
     quorum = snapshot.quorum
     return {
         "members": [
-            {"pod": m.pod.name, "ready": m.pod.ready, "status": m.pod.status, "role": m.role.value}
-            for m in snapshot.members
+            {"pod": member.pod.name, "ready": member.pod.ready, "status": member.pod.status, "role": member.role.value}
+            for member in snapshot.members
         ],
         "quorum": {"health": quorum.health.value, "voters": quorum.voters, "serving": quorum.serving},
         "leader": quorum.leader or None,

@@ -15,7 +15,10 @@ def format_document(document: Document) -> str:
     sections: list[str] = []
     for section in document:
         level = 1 if section.title else 0
-        lines = [INDENT * (level + block.indent) + line for block in section.blocks for line in _format_block(block)]
+        lines: list[str] = []
+        for block in section.blocks:
+            indent = INDENT * (level + block.indent)
+            lines += [indent + line for line in _format_block(block)]
         if lines:
             sections.append("\n".join([sanitize(section.title), *lines] if section.title else lines))
     return "\n\n".join(sections)
@@ -30,11 +33,19 @@ def _format_block(block: Block) -> list[str]:
         case Hint():
             return [sanitize(f"→ To {block.action}: {block.command}")] if block.command else []
         case Fields():
-            rows = [(sanitize(label), _format_text(value)) for label, value in block.rows]
-            width = max((display_width(label) for label, _ in rows), default=0)
-            return [f"{label}{' ' * (width - display_width(label))}  {value}".rstrip() for label, value in rows]
+            return _format_fields(block)
         case Table():
             return _format_table(block) if block.rows else []
+
+
+def _format_fields(fields: Fields) -> list[str]:
+    rows = [(sanitize(label), _format_text(value)) for label, value in fields.rows]
+    width = max((display_width(label) for label, _ in rows), default=0)
+    lines: list[str] = []
+    for label, value in rows:
+        padding = " " * (width - display_width(label))
+        lines.append(f"{label}{padding}  {value}".rstrip())
+    return lines
 
 
 def _format_table(table: Table) -> list[str]:

@@ -47,10 +47,12 @@ async def run_process_drill(session: Session, request: ProcessDrillRequest) -> i
     view = await select_ensemble(session, member=request.member)
     review = await drills.review_process(view.ensemble, request.member)
     _check_preview(build_process_preview(review), request)
+
     question = f"\nType {sanitize(request.member)} to kill its ZooKeeper process: "
     confirmation = await prompt_confirmation(question, review.confirmation, yes=request.yes)
     if confirmation is None:
         return EXIT_FAILED
+
     outcome = await run_uninterrupted(
         lambda: drills.run_process_drill(
             review, confirmation, build_event_printer(request.output), acknowledged=request.acknowledged
@@ -153,13 +155,16 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
         for drill in unfinished:
             warn(format_unfinished_drill(drill))
         return EXIT_BLOCKED
+
     view = await select_ensemble(session)
     review = await drills.review_storage(view.ensemble, orphan=request.orphan, accept_outage=request.accept_outage)
     _check_preview(build_storage_preview(review), request)
+
     question = f"\nType {sanitize(review.confirmation)} to delete and recreate this StatefulSet: "
     confirmation = await prompt_confirmation(question, review.confirmation, yes=request.yes)
     if confirmation is None:
         return EXIT_FAILED
+
     on_event = build_event_printer(request.output)
     outcome = await run_uninterrupted(
         lambda: drills.run_storage_drill(
@@ -183,12 +188,15 @@ async def _finish_interrupted(
     names = sorted({f"{drill.namespace}/{drill.name}" for drill in matching})
     if len(names) > 1 and (settings.statefulset or settings.ensemble):
         raise build_ambiguity_error(join_names(names))
+
     if not matching:
         report = echo if request.output == "text" else warn
-        report(f"No unfinished storage drill found for this {'ensemble' if unfinished else 'cluster'}.")
+        scope = "ensemble" if unfinished else "cluster"
+        report(f"No unfinished storage drill found for this {scope}.")
         for drill in unfinished:
             warn(format_unfinished_drill(drill))
         return EXIT_OK
+
     codes: list[int] = []
     for drill in matching:
         outcome = await run_uninterrupted(lambda drill=drill: drills.finish(drill, build_event_printer(request.output)))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
@@ -26,6 +25,12 @@ if TYPE_CHECKING:
 
 OutputFormat = Literal["text", "json"]
 
+# The parts of a formatted time stamp.
+_DATE = slice(0, 10)
+_TIME = slice(11, 19)
+_TIME_WITH_MILLIS = slice(11, 23)
+_ZONE = slice(23, None)
+
 
 class IncidentRequest(Struct, frozen=True):
     """The arguments of `zktui incident`."""
@@ -47,26 +52,29 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
         since = parse_time(request.since, until)
     except ValueError as error:
         raise UsageError(f"--since: {error}.") from None
+
     view = await select_ensemble(session)
     evidence = await collect_evidence(session.incident_sources, view, since, until)
-    events = evidence.timeline
     if request.output == "json":
-        echo_json(_encode_incident(view, since, until, events, evidence), indent=2)
+        echo_json(_encode_incident(view, evidence, since=since, until=until), indent=2)
     else:
-        echo(_format_incident(view, since, until, evidence, request))
+        echo(_format_incident(view, evidence, request, since=since, until=until))
+
     for problem in evidence.missing:
         warn(f"The timeline is incomplete. Cannot read {sanitize(problem).rstrip('.')}.")
-    return EXIT_FORBIDDEN if evidence.denied else EXIT_FAILED if evidence.missing else EXIT_OK
+    if evidence.denied:
+        return EXIT_FORBIDDEN
+    return EXIT_FAILED if evidence.missing else EXIT_OK
 
 
 def _format_incident(
-    view: EnsembleView, since: float, until: float, evidence: IncidentEvidence, request: IncidentRequest
+    view: EnsembleView, evidence: IncidentEvidence, request: IncidentRequest, *, since: float, until: float
 ) -> str:
     stamp_formatter = StampFormatter(utc=request.utc)
 
     def format_time(timestamp: float) -> str:
         text = stamp_formatter.format(format_log_stamp(timestamp))
-        return f"{text[:10]} {text[11:19]}{text[23:]}"
+        return f"{text[_DATE]} {text[_TIME]}{text[_ZONE]}"
 
     events = evidence.timeline
     name = sanitize(f"{view.ensemble.namespace}/{view.ensemble.name}")
@@ -75,24 +83,34 @@ def _format_incident(
         "",
         f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {format_count(len(events), 'event')}",
     ]
+
     member_width = max((len(sanitize(event.member)) for event in events), default=0)
     for event in events:
-        repeats = f" ({event.count} times, last at {format_time(event.until)[11:19]})" if event.count > 1 else ""
+        repeats = f" ({event.count} times, last at {format_time(event.until)[_TIME]})" if event.count > 1 else ""
         mark = "!" if event.severe else " "
         member = sanitize(event.member).ljust(member_width)
         rows.append(f"{format_time(event.timestamp)} {mark} {member}  {sanitize(event.text)}{repeats}")
-        for line in event.lines[: request.lines]:
-            line_time = stamp_formatter.format(line.stamp)[11:23]
-            rows.append(f"{' ' * 11}{line_time}  {sanitize(parse_log_line(line.text).message, 8)}")
-        if request.lines and event.count > request.lines and event.lines:
-            rows.append(
-                f"{' ' * 11}… and {format_count(event.count - min(request.lines, len(event.lines)), 'more line')}"
-            )
+        rows += _format_log_lines(event, request.lines, stamp_formatter)
     return "\n".join(rows)
 
 
+def _format_log_lines(event: IncidentEvent, limit: int, stamp_formatter: StampFormatter) -> list[str]:
+    """Format the event's first `limit` log lines, with their times below the event's, and count the others."""
+    indent = " " * _TIME.start
+    shown = event.lines[:limit]
+    rows: list[str] = []
+    for line in shown:
+        line_time = stamp_formatter.format(line.stamp)[_TIME_WITH_MILLIS]
+        message = sanitize(parse_log_line(line.text).message, 8)
+        rows.append(f"{indent}{line_time}  {message}")
+    if shown and event.count > limit:
+        omitted = format_count(event.count - len(shown), "more line")
+        rows.append(f"{indent}… and {omitted}")
+    return rows
+
+
 def _encode_incident(
-    view: EnsembleView, since: float, until: float, events: Sequence[IncidentEvent], evidence: IncidentEvidence
+    view: EnsembleView, evidence: IncidentEvidence, *, since: float, until: float
 ) -> dict[str, JsonValue]:
     return {
         "apiVersion": "zktui/v1",
@@ -101,23 +119,24 @@ def _encode_incident(
         "name": view.ensemble.name,
         "since": format_log_stamp(since),
         "until": format_log_stamp(until),
-        "events": [
-            {
-                "time": format_log_stamp(event.timestamp),
-                "until": format_log_stamp(event.until),
-                "kind": event.kind,
-                "pod": event.member or None,
-                "message": event.text,
-                "grave": event.severe,
-                "count": event.count,
-                "source": event.source,
-                "lines": [{"time": line.stamp, "pod": line.pod, "text": line.text} for line in event.lines],
-            }
-            for event in events
-        ],
+        "events": [_encode_event(event) for event in evidence.timeline],
         "missing": [*evidence.missing],
         "notes": [*evidence.notes],
         "quotes": [_encode_quote(member.name, member.quote) for member in evidence.members if member.quote is not None],
+    }
+
+
+def _encode_event(event: IncidentEvent) -> dict[str, JsonValue]:
+    return {
+        "time": format_log_stamp(event.timestamp),
+        "until": format_log_stamp(event.until),
+        "kind": event.kind,
+        "pod": event.member or None,
+        "message": event.text,
+        "grave": event.severe,
+        "count": event.count,
+        "source": event.source,
+        "lines": [{"time": line.stamp, "pod": line.pod, "text": line.text} for line in event.lines],
     }
 
 

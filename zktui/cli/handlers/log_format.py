@@ -9,7 +9,7 @@ from itertools import cycle
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
-from zktui.core.logs.parser import LogLevel, ParsedLine, parse_log_line
+from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.markers import split_marker
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
@@ -20,7 +20,9 @@ LinesFormatter = Callable[[Sequence[LogLine | None]], list[str]]
 """Turns log lines into output lines. None stands for a gap of omitted lines."""
 
 _TAB_WIDTH = 8
-_DIM, _RED, _YELLOW = 2, 31, 33
+_DIM = 2
+_RED = 31
+_YELLOW = 33
 _MEMBER_COLORS = (36, 35, 34, 96, 95, 94)
 """ANSI colors for member names. Green, yellow and red are left out because they indicate a status."""
 _LEVEL_COLORS = {
@@ -41,7 +43,8 @@ class TextFormatter:
     """Renders each entry as one line, free of terminal control characters."""
 
     def __init__(self, names: Sequence[str], pattern: SearchQuery, *, utc: bool, use_color: bool) -> None:
-        self._pattern, self._use_color = pattern, use_color
+        self._pattern = pattern
+        self._use_color = use_color
         self._stamps = StampFormatter(utc=utc)
         self._name_width = max((terminal.display_width(sanitize(name)) for name in names), default=0)
         self._member_colors = dict(zip(names, cycle(_MEMBER_COLORS)))
@@ -50,13 +53,17 @@ class TextFormatter:
     def format_lines(self, lines: Sequence[LogLine | None]) -> list[str]:
         """Format the lines a column at a time, which is much faster than a line at a time."""
         entries = [line for line in lines if line is not None]
-        names = {pod: self._format_name(pod) for pod in {line.pod for line in entries}}
+        pods = {line.pod for line in entries}
+        names = {pod: self._format_name(pod) for pod in pods}
         times = self._dim([self._stamps.format(line.stamp) for line in entries])
-        rows = [
-            f"{time} {names[line.pod]} {self._format_marker(line) if line.marker else body}"
-            for line, time, body in zip(entries, times, self._format_bodies(entries), strict=True)
-        ]
-        if len(rows) == len(lines):
+
+        rows: list[str] = []
+        for line, time, body in zip(entries, times, self._format_bodies(entries), strict=True):
+            text = self._format_marker(line) if line.marker else body
+            rows.append(f"{time} {names[line.pod]} {text}")
+
+        has_gaps = len(rows) < len(lines)
+        if not has_gaps:
             return rows
         remaining = iter(rows)
         return ["--" if line is None else next(remaining) for line in lines]
@@ -67,16 +74,15 @@ class TextFormatter:
         sources = self._dim(sanitize_all([line.source for line in parsed]))
         if self._use_color:
             messages = [self._highlight(message, line.level) for message, line in zip(messages, parsed, strict=True)]
-        return [
-            f"{self._level_labels[line.level]} {message}  {source}"
-            if source
-            else self._format_sourceless(line, message)
-            for line, message, source in zip(parsed, messages, sources, strict=True)
-        ]
 
-    def _format_sourceless(self, line: ParsedLine, message: str) -> str:
-        level = line.level if line.needs_level_column else LogLevel.NONE
-        return f"{self._level_labels[level]} {message}"
+        bodies: list[str] = []
+        for line, message, source in zip(parsed, messages, sources, strict=True):
+            if source:
+                bodies.append(f"{self._level_labels[line.level]} {message}  {source}")
+            else:
+                level = line.level if line.needs_level_column else LogLevel.NONE
+                bodies.append(f"{self._level_labels[level]} {message}")
+        return bodies
 
     def _format_marker(self, marker: LogLine) -> str:
         return self._colorize(f"── {sanitize(split_marker(marker)[1])} ──", _YELLOW)
@@ -97,7 +103,8 @@ class TextFormatter:
         color = _LEVEL_COLORS.get(level, 0)
         parts: list[str] = []
         position = 0
-        for start, end in self._pattern.find_spans(text) if self._pattern else ():
+        spans = self._pattern.find_spans(text) if self._pattern else ()
+        for start, end in spans:
             parts += [self._colorize(text[position:start], color), f"\x1b[7m{text[start:end]}\x1b[0m"]
             position = end
         return "".join([*parts, self._colorize(text[position:], color)])

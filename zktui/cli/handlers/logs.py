@@ -85,36 +85,36 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     time_range = await _resolve_time_range(session, request)
     if request.follow and (request.previous or time_range.until):
         raise UsageError("Cannot follow a previous container or a finished run.", "Remove --follow.")
+
     view = await select_ensemble(session)
     members = _select_pods(view, request.members)
     hidden = frozenset(member.pod.name for member in view.members) - {pod.name for pod in members}
-    printer = _LogPrinter(view, request, pattern, hidden, time_range.until)
-    pods = [pod for pod in members if pod.has_log and (not request.previous or pod.has_previous_log)]
-    if request.previous and not pods:
-        raise ZktuiError("No previous logs: the selected members have not restarted.")
-    _warn_of_missing_logs(members, pods, time_range, request)
-    if time_range.since and not request.previous:
-        _warn_of_restarts(view, pods, time_range.since)
+    printer = _LogPrinter(view, request, pattern, hidden=hidden, until=time_range.until)
+    pods = _select_readable_pods(view, members, time_range, request)
+
     history = LogHistoryReader(session.logs)
-    tail = request.tail
-    filter_tail = tail is not None and not request.health_checks and tail <= MAX_FILTERED_TAIL
-    read_tail = max(tail * TAIL_READ_FACTOR, MAX_FILTERED_TAIL) if filter_tail and tail is not None else tail
-    log_range = LogRange(read_tail, time_range.since, request.previous)
+    filtered_tail = _get_filtered_tail(request)
+    read_tail = request.tail if filtered_tail is None else max(filtered_tail * TAIL_READ_FACTOR, MAX_FILTERED_TAIL)
+    log_range = LogRange(tail=read_tail, since=time_range.since, previous=request.previous)
     containers = [(pod, view.ensemble.get_log_container(pod)) for pod in pods]
     start_cursor = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
     names = {member.pod.name for member in view.members}
     markers = [to_step_marker(time_range.run_id, step, names) for step in time_range.steps]
+
     async with aclosing(history.read(containers, log_range, markers)) as batches:
-        async for lines in _take_tail(batches, tail, pattern) if filter_tail and tail is not None else batches:
+        selected = batches if filtered_tail is None else _take_tail(batches, filtered_tail, pattern)
+        async for lines in selected:
             if not printer.print_lines(lines):
                 break
     for name, reason in history.errors.items():
         warn(f"The log of {sanitize(name)} is incomplete: {sanitize(reason)}.")
+
     if request.follow and not printer.done:
         # For a member that had no lines to print, follow only new lines.
         cursors = {pod.uid: start_cursor for pod in pods} | history.cursors
         await _follow(session, view, printer, cursors)
         return EXIT_INTERRUPTED
+
     if pattern.has_timed_out:
         warn("The regular expression timed out, and some lines were not searched. Use a simpler expression.")
     if history.denied:
@@ -122,12 +122,39 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     return EXIT_FAILED if history.errors or pattern.has_timed_out else EXIT_OK
 
 
+def _select_readable_pods(
+    view: EnsembleView, members: Sequence[Pod], time_range: _TimeRange, request: LogsRequest
+) -> list[Pod]:
+    """Return the members that have the requested log, and warn of what is missing. Raises ZktuiError."""
+    pods = [pod for pod in members if pod.has_log]
+    if request.previous:
+        pods = [pod for pod in pods if pod.has_previous_log]
+        if not pods:
+            raise ZktuiError("No previous logs: the selected members have not restarted.")
+
+    _warn_of_missing_logs(members, pods, time_range, request)
+    if time_range.since and not request.previous:
+        _warn_of_restarts(view, pods, time_range.since)
+    return pods
+
+
+def _get_filtered_tail(request: LogsRequest) -> int | None:
+    """Return --tail if it is counted here, without the health-check lines. Otherwise return None."""
+    if request.tail is None or request.health_checks or request.tail > MAX_FILTERED_TAIL:
+        return None
+    return request.tail
+
+
 async def _take_tail(
     batches: AsyncIterator[list[LogLine]], tail: int, query: SearchQuery
 ) -> AsyncIterator[list[LogLine]]:
     """Yield the last `tail` lines of each member in merged order, leaving out health-check lines."""
-    drop_traces, is_hidden = PollTraceFinder().drop, LogFilter(query).hides_poll
-    lines = [line async for batch in batches for line in drop_traces(batch) if line.marker or not is_hidden(line.text)]
+    drop_traces = PollTraceFinder().drop
+    is_hidden = LogFilter(query).hides_poll
+    lines: list[LogLine] = []
+    async for batch in batches:
+        lines += [line for line in drop_traces(batch) if line.marker or not is_hidden(line.text)]
+
     remaining = dict[str, int]()
     selected: list[LogLine] = []
     for line in reversed(lines):
@@ -146,7 +173,8 @@ class _LogPrinter:
         self.done = False
         """Whether the end of the time range was reached, or standard output is closed."""
         self._until = stamp_sort_key(until)
-        self._filter = StreamFilter(LogFilter(pattern, request.level, hidden, request.health_checks), request.around)
+        log_filter = LogFilter(pattern, level=request.level, hidden_pods=hidden, show_polls=request.health_checks)
+        self._filter = StreamFilter(log_filter, request.around)
         names = [member.pod.name for member in view.members if member.pod.name not in hidden]
         self._format_lines: LinesFormatter = (
             build_json_formatter(view.ensemble.namespace)
@@ -158,7 +186,8 @@ class _LogPrinter:
         """Print the lines that pass the filter. Return False once `done` is set."""
         if self._until:
             in_range = [line for line in lines if stamp_sort_key(line.stamp) <= self._until]
-            self.done, lines = bool(lines) and not in_range, in_range
+            self.done = bool(lines) and not in_range
+            lines = in_range
         if output := self._format_lines(self._filter.feed(lines)):
             echo("\n".join(output))
         self.done = self.done or terminal.is_stdout_lost()
@@ -176,7 +205,7 @@ async def _follow(session: Session, view: EnsembleView, printer: _LogPrinter, cu
     def report_error(error: Exception) -> str:
         return report_handled_error(error, "a member's log")
 
-    feed = LogFeed(session.logs, session.clock, deliver, report_error, cursors)
+    feed = LogFeed(session.logs, session.clock, on_lines=deliver, report_error=report_error, cursors=cursors)
     with handle_interrupts(lambda _: ended.set()):
         try:
             while not ended.is_set():
@@ -196,12 +225,16 @@ def _select_pods(view: EnsembleView, names: Sequence[str]) -> list[Pod]:
         return pods
     selected: list[Pod] = []
     for name in names:
-        matches = [pod for pod in pods if name == pod.name or (name.isdecimal() and pod.name.endswith(f"-{name}"))]
+        matches = [pod for pod in pods if _has_name_or_ordinal(pod, name)]
         if not matches:
             available = sanitize(join_names([pod.name for pod in pods]))
             raise UsageError(f"Member {sanitize(name)} not found.", f"Members: {available}.")
         selected += [pod for pod in matches if pod not in selected]
     return selected
+
+
+def _has_name_or_ordinal(pod: Pod, name: str) -> bool:
+    return name == pod.name or (name.isdecimal() and pod.name.endswith(f"-{name}"))
 
 
 def _warn_of_missing_logs(
@@ -216,11 +249,7 @@ def _warn_of_missing_logs(
         if pod.init_container is not None:
             container = pod.init_container.name
             warn(sanitize(f"{pod.name} is in {pod.status}. Showing the log of its init container {container}."))
-        if (
-            time_range.since
-            and pod.created_at is not None
-            and stamp_sort_key(format_log_stamp(pod.created_at)) > stamp_sort_key(time_range.since)
-        ):
+        if time_range.since and pod.created_at is not None and _is_after(pod.created_at, time_range.since):
             created = format_log_stamp(pod.created_at)[:19]
             warn(f"Pod {sanitize(pod.name)} was created at {created}Z; earlier logs are unavailable.")
 
@@ -229,22 +258,27 @@ def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> No
     """Name the members whose log begins with a restart after the requested time."""
     for pod in pods:
         started = pod.get_start_time(view.ensemble.get_owner_group(pod).container)
-        if pod.restarts and started is not None and stamp_sort_key(format_log_stamp(started)) > stamp_sort_key(since):
+        if pod.restarts and started is not None and _is_after(started, since):
             restarted = format_log_stamp(started)[:19]
             warn(f"{sanitize(pod.name)} restarted at {restarted}Z. Add --previous for earlier logs.")
 
 
+def _is_after(timestamp: float, stamp: str) -> bool:
+    return stamp_sort_key(format_log_stamp(timestamp)) > stamp_sort_key(stamp)
+
+
 async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRange:
-    if not request.run:
-        if not request.since:
-            return _TimeRange()
-        try:
-            return _TimeRange(format_log_stamp(parse_time(request.since, session.clock.timestamp())))
-        except ValueError as error:
-            raise UsageError(f"--since: {error}.") from None
-    if request.since or request.tail is not None:
-        raise UsageError("--run cannot be combined with --since or --tail.", "Remove --since and --tail.")
-    return await asyncio.to_thread(_read_run_range, session.settings.state_dir, request.run)
+    if request.run:
+        if request.since or request.tail is not None:
+            raise UsageError("--run cannot be combined with --since or --tail.", "Remove --since and --tail.")
+        return await asyncio.to_thread(_read_run_range, session.settings.state_dir, request.run)
+
+    if not request.since:
+        return _TimeRange()
+    try:
+        return _TimeRange(since=format_log_stamp(parse_time(request.since, session.clock.timestamp())))
+    except ValueError as error:
+        raise UsageError(f"--since: {error}.") from None
 
 
 def _read_run_range(state_dir: Path, name: str) -> _TimeRange:
@@ -258,5 +292,8 @@ def _read_run_range(state_dir: Path, name: str) -> _TimeRange:
         raise ZktuiError(sanitize(f"Cannot read run {run.id}. {run.problem}"))
     until = "" if run.report.in_progress else format_log_stamp(run.report.ended_at + RUN_MARGIN)
     return _TimeRange(
-        format_log_stamp(run.report.started_at - RUN_MARGIN), until, run.id, tuple(load_markers(run.paths))
+        since=format_log_stamp(run.report.started_at - RUN_MARGIN),
+        until=until,
+        run_id=run.id,
+        steps=tuple(load_markers(run.paths)),
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import sys
 from collections.abc import Iterator
+from itertools import compress
 from typing import Literal
 
 from msgspec import Struct
@@ -27,7 +28,7 @@ from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.session import Session
 from zktui.util import terminal
-from zktui.util.document import BULLET, Block, Paragraph, Section, Table, to_raw_text
+from zktui.util.document import BULLET, Block, Paragraph, Section, Table, Text, to_raw_text
 from zktui.util.errors import (
     EXIT_BLOCKED,
     EXIT_FAILED,
@@ -71,6 +72,7 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
     nodes = await _select_nodes(session, request)
     plan = await session.maintenance.review(nodes, resolve_options(request, len(nodes)))
     _print_plan(plan, request)
+
     if request.plan_only or not plan.can_start:
         return get_plan_exit_code(plan)
     if plan.unacknowledged:
@@ -79,6 +81,7 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
     if not request.yes and not await _confirm_plan(plan):
         warn("Nothing was changed.")
         return EXIT_FAILED
+
     try:
         engine = session.maintenance.start(plan, request.note)
     except RunStartError as error:
@@ -124,6 +127,7 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
     hold = request.hold
     if hold is None:
         hold = NO_HOLD if request.yes or request.options.has_work else Hold(HoldKind.ASK)
+
     if hold.kind is HoldKind.LEAVE and node_count > 1:
         raise UsageError(
             "--hold leave supports only one node, because the next node's members may have nowhere to run.",
@@ -137,6 +141,7 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
         )
     if request.options.has_work and not request.yes and not request.plan_only and not is_interactive():
         raise UsageError("Cannot ask for confirmation: no terminal. Nothing was changed.", "Add --yes.")
+
     implied = {BUDGET_NEVER_CODE} if request.yes else set[str]()
     return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | implied)
 
@@ -152,12 +157,16 @@ def _print_plan(plan: Plan, request: MaintainRequest) -> None:
 
 
 async def _confirm_plan(plan: Plan) -> bool:
+    for node in plan.nodes:
+        for other in node.others:
+            for finding in other.findings:
+                if get_confirmation(finding.code):
+                    warning = sanitize(f"{other.pod.namespace}/{other.pod.name} {finding.text}")
+                    echo(f"\n{warning}.")
+
     names = sanitize(summarize_names(node.name for node in plan.nodes))
     context = command_hints.get_cluster_context()
     location = f" in context {sanitize(context.context)}" if context is not None and context.context else ""
-    for other in (other for node in plan.nodes for other in node.others):
-        for finding in (finding for finding in other.findings if get_confirmation(finding.code)):
-            echo(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
     action = " and run the --exec command" if plan.options.exec is not None else ""
     echo(f"\nDrain {names}{location}{action}? Type yes to start: ")
     return (await read_line() or "").strip().lower() == "yes"
@@ -167,33 +176,58 @@ def format_plan(plan: Plan, *, explain: bool = False, width: int | None = None) 
     """Format the plan, starting with its verdict. It is fitted to `width`, unless `explain` is set."""
     document = build_plan_document(plan, explain=explain)
     if width is not None and not explain:
-        members = [member for node in plan.nodes for member in node.members]
-        nodes = (*(node.name for node in plan.nodes), *(name for m in members for name in m.placement.nodes))
-        names = ShortNames(nodes, (plan.name_pod(member.pod) for member in members))
-        document = tuple(Section(s.title, tuple(_fit_block(b, width, names) for b in s.blocks)) for s in document)
+        names = _build_short_names(plan)
+        document = tuple(_fit_section(section, width, names) for section in document)
     return format_document(document)
+
+
+def _build_short_names(plan: Plan) -> ShortNames:
+    nodes = [node.name for node in plan.nodes]
+    pods: list[str] = []
+    for node in plan.nodes:
+        for member in node.members:
+            nodes += member.placement.nodes
+            pods.append(plan.name_pod(member.pod))
+    return ShortNames(nodes, pods)
+
+
+def _fit_section(section: Section, width: int, names: ShortNames) -> Section:
+    return Section(section.title, tuple(_fit_block(block, width, names) for block in section.blocks))
 
 
 def _fit_block(block: Block, width: int, names: ShortNames) -> Block:
     """Shorten a table or a bullet so that it does not wrap. Findings and commands keep their full names."""
 
     def measure_excess(candidate: Block) -> int:
-        return max(map(display_width, format_document((Section(" ", (candidate,)),)).split("\n"))) - width
+        section = Section(" ", (candidate,))  # The title makes the block indented.
+        lines = format_document((section,)).split("\n")
+        return max(map(display_width, lines)) - width
 
     if isinstance(block, Table):
         return next((table for table in _iter_narrower_tables(block, names) if measure_excess(table) <= 0), block)
     if isinstance(block, Paragraph) and block.mark == BULLET:
         text = to_raw_text(block.text)
-        return replace(block, text=names.fit([text], display_width(text) - measure_excess(block), can_wrap=True)[0])
+        room = display_width(text) - measure_excess(block)
+        return replace(block, text=names.fit([text], room, can_wrap=True)[0])
     return block
 
 
 def _iter_narrower_tables(table: Table, names: ShortNames) -> Iterator[Table]:
     """Yield the table, then with ever shorter names, and then with ever fewer columns."""
-    yield (shortened := table)
+
+    def shorten_row(row: tuple[Text, ...], limit: int) -> tuple[Text, ...]:
+        return tuple(names.shorten(to_raw_text(cell), limit) for cell in row)
+
+    yield table
+
+    shortened = table
     for limit in range(4 * COMPACT_WIDTH, COMPACT_WIDTH - 1, -8):
-        rows = tuple(tuple(names.shorten(to_raw_text(cell), limit) for cell in row) for row in table.rows)
-        yield (shortened := replace(table, rows=rows))
-    for priority in sorted({column.drop_priority for column in table.columns} - {0}, reverse=True):
-        kept = [index for index, column in enumerate(table.columns) if column.drop_priority < priority]
-        yield Table(tuple(table.columns[i] for i in kept), tuple(tuple(row[i] for i in kept) for row in shortened.rows))
+        shortened = replace(table, rows=tuple(shorten_row(row, limit) for row in table.rows))
+        yield shortened
+
+    priorities = {column.drop_priority for column in table.columns if column.drop_priority}
+    for priority in sorted(priorities, reverse=True):
+        is_kept = [column.drop_priority < priority for column in table.columns]
+        columns = tuple(compress(table.columns, is_kept))
+        rows = tuple(tuple(compress(row, is_kept)) for row in shortened.rows)
+        yield Table(columns, rows)

@@ -35,8 +35,10 @@ class TextColumn(Struct, Generic[T], frozen=True):
 def format_table(items: Iterable[T], *columns: TextColumn[T]) -> str:
     """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart."""
     rows = [[sanitize(column.title) for column in columns]]
-    rows += [[sanitize(column.format_cell(item)) for column in columns] for item in items]
+    for item in items:
+        rows.append([sanitize(column.format_cell(item)) for column in columns])
     widths = [max(map(terminal.display_width, cells)) for cells in zip(*rows, strict=True)]
+
     lines: list[str] = []
     for row in rows:
         parts: list[str] = []
@@ -83,17 +85,29 @@ class ProgressPrinter:
 
         That happens once for each `topic`, and then as a rare reminder.
         """
-        now, width = self._now(), terminal.get_status_width() if redraw else 0
+        now = self._now()
+        width = terminal.get_status_width() if redraw else 0
         lines = [sanitize(line) for line in lines]
-        status = f"{format_duration(int(now - self._began_at)):>8}  {' '.join(map(str.strip, lines))}"
+        elapsed = format_duration(int(now - self._began_at))
+        text = " ".join(line.strip() for line in lines)
+        status = f"{elapsed:>8}  {text}"
         is_cut = terminal.display_width(status) > width
+
         limit = max(usual, WAIT_REMINDER_INTERVAL) if topic == self._printed_topic else usual
         if usual == math.inf:
             self._printed_at = now  # its time must not make the next wait look long
         elif is_cut and now - self._printed_at >= limit:
             echo("\n".join(PROGRESS_INDENT + line for line in lines))
-            self._printed_at, self._printed_topic = now, topic
-        if is_cut:
-            shorter = (f"{status[:length]}…" for length in range(width, 0, -1))
-            status = next((text for text in shorter if terminal.display_width(text) <= width), "")
-        terminal.show_status(status)
+            self._printed_at = now
+            self._printed_topic = topic
+
+        terminal.show_status(_cut_to_width(status, width) if is_cut else status)
+
+
+def _cut_to_width(text: str, width: int) -> str:
+    """Return the longest start of the text that fits into `width` cells with an ellipsis, or "" if none does."""
+    for length in range(width, 0, -1):
+        shortened = f"{text[:length]}…"
+        if terminal.display_width(shortened) <= width:
+            return shortened
+    return ""

@@ -16,7 +16,7 @@ from zktui.cli.handlers.status import format_quorum, wait_for_fresh_view, wait_f
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
-from zktui.core.zookeeper.types import ServerMode
+from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.text import format_time, sanitize
@@ -41,6 +41,7 @@ def describe_cluster(view: ClusterView) -> Iterator[str]:
     """Yield sentences that describe the cluster. A sentence stays identical until its subject changes."""
     for kind in view.list_stale_sources():
         yield f"Data on {kind.label} is stale or missing: {view.sources[kind].error.rstrip('.')}."
+
     if not view.ensembles:
         yield "No ZooKeeper ensemble found."
     for ensemble_view in view.ensembles:
@@ -49,16 +50,23 @@ def describe_cluster(view: ClusterView) -> Iterator[str]:
         if advice := advise_on_quorum_loss(ensemble_view, view):
             yield " ".join(advice.sentences)
         for member in ensemble_view.members:
-            pod, report = member.pod, member.report
-            role_known = report.is_fresh(view.at) or member.role is ServerMode.UNREACHABLE
-            role = member.role if role_known else ServerMode.UNKNOWN
-            state = "ready" if pod.ready and not pod.is_terminating else f"{pod.status}, not ready"
-            yield f"Member {pod.namespace}/{pod.name}: {role.label}, {state}, on {pod.node or 'no node'}."
+            yield _describe_member(member, view.at)
         for budget in ensemble_view.budgets:
             yield f"PDB {budget.namespace}/{budget.name} allows {budget.describe_allowed()}."
-    yield f"Cordoned nodes: {', '.join(node.name for node in view.nodes if node.unschedulable) or 'none'}."
+
+    cordoned = ", ".join(node.name for node in view.nodes if node.unschedulable) or "none"
+    yield f"Cordoned nodes: {cordoned}."
     if not view.list_stale_sources():
         yield "All data is current."
+
+
+def _describe_member(member: Member, now: float) -> str:
+    pod = member.pod
+    is_role_known = member.report.is_fresh(now) or member.role is ServerMode.UNREACHABLE
+    role = member.role if is_role_known else ServerMode.UNKNOWN
+    state = "ready" if pod.ready and not pod.is_terminating else f"{pod.status}, not ready"
+    node = pod.node or "no node"
+    return f"Member {pod.namespace}/{pod.name}: {role.label}, {state}, on {node}."
 
 
 class PlainShell:
@@ -73,11 +81,13 @@ class PlainShell:
     async def run(self) -> int:
         """Run until `quit`, the end of the input, or Ctrl-C, and return the exit code."""
         session = self._session
-        echo(sanitize(f"Context {session.context.context}{', read-only' if session.settings.read_only else ''}."))
+        mode = ", read-only" if session.settings.read_only else ""
+        echo(sanitize(f"Context {session.context.context}{mode}."))
         await wait_for_sync(session, "missing data is shown as unknown")
         await wait_for_fresh_view(session)
-        self._print_changes("")
+        self._print_changes(prefix="")
         echo(USAGE_HINT)
+
         with handle_interrupts(self._on_interrupt):
             while not self._interrupted:
                 line = await self._read_command()
@@ -89,7 +99,7 @@ class PlainShell:
                     await self._run_command(line)
                 else:
                     self._printed.clear()
-                    self._print_changes("")
+                    self._print_changes(prefix="")
         return EXIT_INTERRUPTED if self._interrupted else EXIT_OK
 
     async def _read_command(self) -> str | None:
@@ -123,12 +133,16 @@ class PlainShell:
         except ValueError as error:
             echo(f"Invalid command line: {str(error).lower()}. Nothing was run.")
             return
-        argv = argv[1:] if argv[0] == "zktui" else argv
-        argv = [*argv[1:], "--help"] if argv[:1] in ([], ["help"], ["?"]) else argv
+        if argv[0] == "zktui":
+            argv = argv[1:]
+        if not argv or argv[0] in ("help", "?"):
+            argv = [*argv[1:], "--help"]
+
         flags = self._session.settings.to_flags(self._session.context)
         environment = {**os.environ, READ_ONLY_REASON_VARIABLE: self._session.settings.read_only_reason}
         self._child = await asyncio.create_subprocess_exec(
             sys.executable, "-P", "-m", "zktui", "--plain", *flags, *argv, env=environment
         )
-        code, self._child = await self._child.wait(), None
+        code = await self._child.wait()
+        self._child = None
         echo(f"Command exited with code {code}.")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Finding, Gate, NodePlan, Plan, PlanStep, PodDrainVerdict
+from zktui.maintenance.model.plan import Finding, Gate, NodePlan, Plan, PlannedMember, PlanStep, PodDrainVerdict
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.state.journal_metadata import client_impact_to_json
 from zktui.util.redact import redact_command
@@ -29,7 +29,7 @@ def plan_to_json(plan: Plan) -> JsonObject:
         "cordonedAhead": list(plan.cordon_ahead),
         "unacknowledged": [finding.code for finding in plan.unacknowledged],
         "steps": [_step_to_json(step) for step in plan.steps],
-        "findings": [_finding_to_json(f) for f in plan.findings],
+        "findings": [_finding_to_json(finding) for finding in plan.findings],
         "until": plan.options.until and plan.options.until.value,
         "holdTimeoutSeconds": plan.options.hold_timeout if plan.options.has_work else None,
         "nodeChecks": [check.value for check in plan.node_checks],
@@ -38,35 +38,36 @@ def plan_to_json(plan: Plan) -> JsonObject:
 
 
 def _node_to_json(node: NodePlan, options: Options) -> JsonObject:
+    are_members_known = bool(node.members) or node.has_known_pods
     return {
         "name": node.name,
         "uid": node.uid,
         "unschedulable": node.was_cordoned,
         "cordonsAhead": list(node.cordon_ahead),
         "exec": redact_command(options.exec.render(node.name)) if options.exec is not None else None,
-        "members": None
-        if not node.members and not node.has_known_pods
-        else [
-            {
-                "namespace": member.pod.namespace,
-                "pod": member.pod.name,
-                "uid": member.pod.uid,
-                "role": member.mode.value,
-                "voter": member.voter,
-                "disruptionsAllowed": member.allowed_before,
-                "landing": list(member.placement.nodes) if member.placement.is_known else None,
-                "waitsForUncordon": member.placement.needs_uncordon if member.placement.is_known else None,
-                "notOn": [{"node": name, "message": reason} for name, reason in member.placement.rejections],
-                "connections": member.connections,
-                "watches": member.watches,
-                "ephemerals": member.ephemerals,
-                "gates": [_gate_to_json(gate) for gate in member.gates],
-                "findings": [_finding_to_json(f) for f in member.findings],
-            }
-            for member in node.members
-        ],
+        "members": [_member_to_json(member) for member in node.members] if are_members_known else None,
         "others": [_verdict_to_json(other) for other in node.others],
-        "findings": [_finding_to_json(f) for f in node.findings],
+        "findings": [_finding_to_json(finding) for finding in node.findings],
+    }
+
+
+def _member_to_json(member: PlannedMember) -> JsonObject:
+    placement = member.placement
+    return {
+        "namespace": member.pod.namespace,
+        "pod": member.pod.name,
+        "uid": member.pod.uid,
+        "role": member.mode.value,
+        "voter": member.voter,
+        "disruptionsAllowed": member.allowed_before,
+        "landing": list(placement.nodes) if placement.is_known else None,
+        "waitsForUncordon": placement.needs_uncordon if placement.is_known else None,
+        "notOn": [{"node": name, "message": reason} for name, reason in placement.rejections],
+        "connections": member.connections,
+        "watches": member.watches,
+        "ephemerals": member.ephemerals,
+        "gates": [_gate_to_json(gate) for gate in member.gates],
+        "findings": [_finding_to_json(finding) for finding in member.findings],
     }
 
 
@@ -100,7 +101,7 @@ def _verdict_to_json(other: PodDrainVerdict) -> JsonObject:
         "pod": other.pod.name,
         "uid": other.pod.uid,
         "verdict": other.action.value,
-        "findings": [_finding_to_json(f) for f in other.findings],
+        "findings": [_finding_to_json(finding) for finding in other.findings],
     }
 
 

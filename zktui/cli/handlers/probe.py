@@ -45,6 +45,7 @@ async def run_probe(session: Session, request: ProbeRequest) -> int:
         raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to measure only reads.")
     if session.make_probe is None:
         raise ZktuiError("The probe is not available without a cluster connection.")
+
     await wait_for_sync(session, "probing the members found so far", lambda view: view.is_loaded)
     await require_ensembles(session, writes=request.writes)
     summary = await _ProbeRunner(session, session.make_probe(request.writes), request).run()
@@ -64,27 +65,34 @@ class _ProbeRunner:
         self._session_names: tuple[str, ...] = ()
 
     async def run(self) -> ProbeSummary:
-        clock = self._session.clock
-        started_at = printed_at = clock.now()
         with handle_interrupts(lambda _: self._interrupted.set()):
             try:
-                while not (self._interrupted.is_set() or terminal.is_stdout_lost()):
-                    self._update_pods()
-                    if (current := self._probe.summarize()).off and not current.sessions:
-                        raise BlockedError(sanitize(current.off), "Raise maxClientCnxns to 4 or more to use the probe.")
-                    if self._print_updates():
-                        printed_at = clock.now()
-                    elif clock.now() - printed_at >= STATUS_INTERVAL:
-                        printed_at = clock.now()
-                        self._print_status(clock.now() - started_at)
-                    duration = self._request.seconds
-                    remaining = POLL_INTERVAL if duration is None else started_at + duration - clock.now()
-                    if remaining <= 0:
-                        break
-                    await self._wait(min(POLL_INTERVAL, remaining))
+                await self._poll()
             finally:
                 summary = await self._probe.stop()
         return summary
+
+    async def _poll(self) -> None:
+        """Print the probe's results until the time is up, Ctrl-C, or standard output is closed."""
+        clock = self._session.clock
+        started_at = printed_at = clock.now()
+        while not (self._interrupted.is_set() or terminal.is_stdout_lost()):
+            self._update_pods()
+            summary = self._probe.summarize()
+            if summary.off and not summary.sessions:
+                raise BlockedError(sanitize(summary.off), "Raise maxClientCnxns to 4 or more to use the probe.")
+
+            if self._print_updates():
+                printed_at = clock.now()
+            elif clock.now() - printed_at >= STATUS_INTERVAL:
+                printed_at = clock.now()
+                self._print_status(clock.now() - started_at)
+
+            duration = self._request.seconds
+            remaining = POLL_INTERVAL if duration is None else started_at + duration - clock.now()
+            if remaining <= 0:
+                return
+            await self._wait(min(POLL_INTERVAL, remaining))
 
     async def _wait(self, seconds: float) -> None:
         try:
@@ -107,6 +115,7 @@ class _ProbeRunner:
         self._printed_gaps.update((gap.session, gap.timestamp) for gap in new_gaps)
         sessions_changed = session_names != self._session_names
         self._session_names = session_names
+
         if self._request.output == "jsonl":
             for gap in new_gaps:
                 echo_json(build_gap_document(gap))
@@ -128,22 +137,46 @@ class _ProbeRunner:
         failed = f"{summary.failures} failed" if summary.failures else "none failed"
         operations = f"{summary.operations} operations in {format_age(seconds)}"
         message = f"{operations}, {failed}, longest gap {format_duration(summary.longest_gap)}"
-        echo(f"{format_time(now)}  {message}{f'; unresponsive sessions: {unresponsive}' if unresponsive else ''}")
+        if unresponsive:
+            message += f"; unresponsive sessions: {unresponsive}"
+        echo(f"{format_time(now)}  {message}")
 
 
 def format_gap(gap: ProbeGap) -> str:
     """Format a gap as one line, in local time."""
     ending = f"recovered on {sanitize(gap.next_member)}" if gap.next_member else "not recovered"
+    member = sanitize(gap.lost_member) or "any member"
     return (
-        f"{format_time(gap.timestamp)}  Session {sanitize(gap.session)}: no response from "
-        f"{sanitize(gap.lost_member) or 'any member'} "
+        f"{format_time(gap.timestamp)}  Session {sanitize(gap.session)}: no response from {member} "
         f"for {format_duration(gap.seconds)} ({sanitize(gap.error)}); {ending}"
     )
 
 
 def build_gap_document(gap: ProbeGap) -> Document:
-    fields: Document = {"kind": "gap", "time": gap.timestamp, "seconds": round(gap.seconds, 3), "session": gap.session}
-    return {**fields, "lost": gap.lost_member, "found": gap.next_member, "message": gap.error}
+    return {
+        "kind": "gap",
+        "time": gap.timestamp,
+        "seconds": round(gap.seconds, 3),
+        "session": gap.session,
+        "lost": gap.lost_member,
+        "found": gap.next_member,
+        "message": gap.error,
+    }
+
+
+def _build_session_document(session: ProbeSession, *, with_writes: bool) -> Document:
+    return {
+        "namespace": session.namespace,
+        "session": session.home,
+        "through": session.through,
+        "operations": session.operations,
+        "failures": session.failures,
+        "longestGap": round(session.longest_gap, 3),
+        "expired": session.expired,
+        "writes": session.writes if with_writes else None,
+        "lostWrites": session.lost_writes if with_writes else None,
+        "refused": session.refused,
+    }
 
 
 def _build_totals(summary: ProbeSummary) -> Document:
@@ -158,23 +191,10 @@ def _build_totals(summary: ProbeSummary) -> Document:
 def _print_summary(summary: ProbeSummary, request: ProbeRequest) -> None:
     sessions = summary.sessions
     if request.output == "jsonl":
-        rows: list[JsonValue] = [
-            {
-                "namespace": s.namespace,
-                "session": s.home,
-                "through": s.through,
-                "operations": s.operations,
-                "failures": s.failures,
-                "longestGap": round(s.longest_gap, 3),
-                "expired": s.expired,
-                "writes": s.writes if request.writes else None,
-                "lostWrites": s.lost_writes if request.writes else None,
-                "refused": s.refused,
-            }
-            for s in sessions
-        ]
+        rows: list[JsonValue] = [_build_session_document(session, with_writes=request.writes) for session in sessions]
         echo_json({"kind": "result", **_build_totals(summary), "sessions": rows})
         return
+
     columns: list[TextColumn[ProbeSession]] = [
         TextColumn("SESSION", lambda session: session.home),
         TextColumn("CONNECTED TO", lambda session: session.through or "none"),
@@ -186,6 +206,7 @@ def _print_summary(summary: ProbeSummary, request: ProbeRequest) -> None:
     if request.writes:
         columns.append(TextColumn("WRITES", lambda session: session.refused or str(session.writes)))
         columns.append(TextColumn("LOST WRITES", lambda session: str(session.lost_writes)))
+
     for gap in list_open_gaps(summary):
         echo(format_gap(gap))
     echo("")

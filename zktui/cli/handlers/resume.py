@@ -45,33 +45,30 @@ class ResumeRequest(Struct, frozen=True):
     output: Literal["text", "jsonl"] = "text"
     verbose: bool = False
 
+    @property
+    def verb(self) -> str:
+        return "abort" if self.abort else "resume"
+
 
 async def run_resume(session: Session, request: ResumeRequest) -> int:
     """Find the run, confirm, wait until its Lease is free, and resume or abort it.
 
     Return the exit code. Raises ZktuiError.
     """
-    overview = await read_overview(session)
-    runs = overview.runs
-    if request.run and all(candidate.run_id != request.run for candidate in runs):
-        stopped = await session.maintenance.find_stopped(request.run)
-        runs = (stopped,) if stopped is not None else ()
-        failures = (*overview.read_failures, *session.maintenance.read_failures)
-        overview = replace(overview, read_failures=tuple(dict.fromkeys(failures)))
-    if not runs:
-        _check_absent_run(overview, request)
-    run = select_run(filter_runs(session, runs, request.run, "abort" if request.abort else "resume"), request)
+    run = await _find_run(session, request)
     if run is None:
         report = echo if request.output == "text" else warn
         report(f"No unfinished runs in context {sanitize(session.context.context)}.")
         return EXIT_OK
     _check_resumable(run, request)
+
     if request.output == "text":
         _print_run(session, run, request)
     confirmation = request.confirmation or await _prompt_takeover(run, session.context.context)
     if not request.yes and not confirmation and not await _confirm(run, request, session.context.context):
         warn("Canceled. Nothing was changed.")
         return EXIT_FAILED
+
     run = await _wait_until_free(session.maintenance, run)
     try:
         if request.abort:
@@ -82,9 +79,25 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         raise UsageError(error.message, error.hint) from error
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
+
     code = await RunFollower(engine, jsonl=request.output != "text", verbose=request.verbose).follow()
     aborted = request.abort and engine.run.status is RunStatus.ABORTED
     return EXIT_OK if aborted else code
+
+
+async def _find_run(session: Session, request: ResumeRequest) -> UnfinishedRun | None:
+    """Return the run that the request selects, or None if nothing is unfinished. Raises ZktuiError."""
+    overview = await read_overview(session)
+    runs = overview.runs
+    if request.run and all(candidate.run_id != request.run for candidate in runs):
+        stopped = await session.maintenance.find_stopped(request.run)
+        runs = (stopped,) if stopped is not None else ()
+        failures = (*overview.read_failures, *session.maintenance.read_failures)
+        overview = replace(overview, read_failures=tuple(dict.fromkeys(failures)))
+
+    if not runs:
+        _check_absent_run(overview, request)
+    return select_run(filter_runs(session, runs, request.run, request.verb), request)
 
 
 def _print_run(session: Session, run: UnfinishedRun, request: ResumeRequest) -> None:
@@ -110,18 +123,19 @@ def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> N
     remote_run = next((run for run in journal_runs if not run.in_this_cluster), None)
     if remote_run is not None:
         location = f"context {remote_run.context.context}" if remote_run.context is not None else "another cluster"
-        verb = "abort" if request.abort else "resume"
-        command = remote_run.connection_flags.format_zktui(verb, remote_run.run_id, namespace=remote_run.namespace)
+        command = remote_run.connection_flags.format_zktui(
+            request.verb, remote_run.run_id, namespace=remote_run.namespace
+        )
         raise BlockedError(
             sanitize(f"Run {remote_run.run_id} belongs to {location}, not to context {context}. Nothing was changed."),
-            sanitize(f"To {verb} it: {command}"),
+            sanitize(f"To {request.verb} it: {command}"),
         )
+
     if overview.read_failures:
         problem = f"Cannot read run {journal_runs[0].run_id}" if journal_runs else "Cannot check for unfinished runs"
         reasons = "; ".join(str(failure) for failure in overview.read_failures)
-        denied = not journal_runs and any(failure.denied for failure in overview.read_failures)
-        error_type = NotPermittedError if denied else BlockedError
         is_forbidden = any(failure.denied for failure in overview.read_failures)
+        error_type = NotPermittedError if is_forbidden and not journal_runs else BlockedError
         hint = PERMISSION_HINT if is_forbidden else "Check the connection to the API server and try again."
         raise error_type(sanitize(f"{problem}: {reasons}. Nothing was changed."), hint)
 
@@ -141,25 +155,32 @@ def select_run(runs: tuple[UnfinishedRun, ...], request: ResumeRequest) -> Unfin
 
 
 def _check_resumable(run: UnfinishedRun, request: ResumeRequest) -> None:
-    verb = "abort" if request.abort else "resume"
     if run.blocking_reason and not request.abort:
         hint = f"For the commands to finish it manually: {command_hints.format_zktui('where')}"
         raise BlockedError(f"Cannot resume the run. {run.blocking_reason}", hint)
     if run.wait is None:
         raise BlockedError(*describe_active_run(run.run_id, run.holder))
+
     options = request.changes.apply(run.options)
     if run.needs_command and not request.abort:
         try:
             require_command(run.run_id, options)
         except CommandMissingError as error:
             raise UsageError(error.message, error.hint) from error
-    if run.confirmation and not request.confirmation and not is_interactive():
-        command = command_hints.format_zktui(verb, "--take-over", run.confirmation, namespace=run.namespace)
+
+    if not is_interactive():
+        _check_needs_no_terminal(run, request, options.hold.kind)
+
+
+def _check_needs_no_terminal(run: UnfinishedRun, request: ResumeRequest, hold: HoldKind) -> None:
+    """Raise ZktuiError if the takeover, the confirmation or the hold would prompt the user."""
+    if run.confirmation and not request.confirmation:
+        command = command_hints.format_zktui(request.verb, "--take-over", run.confirmation, namespace=run.namespace)
         hint = f"If the run is no longer active, take it over: {command}"
         raise BlockedError(f"Run {run.run_id} is owned by {get_owner(run)}. Nothing was changed.", hint)
-    if not request.yes and not request.confirmation and not is_interactive():
+    if not request.yes and not request.confirmation:
         raise UsageError("Cannot ask for confirmation without a terminal. Nothing was changed.", "Add --yes.")
-    if not request.abort and options.hold.kind is HoldKind.ASK and not is_interactive():
+    if not request.abort and hold is HoldKind.ASK:
         hint = "Add --hold SECONDS or --hold leave, or resume the run in a terminal."
         raise UsageError("The run uses a manual hold, which needs a terminal. Nothing was changed.", hint)
 
@@ -182,12 +203,13 @@ async def _confirm(run: UnfinishedRun, request: ResumeRequest, context: str) -> 
 
 async def _wait_until_free(service: MaintenanceService, run: UnfinishedRun) -> UnfinishedRun:
     """Watch the Lease until it is seen to have expired. Raises BlockedError if it is renewed."""
-    announced = warned_unreadable = False
+    if run.free:
+        return run
+    wait = f" {format_duration(run.wait)}" if run.wait is not None else ""
+    warn(f"Waiting{wait} for the run's Lease to expire…")
+
+    warned_unreadable = False
     while not run.free:
-        if not announced:
-            wait = f" {format_duration(run.wait)}" if run.wait is not None else ""
-            warn(f"Waiting{wait} for the run's Lease to expire…")
-            announced = True
         await asyncio.sleep(LEASE_POLL_INTERVAL)
         runs = await service.list_unfinished()
         latest = next((candidate for candidate in runs if candidate.run_id == run.run_id), None)
@@ -199,6 +221,7 @@ async def _wait_until_free(service: MaintenanceService, run: UnfinishedRun) -> U
                 warn(sanitize(f"Read failed; retrying: {service.read_failures[0]}"))
                 warned_unreadable = True
             continue
+
         if latest is None:
             raise BlockedError(f"Run {run.run_id} has already ended.", "Nothing was changed.")
         if latest.renewed != run.renewed or latest.holder != run.holder:

@@ -79,7 +79,9 @@ async def run_rollout(session: Session, request: RolloutRequest) -> int:
         return await _run_status(session, ensemble, request)
     if request.verb == "history":
         return await _run_history(session, ensemble, request)
-    update = UpdateRequest(UpdateAction(request.verb), request.revision, request.resources, request.container)
+    update = UpdateRequest(
+        UpdateAction(request.verb), revision=request.revision, resources=request.resources, container=request.container
+    )
     return await _run_update(session, ensemble, request, update)
 
 
@@ -88,9 +90,11 @@ async def run_rollout(session: Session, request: RolloutRequest) -> int:
 
 async def _run_status(session: Session, ensemble: Ensemble, request: RolloutRequest) -> int:
     """Print the status once, or until the update ends. Return 0 if the update is complete, and 3 if it is not."""
-    clients, signals = require_workloads(session).clients, list[signal.Signals]()
+    clients = require_workloads(session).clients
+    signals = list[signal.Signals]()
     clock = clients.clock
-    deadline, last_text = clock.now() + request.options.timeout, ""
+    deadline = clock.now() + request.options.timeout
+    last_text = ""
     with handle_interrupts(signals.append):
         while True:
             snapshot = await read_snapshot(ensemble, clients)
@@ -99,19 +103,18 @@ async def _run_status(session: Session, ensemble: Ensemble, request: RolloutRequ
             if not request.is_json and text != last_text:
                 echo(text if not last_text else "\n" + text)
                 last_text = text
-            if (
-                complete
-                or is_idle(snapshot)
-                or not request.watch
-                or signals
-                or clock.now() > deadline
-                or is_stdout_lost()
-            ):
+
+            if complete or is_idle(snapshot) or not request.watch:
+                break
+            if signals or clock.now() > deadline or is_stdout_lost():
                 break
             await clock.sleep(1.0)
+
     if request.is_json:
         echo_json(build_json_object("Rollout", ensemble, **_build_status_fields(snapshot)), indent=2)
-    return EXIT_OK if complete else EXIT_INTERRUPTED if signals else EXIT_BLOCKED
+    if complete:
+        return EXIT_OK
+    return EXIT_INTERRUPTED if signals else EXIT_BLOCKED
 
 
 def is_idle(snapshot: RolloutSnapshot) -> bool:
@@ -122,7 +125,8 @@ def is_idle(snapshot: RolloutSnapshot) -> bool:
 
 
 def _build_status_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
-    sts, quorum = snapshot.statefulset, snapshot.quorum
+    sts = snapshot.statefulset
+    quorum = snapshot.quorum
     return {
         "strategy": sts.update_strategy,
         "partition": sts.partition,
@@ -132,13 +136,13 @@ def _build_status_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
         "leader": quorum.leader or None,
         "members": [
             {
-                "pod": m.pod.name,
-                "revision": m.pod.revision,
-                "updated": not snapshot.is_outdated(m),
-                "ready": m.pod.ready,
-                "role": m.role.value,
+                "pod": member.pod.name,
+                "revision": member.pod.revision,
+                "updated": not snapshot.is_outdated(member),
+                "ready": member.pod.ready,
+                "role": member.role.value,
             }
-            for m in snapshot.members
+            for member in snapshot.members
         ],
     }
 
@@ -152,12 +156,15 @@ async def _run_history(session: Session, ensemble: Ensemble, request: RolloutReq
             command = format_rollout_command("history", ensemble.name, ensemble.namespace)
             raise BlockedError(to_sentence(revision.message), f"To list the revisions: {command}")
         revisions = (revision,)
+
     if request.is_json:
-        entries: list[JsonValue] = [_build_revision_fields(r, snapshot) for r in revisions]
+        entries: list[JsonValue] = [_build_revision_fields(revision, snapshot) for revision in revisions]
         echo_json(build_json_object("RolloutHistory", ensemble, revisions=entries), indent=2)
     elif request.revision is not None:
-        changes = (line for difference in revisions[0].changes for line in difference.format_lines())
-        lines = [*changes, *to_yaml(revisions[0].template).splitlines()]
+        lines: list[str] = []
+        for difference in revisions[0].changes:
+            lines += difference.format_lines()
+        lines += to_yaml(revisions[0].template).splitlines()
         echo("\n".join(map(sanitize, lines)))
     else:
         echo(format_document(build_history_document(revisions, snapshot)))
@@ -170,7 +177,7 @@ def _build_revision_fields(revision: Revision, snapshot: RolloutSnapshot) -> dic
         "name": revision.name,
         "created": revision.created,
         "changeCause": revision.cause or None,
-        "members": [m.pod.name for m in snapshot.members if m.pod.revision == revision.name],
+        "members": [member.pod.name for member in snapshot.members if member.pod.revision == revision.name],
         "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in revision.changes],
     }
 
@@ -187,16 +194,17 @@ async def _read_revisions(session: Session, ensemble: Ensemble) -> tuple[Revisio
 
 async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequest, update: UpdateRequest) -> int:
     """Print the planned change, check the gates, ask for confirmation, and run the rolling update."""
-    workloads, options = require_workloads(session), request.options
+    workloads = require_workloads(session)
+    options = request.options
     plan = await workloads.plan_update(ensemble, update, lambda reason: warn(sanitize(to_sentence(reason))))
     preview = build_update_preview(plan)
     if not request.is_json:
         echo(format_document(preview.document) + ("" if preview.is_view_only else "\n"))
     if preview.is_view_only:
         if request.is_json:
-            fields = build_result_fields(RolloutResult(RolloutStatus.DONE, preview.summary, 0.0))
-            echo_json(build_json_object("Rollout", ensemble, **fields), indent=2)
+            _print_result_json(ensemble, RolloutResult(RolloutStatus.DONE, preview.summary, seconds=0.0))
         return EXIT_OK
+
     if plan.fatal_obstacle is None:
         check_findings(plan.findings, options.waivers.acknowledged, previewed=not request.is_json)
     confirmation = await check_obstacles(plan.obstacles, ensemble.name, options.override, quiet=request.is_json)
@@ -205,6 +213,7 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
             lambda is_stopped: workloads.execute_update(plan, confirmation, lambda _: None, is_stopped)
         )
         return _report_pause(result, plan, request)
+
     ensemble_name = sanitize(f"{ensemble.namespace}/{ensemble.name}")
     if not await confirm_change(f"{QUESTIONS[update.action]} {ensemble_name}?", options):
         return EXIT_FAILED
@@ -219,8 +228,9 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
             waivers=options.get_run_waivers(),
         )
     )
+
     if request.is_json:
-        echo_json(build_json_object("Rollout", ensemble, **build_result_fields(result)), indent=2)
+        _print_result_json(ensemble, result)
     else:
         echo(f"\n{format_document(build_update_result(plan, result).document)}")
     return get_exit_code(result)
@@ -231,9 +241,13 @@ def _report_pause(result: RolloutResult, plan: UpdatePlan, request: RolloutReque
     if result.status is not RolloutStatus.DONE:
         warn(text)
         if request.is_json:
-            echo_json(build_json_object("Rollout", plan.ensemble, **build_result_fields(result)), indent=2)
+            _print_result_json(plan.ensemble, result)
     elif request.is_json:
         echo_json(build_json_object("Rollout", plan.ensemble, status="held", partition=plan.replicas), indent=2)
     else:
         echo(text)
     return get_exit_code(result)
+
+
+def _print_result_json(ensemble: Ensemble, result: RolloutResult) -> None:
+    echo_json(build_json_object("Rollout", ensemble, **build_result_fields(result)), indent=2)

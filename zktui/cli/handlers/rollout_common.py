@@ -83,9 +83,11 @@ def require_workloads(session: Session) -> RolloutService:
 
 async def select_statefulset(session: Session, verb: str = "") -> Ensemble:
     """Return the ensemble of the StatefulSet that the command selects. `verb` is a rollout's. Raises ZktuiError."""
-    settings, name = session.settings, session.settings.statefulset
+    settings = session.settings
+    name = session.settings.statefulset
     if name and not settings.all_namespaces and settings.ensemble_name in ("", name):
         return await read_ensemble(session, session.context.namespace, name)  # this needs no permission to list
+
     if not await find_ensembles(session):
         raise build_no_ensemble_error(session)
     ensemble = (await select_ensemble(session, prefer_statefulset=True)).ensemble
@@ -101,21 +103,24 @@ async def select_statefulset(session: Session, verb: str = "") -> Ensemble:
 def describe_unsupported_owner(ensemble: Ensemble, verb: str = "", cost: str = "") -> tuple[str, str]:
     """Return the message and hint for an ensemble whose workload zktui does not update.
 
-    The hint has a command only if that does what `verb` asked for. `cost` is that of a restart now.
+    The hint has a command only if that does what `verb` asked for. `cost` describes what a restart would cost now.
     """
     owners = sanitize(join_names(ensemble.owner_names))
     text = f"{sanitize(ensemble.name)} is managed by {owners}. zktui can only roll out a single StatefulSet."
-    workload = next((o for o in ensemble.owner_names if o.startswith(("deployment/", "statefulset/"))), None)
     unchanged = f"Nothing was changed. {to_sentence(cost)}" if cost else "Nothing was changed."
     if verb == "restart" and cost:
         return text, unchanged
+
+    workload = next((name for name in ensemble.owner_names if name.startswith(("deployment/", "statefulset/"))), None)
     arguments: tuple[str, ...] = ()
     if workload is not None and verb in ("restart", "undo", "status", "history"):
         arguments = ("rollout", verb, workload)
     elif verb == "restart" and (operator := find_operator(None, {}, ensemble.parts[0].controller)):
         arguments = operator.build_restart_arguments(ensemble.owner_names[0], time.time())
+
     if not arguments:
-        return text, f"{unchanged} Use {'kubectl' if workload else 'the operator that manages these pods'}."
+        tool = "kubectl" if workload else "the operator that manages these pods"
+        return text, f"{unchanged} Use {tool}."
     return text, f"{unchanged} Use {command_hints.format_kubectl(*arguments, namespace=ensemble.namespace)}"
 
 
@@ -150,6 +155,7 @@ def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str], *,
         require_acknowledged(findings, acknowledged)
     except UnacknowledgedFindingError as error:
         raise BlockedError(f"{sanitize(error.message)} Nothing was changed.", sanitize(error.hint)) from error
+
     for finding in findings:
         if finding.needs_acknowledgment:
             warn(sanitize(f"Acknowledged: {to_sentence(finding.text)}"))
@@ -168,9 +174,10 @@ async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: st
         )
     if not obstacles:
         return ""
-    fatal = next((o for o in obstacles if o.is_fatal), None)
+    fatal = next((obstacle for obstacle in obstacles if obstacle.is_fatal), None)
     if fatal is not None:
         raise build_obstacle_error(fatal)
+
     reasons = sanitize(" ".join(to_sentence(obstacle.text) for obstacle in obstacles))
     hints = "".join(f"{sanitize(obstacle.hint)}\n" for obstacle in obstacles if obstacle.hint)  # may end in a command
     if override == name:

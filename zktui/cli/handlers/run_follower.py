@@ -6,14 +6,15 @@ import asyncio
 import math
 import signal
 from collections.abc import Hashable, Iterator
+from typing import NamedTuple
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import find_prompt, prompt_user
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.node_work import ExecStatus, WaitKind
-from zktui.maintenance.model.plan import ActionKind
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind
+from zktui.maintenance.model.plan import ActionKind, Gate
 from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodStep, Run, RunCommand, RunStatus
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.journal import FileJournal, to_json
@@ -23,8 +24,26 @@ from zktui.util.text import sanitize
 
 STATUS_INTERVAL = 10.0
 """Seconds without an event after which a blocked wait is printed, and with --verbose any wait."""
-LONG_CHECK_WAIT, LONG_WORK_WAIT = 30.0, 300.0
+LONG_CHECK_WAIT = 30.0
+LONG_WORK_WAIT = 300.0
 """Seconds within which the pre-eviction checks usually pass, and a command or a reboot ends."""
+
+
+class WaitProfile(NamedTuple):
+    """What a run is waiting for, and when that becomes worth printing."""
+
+    topic: Hashable
+    """The identity of the wait within the run's step."""
+    usual: float
+    """The seconds after which the wait is unusually long."""
+
+
+class _OutputPosition(NamedTuple):
+    """How much of the command's output was printed."""
+
+    node: str = ""
+    attempt: int = 0
+    line_count: int = 0
 
 
 class RunFollower:
@@ -36,8 +55,7 @@ class RunFollower:
         self._verbose = verbose
         self._printer = ProgressPrinter()
         self._last_seq = last_seq
-        self._output_position = ("", 0, 0)
-        """The node, the attempt and the number of lines of the command's output that were printed."""
+        self._printed_output = _OutputPosition()
         self._interrupted = False
         self._hung_up = False
         self._ignores_hangup = signal.getsignal(signal.SIGHUP) is signal.SIG_IGN
@@ -47,6 +65,7 @@ class RunFollower:
     async def follow(self) -> int:
         if not is_interactive():
             self._engine.continue_without_terminal()
+
         with handle_interrupts(self._on_signal):
             drive_task = asyncio.ensure_future(self._engine.drive())
             print_task = asyncio.create_task(self._print_progress())
@@ -58,27 +77,38 @@ class RunFollower:
             if self._hung_up:
                 drive_task.cancel()  # the engine still awaits a change in flight
                 await asyncio.wait({drive_task})
+
         self._print_new_events()
         self._print_ending()
         run = self._engine.run
         return get_exit_code(run, interrupted=self._interrupted) if run.status.has_ended else EXIT_INTERRUPTED
 
     def _print_ending(self) -> None:
-        run, outcome = self._engine.run, self._engine.outcome
+        run = self._engine.run
+        outcome = self._engine.outcome
         if self._jsonl and run.status.has_ended:
             echo_json({"kind": "result", "status": run.status.value, "message": run.message, **outcome.to_json()})
         else:
-            (warn if self._jsonl else echo)("\n".join(("", *map(sanitize, outcome.lines))))
+            self._print_text("\n".join(("", *map(sanitize, outcome.lines))))
         for line in _iter_advice(self._engine):
             warn(line)
 
+    def _print_text(self, text: str) -> None:
+        """Print to standard output or, if that carries JSON, to standard error."""
+        if self._jsonl:
+            warn(text)
+        else:
+            echo(text)
+
     async def _print_progress(self) -> None:
-        step: Hashable = None
+        last_step: Hashable = None
         async with self._engine.subscribe() as changed:
             while True:
                 self._print_new_events()
                 run = self._engine.run
-                if step != (step := (run.current, run.node and run.node.step)):
+                step = (run.current, run.node and run.node.step)
+                if step != last_step:
+                    last_step = step
                     self._printer.begin_wait()
                 if not self._jsonl and run.outcome is None:
                     self._show_wait(run, step)
@@ -87,11 +117,13 @@ class RunFollower:
 
     def _show_wait(self, run: Run, step: Hashable) -> None:
         if self._verbose:  # Each report is a new topic, so that it is repeated.
-            self._printer.show_wait(format_status(run), object(), STATUS_INTERVAL, redraw=False)
+            self._printer.show_wait(format_status(run), topic=object(), usual=STATUS_INTERVAL, redraw=False)
             return
-        is_asking = is_interactive() and (prompt := find_prompt(run)) is not None and bool(prompt.text)
-        topic, usual = classify_wait(run, is_asking=is_asking)
-        self._printer.show_wait(format_status(run), (step, topic), usual, redraw=not is_asking)
+
+        prompt = find_prompt(run) if is_interactive() else None
+        is_asking = prompt is not None and bool(prompt.text)
+        wait = classify_wait(run, is_asking=is_asking)
+        self._printer.show_wait(format_status(run), topic=(step, wait.topic), usual=wait.usual, redraw=not is_asking)
 
     def _print_new_events(self) -> None:
         """Print the new journal events. Text output leaves out the outcome, which comes last."""
@@ -108,12 +140,13 @@ class RunFollower:
     def _print_new_output(self) -> None:
         """Print the command's new lines. With JSON they go to standard error."""
         output = self._engine.exec_output
-        node, attempt, printed = self._output_position
-        new_count = output.total - (printed if (node, attempt) == (output.node, output.attempt) else 0)
-        self._output_position = (output.node, output.attempt, output.total)
+        printed = self._printed_output
+        is_same_attempt = printed.node == output.node and printed.attempt == output.attempt
+        new_count = output.total - printed.line_count if is_same_attempt else output.total
+        self._printed_output = _OutputPosition(output.node, output.attempt, output.total)
         if new_count:
             prefix = f"{sanitize(output.node)} | "
-            (warn if self._jsonl else echo)("\n".join(prefix + line for line in output.lines[-new_count:]))
+            self._print_text("\n".join(prefix + line for line in output.lines[-new_count:]))
             self._printer.begin_wait()
 
     def _on_signal(self, signum: signal.Signals) -> None:
@@ -139,15 +172,17 @@ def format_ending(engine: Engine) -> list[str]:
 
 
 def _iter_advice(engine: Engine) -> Iterator[str]:
-    run, node, journal = engine.run, engine.run.node, engine.journal
-    work = node.work if node is not None and node.work is not None and node.work.outcome is None else None
-    if node is not None and work is not None and isinstance(journal, FileJournal):
-        path = get_output_path(journal.path.parents[1], run.id, node.name, work.attempts)
-        if path.exists():
-            yield sanitize(f"Command output: {path}")
-    is_unknown = work is not None and work.result.status is ExecStatus.UNKNOWN and run.plan.options.until is None
-    if is_unknown and engine.outcome.is_resumable:
-        yield "A resume needs a terminal, to ask whether to repeat the command."
+    run = engine.run
+    node = run.node
+    if node is not None and node.work is not None and node.work.outcome is None:
+        if isinstance(engine.journal, FileJournal):
+            path = get_output_path(engine.journal.path.parents[1], run.id, node.name, node.work.attempts)
+            if path.exists():
+                yield sanitize(f"Command output: {path}")
+        is_result_unknown = node.work.result.status is ExecStatus.UNKNOWN and run.plan.options.until is None
+        if is_result_unknown and engine.outcome.is_resumable:
+            yield "A resume needs a terminal, to ask whether to repeat the command."
+
     flags = command_hints.get_connection_flags()
     for step in list_next_steps(run.id, engine.outcome, flags, keep_node=run.plan.options.keep_node):
         yield sanitize(f"To {step.action}: {step.command}")
@@ -166,12 +201,17 @@ def get_exit_code(run: Run, *, interrupted: bool = False) -> int:
 
 def format_status(run: Run) -> list[str]:
     """Return the lines that say what the run is waiting for: its message, or every failing pre-eviction check."""
-    pods = run.node.pods if run.node is not None and run.status is RunStatus.RUNNING else ()
-    pod = next((p for p in pods if p.step is PodStep.GATE and not all(gate.is_open for gate in p.gates)), None)
-    if pod is None:
-        return [sanitize(run.message)]
-    lines = [f"Waiting to evict {run.plan.name_pod(pod.pod)}."]
-    for gate in (gate for gate in pod.gates if not gate.is_open):
+    if run.node is not None and run.status is RunStatus.RUNNING:
+        for pod_run in run.node.pods:
+            closed = [gate for gate in pod_run.gates if not gate.is_open]
+            if pod_run.step is PodStep.GATE and closed:
+                return _format_closed_gates(run.plan.name_pod(pod_run.pod), closed)
+    return [sanitize(run.message)]
+
+
+def _format_closed_gates(pod_name: str, gates: list[Gate]) -> list[str]:
+    lines = [f"Waiting to evict {pod_name}."]
+    for gate in gates:
         lines.append(f"  {gate.summary}")
         # An override needs the interactive screen, so it is not a remedy here.
         override = gate.action.text if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE else ""
@@ -180,25 +220,43 @@ def format_status(run: Run) -> list[str]:
     return [sanitize(line) for line in dict.fromkeys(lines)]  # several checks can have one remedy
 
 
-def classify_wait(run: Run, *, is_asking: bool) -> tuple[Hashable, float]:
-    """Return what identifies the run's wait within its step, and the seconds from which it is unusually long."""
-    node, dwell = run.node, run.plan.options.dwell or 0.0
+def classify_wait(run: Run, *, is_asking: bool) -> WaitProfile:
+    """Return the profile of the run's current wait. `is_asking` tells whether a prompt is on the screen."""
+    node = run.node
     if run.status is RunStatus.PAUSED:
-        return None, math.inf
-    if node is not None and node.is_held:  # No line has announced a hold that follows the work.
-        return None, math.inf if is_asking or node.work is None else LONG_WAIT
+        return WaitProfile(topic=None, usual=math.inf)
+    if node is not None and node.is_held:
+        is_announced = is_asking or node.work is None  # No line has announced a hold that follows the work.
+        return WaitProfile(topic=None, usual=math.inf if is_announced else LONG_WAIT)
+
     if run.check_wait is not None:
-        return run.check_wait.check, 0.0 if run.check_wait.is_overdue else math.inf
+        return WaitProfile(run.check_wait.check, usual=0.0 if run.check_wait.is_overdue else math.inf)
     if run.awaiting_node:
-        return run.awaiting_node, math.inf if run.is_wait_routine else 0.0
-    if node is not None and (work := node.active_work) is not None:
-        if work.problem or work.wait_kind is WaitKind.NOT_REBOOTING:  # The prompt says it.
-            return work.wait_kind, math.inf if is_asking or work.problem else 0.0
-        is_held_up = work.is_start_due and run.plan.options.exec is not None
-        return work.result.status, STATUS_INTERVAL if is_held_up else LONG_WORK_WAIT
-    if closed := tuple((gate.name, gate.status) for gate in run.gates if not gate.is_open):
-        return closed, STATUS_INTERVAL if run.blocked_gates else LONG_CHECK_WAIT + dwell
+        return WaitProfile(run.awaiting_node, usual=math.inf if run.is_wait_routine else 0.0)
+    if node is not None and node.active_work is not None:
+        return _classify_work_wait(run, node.active_work, is_asking=is_asking)
+    return _classify_drain_wait(run)
+
+
+def _classify_work_wait(run: Run, work: NodeWork, *, is_asking: bool) -> WaitProfile:
+    # The prompt describes a problem, and a node that is not rebooting.
+    if work.problem:
+        return WaitProfile(work.wait_kind, usual=math.inf)
+    if work.wait_kind is WaitKind.NOT_REBOOTING:
+        return WaitProfile(work.wait_kind, usual=math.inf if is_asking else 0.0)
+
+    is_held_up = work.is_start_due and run.plan.options.exec is not None
+    return WaitProfile(work.result.status, usual=STATUS_INTERVAL if is_held_up else LONG_WORK_WAIT)
+
+
+def _classify_drain_wait(run: Run) -> WaitProfile:
+    dwell = run.plan.options.dwell or 0.0
+    closed = tuple((gate.name, gate.status) for gate in run.gates if not gate.is_open)
+    if closed:
+        return WaitProfile(closed, usual=STATUS_INTERVAL if run.blocked_gates else LONG_CHECK_WAIT + dwell)
+
+    node = run.node
     if node is not None and any(pod.last_outcome is not None for pod in node.remaining_ordinary_pods):
-        return NodeStep.DRAIN, LONG_WORK_WAIT  # The journal names the pod that holds up the drain.
+        return WaitProfile(NodeStep.DRAIN, usual=LONG_WORK_WAIT)  # The journal names the pod that holds up the drain.
     is_without_quorum = node is not None and node.step is NodeStep.DRAINED and bool(node.note)
-    return is_without_quorum, STATUS_INTERVAL if is_without_quorum else LONG_WAIT + dwell
+    return WaitProfile(is_without_quorum, usual=STATUS_INTERVAL if is_without_quorum else LONG_WAIT + dwell)

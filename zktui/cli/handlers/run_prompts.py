@@ -15,6 +15,8 @@ from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Run, RunCommand, RunStatus
 from zktui.util.text import format_duration, sanitize
 
+_ANY_LINE = ""
+"""The key of the answer that any line of input selects."""
 _CHOICE_TEXTS = {
     WorkChoice.RETRY: "Run the command again",
     WorkChoice.CONTINUE: "Continue with this node anyway",
@@ -23,7 +25,7 @@ _CHOICE_TEXTS = {
 
 
 class RunPrompt(Struct, frozen=True):
-    """A question, and the command that each answer sends. The answer "" stands for any line."""
+    """A question, and the command that each answer sends."""
 
     text: str
     """Empty during a routine wait, when the answers work but are not offered."""
@@ -41,6 +43,7 @@ def find_prompt(run: Run) -> RunPrompt | None:
         return RunPrompt(text, {"resume": RunCommand(CommandKind.RESUME)})
     if run.node is None or run.status.has_ended:
         return None
+
     name = run.node.name
     if run.check_wait is not None:
         return _build_check_prompt(run.check_wait, run.node)
@@ -48,7 +51,7 @@ def find_prompt(run: Run) -> RunPrompt | None:
         return _find_work_prompt(name, run.node.active_work, run.plan.options.until)
     if run.node.is_held and not run.release_locked:
         text = f"Press Enter to uncordon {name}: "
-        return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
+        return RunPrompt(text, {_ANY_LINE: RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
         text = "" if run.is_wait_routine else f"To uncordon {name} without waiting, type its name: "
         return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
@@ -58,30 +61,36 @@ def find_prompt(run: Run) -> RunPrompt | None:
 def _build_check_prompt(wait: CheckWait, node: NodeRun) -> RunPrompt:
     """Accept an answer from the start, but ask only once the wait is overdue, because most end within seconds."""
     command = RunCommand(CommandKind.CHOOSE, node=wait.node, choice=WorkChoice.CONTINUE, check=wait.check)
-    # The prompt of the heartbeat check, which may still be on the screen, asks for the node's name.
-    words = (WorkChoice.CONTINUE.value, *([node.name] if node.step is NodeStep.UNCORDON else []))
+    answers = {WorkChoice.CONTINUE.value: command}
+    if node.step is NodeStep.UNCORDON:
+        # The prompt of the heartbeat check, which may still be on the screen, asks for the node's name.
+        answers[node.name] = command
     text = f"To go on without waiting for {wait.check}, type continue: " if wait.is_overdue else ""
-    return RunPrompt(text, dict.fromkeys(words, command))
+    return RunPrompt(text, answers)
 
 
 def _find_work_prompt(name: str, work: NodeWork, until: Until | None) -> RunPrompt | None:
     """Ask about work that has a problem, or that the user may have to retry. An ordinary wait has no prompt."""
-    if not work.problem and WorkChoice.RETRY not in work.choices and work.result.status is not ExecStatus.UNKNOWN:
+    needs_decision = work.problem or WorkChoice.RETRY in work.choices or work.result.status is ExecStatus.UNKNOWN
+    if not needs_decision or not work.choices:
         return None
-    if not work.choices:
-        return None
+
     answers = {choice.value: RunCommand(CommandKind.CHOOSE, node=name, choice=choice) for choice in work.choices}
-    lines = (f"  {choice.value:<10}{_CHOICE_TEXTS[choice]}" for choice in work.choices)
-    menu = (*lines, "Type your choice, or press Ctrl-C to abort: ")
     is_rebooting = until is Until.REBOOTED and work.result.exit_code == SSH_DISCONNECT_CODE and not work.problem
     if work.wait_kind is WaitKind.HEARTBEAT or (is_rebooting and work.wait_kind is not WaitKind.NOT_REBOOTING):
-        return RunPrompt("", answers)
-    if not work.problem:
+        return RunPrompt(text="", answers=answers)
+
+    lines = (f"  {choice.value:<10}{_CHOICE_TEXTS[choice]}" for choice in work.choices)
+    menu = (*lines, "Type your choice, or press Ctrl-C to abort: ")
+    if work.problem:
+        stop = RunCommand(CommandKind.CHOOSE, node=name, choice=WorkChoice.STOP)
+        return RunPrompt(f"{work.problem}. {name} stays cordoned until you choose:", answers, fallback=stop, menu=menu)
+
+    if work.wait_kind is WaitKind.NOT_REBOOTING:
+        text = f"{work.waiting_for}."
+    else:
         text = f"The command for {name} did not report success. This is normal if its connection was cut."
-        text = f"{work.waiting_for}." if work.wait_kind is WaitKind.NOT_REBOOTING else text
-        return RunPrompt(f"{text} Still waiting. You can also choose:", answers, menu=menu)
-    stop = RunCommand(CommandKind.CHOOSE, node=name, choice=WorkChoice.STOP)
-    return RunPrompt(f"{work.problem}. {name} stays cordoned until you choose:", answers, stop, menu)
+    return RunPrompt(f"{text} Still waiting. You can also choose:", answers, menu=menu)
 
 
 async def prompt_user(engine: Engine) -> None:
@@ -91,18 +100,25 @@ async def prompt_user(engine: Engine) -> None:
         reader: asyncio.Task[None] | None = None
         while True:
             await asyncio.sleep(0)  # The journal's new lines are printed first.
-            if (prompt := find_prompt(engine.run)) != shown:
-                # An answer that is being typed stays valid when only its hint appears.
-                keeps_input = bool(shown and prompt and not shown.text and shown.answers == prompt.answers)
-                shown = prompt
+            prompt = find_prompt(engine.run)
+            if prompt != shown:
                 if reader is not None:
                     reader.cancel()
                     await asyncio.wait({reader})
-                if prompt is not None and not keeps_input and is_interactive():
-                    discard_pending_input()
-                reader = group.create_task(_ask(engine, prompt)) if prompt is not None else None
+                    reader = None
+                if prompt is not None:
+                    if not _keeps_typed_input(shown, prompt) and is_interactive():
+                        discard_pending_input()
+                    reader = group.create_task(_ask(engine, prompt))
+                shown = prompt
+
             await changed.wait()
             changed.clear()
+
+
+def _keeps_typed_input(shown: RunPrompt | None, prompt: RunPrompt) -> bool:
+    """Return whether an answer that is being typed stays valid, because only its hint appears."""
+    return shown is not None and not shown.text and shown.answers == prompt.answers
 
 
 async def _ask(engine: Engine, prompt: RunPrompt) -> None:
@@ -124,5 +140,6 @@ async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
         if (line := await read_line()) is None:
             engine.continue_without_terminal()
             return
-        if (command := prompt.answers.get(line.strip()) or prompt.answers.get("")) is not None:
+        command = prompt.answers.get(line.strip()) or prompt.answers.get(_ANY_LINE)
+        if command is not None:
             engine.send_command(command)

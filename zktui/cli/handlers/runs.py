@@ -56,6 +56,7 @@ def _print_runs(runs: Sequence[PastRun], state_dir: Path, output: OutputFormat) 
     else:
         echo(_format_runs(runs))
         _warn_of_interrupted_runs(state_dir)
+
     for run in runs:
         if run.problem:
             warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")

@@ -32,9 +32,13 @@ async def find_ensembles(session: Session) -> tuple[EnsembleView, ...]:
     await wait_for_sync(session, "using the data received so far", is_complete)
     selected = session.store.rebuild_view().ensembles
     named = tuple(view for view in selected if settings.statefulset in ("", *view.ensemble.names))
-    if not named and settings.ensemble and settings.statefulset not in ("", settings.ensemble_name):
-        if not selected and not isinstance(error := build_no_ensemble_error(session), NoEnsembleError):
-            raise error
+
+    has_two_names = settings.ensemble and settings.statefulset not in ("", settings.ensemble_name)
+    if has_two_names and not named:
+        if not selected:
+            error = build_no_ensemble_error(session)
+            if not isinstance(error, NoEnsembleError):  # a list failed, so the names may still agree
+                raise error
         raise UsageError(
             sanitize(f"The name {settings.statefulset} and --ensemble {settings.ensemble} select different ensembles."),
             "Nothing was changed. Specify only one of them.",
@@ -48,7 +52,9 @@ async def select_ensemble(session: Session, *, member: str = "", prefer_stateful
     With `prefer_statefulset`, a command that names no ensemble passes over those that are not a single StatefulSet.
     """
     settings = session.settings
-    matches = [e for e in await find_ensembles(session) if not member or any(m.pod.name == member for m in e.members)]
+    matches = list(await find_ensembles(session))
+    if member:
+        matches = [view for view in matches if _has_member(view, member)]
     if not matches:
         if not (found := session.store.get_view().ensembles):
             raise build_no_ensemble_error(session)
@@ -57,6 +63,7 @@ async def select_ensemble(session: Session, *, member: str = "", prefer_stateful
             sanitize(f"{subject} not found. Searched: {_format_names(found)}."),
             f"Nothing was changed. List the members with: {command_hints.format_zktui('status')}",
         )
+
     if prefer_statefulset and not (settings.statefulset or settings.ensemble):
         matches = [view for view in matches if view.ensemble.is_statefulset] or matches[:1]
     if len(matches) > 1:
@@ -64,22 +71,34 @@ async def select_ensemble(session: Session, *, member: str = "", prefer_stateful
     return matches[0]
 
 
+def _has_member(view: EnsembleView, name: str) -> bool:
+    return any(member.pod.name == name for member in view.members)
+
+
 async def require_ensembles(session: Session, *, writes: bool) -> tuple[EnsembleView, ...]:
     """Return the ensembles of a command that works on several. Raises ZktuiError if there is none.
 
     If the command `writes`, --ensemble must select one ensemble, although its voters may run in several namespaces.
     """
-    is_name_open = writes and session.settings.all_namespaces and session.settings.ensemble is not None
-    if is_name_open:
+    may_be_ambiguous = writes and session.settings.all_namespaces and session.settings.ensemble is not None
+    if may_be_ambiguous:
         await wait_for_sync(session)  # only the servers know whether two namesakes are one ensemble
     views = session.store.rebuild_view().ensembles
     if not views:
         raise build_no_ensemble_error(session)
-    namespaces = {view.ensemble.namespace for view in views}
-    spans = ({view.ensemble.namespace, *(voter.namespace for voter in view.remote_voters)} for view in views)
-    if is_name_open and not any(span >= namespaces for span in spans):
+    if may_be_ambiguous and not _is_one_ensemble(views):
         raise build_ambiguity_error(_format_names(views))
     return views
+
+
+def _is_one_ensemble(views: Sequence[EnsembleView]) -> bool:
+    """Return whether the voters of one view span the namespaces of all."""
+    namespaces = {view.ensemble.namespace for view in views}
+    for view in views:
+        remote_namespaces = {voter.namespace for voter in view.remote_voters}
+        if namespaces <= {view.ensemble.namespace, *remote_namespaces}:
+            return True
+    return False
 
 
 def filter_runs(session: Session, runs: Sequence[UnfinishedRun], run_id: str, verb: str) -> tuple[UnfinishedRun, ...]:
@@ -87,13 +106,10 @@ def filter_runs(session: Session, runs: Sequence[UnfinishedRun], run_id: str, ve
 
     Raises UsageError if the flags exclude the run `run_id` or, if that is empty, every run.
     """
-    from zktui.maintenance.resume.from_journals import list_journaled_runs  # noqa: PLC0415  # only runs need it
-
-    settings, found = session.settings, session.store.get_view().ensembles
+    settings = session.settings
+    found = session.store.get_view().ensembles
     # A run that was started with -n may move only members of other namespaces. The same -n must continue it.
-    is_explicit = not settings.ensemble and settings.namespace != command_hints.get_connection_flags().namespace
-    journaled = list_journaled_runs(settings.state_dir) if is_explicit and settings.namespace else ()
-    started_here = {run.run_id for run in journaled if run.context and run.context.namespace == settings.namespace}
+    started_here = _find_runs_started_in_namespace(session)
 
     def is_match(run: UnfinishedRun) -> bool:
         workloads = run.workloads or {(run.namespace, settings.ensemble_name)}
@@ -110,6 +126,18 @@ def filter_runs(session: Session, runs: Sequence[UnfinishedRun], run_id: str, ve
             sanitize(f"Nothing was changed. To {verb} it: {command}"),
         )
     return tuple(filter(is_match, runs))
+
+
+def _find_runs_started_in_namespace(session: Session) -> set[str]:
+    """Return the IDs of the runs that this machine started in the namespace of an explicit -n."""
+    from zktui.maintenance.resume.from_journals import list_journaled_runs  # noqa: PLC0415  # only runs need it
+
+    settings = session.settings
+    is_explicit = not settings.ensemble and settings.namespace != command_hints.get_connection_flags().namespace
+    if not is_explicit or not settings.namespace:
+        return set()
+    journaled = list_journaled_runs(settings.state_dir)
+    return {run.run_id for run in journaled if run.context and run.context.namespace == settings.namespace}
 
 
 def is_selected(session: Session, found: Sequence[EnsembleView], namespace: str, name: str) -> bool:

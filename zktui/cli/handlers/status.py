@@ -74,6 +74,7 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
     await _retry_slow_members(session)
     with suppress(TimeoutError):
         await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
+
     explanation = await _read_explanation(session) if explain else None
     view = await _add_causes(session, await wait_for_fresh_view(session, responded))
     view = await _recount_clients(session, view)
@@ -81,20 +82,34 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
         if explanation is not None:
             _print_status(view, session, output, explanation)
         raise build_no_ensemble_error(session)
-    denied = [f.error for f in view.sources.values() if f.state is SourceState.DENIED]
-    denied += [reason for ensemble in view.ensembles if (reason := await _find_permission_error(session, ensemble))]
+
+    denied = await _list_permission_errors(session, view)
     _print_status(view, session, output, explanation)
     if explanation is None and (keepers := _describe_keepers(session)):
         warn(keepers)
+    return _report_problems(view, denied)
+
+
+async def _list_permission_errors(session: Session, view: ClusterView) -> list[str]:
+    errors = [source.error for source in view.sources.values() if source.state is SourceState.DENIED]
+    for ensemble in view.ensembles:
+        if error := await _find_permission_error(session, ensemble):
+            errors.append(error)
+    return errors
+
+
+def _report_problems(view: ClusterView, denied: Sequence[str]) -> int:
+    """Warn of denied requests or else of stale data, and return the exit code."""
     for reason in dict.fromkeys(denied):
         warn(f"Not permitted: {sanitize(reason)}")
     if denied:
         return EXIT_FORBIDDEN
+
     stale = view.list_stale_sources()
     for reason in dict.fromkeys(view.sources[kind].error for kind in stale):
         kinds = join_names([kind.label for kind in stale if view.sources[kind].error == reason])
         warn(f"Data on {kinds} is stale or missing: {sanitize(reason)}. Try again.")
-    healthy = all(e.quorum.health is QuorumHealth.QUORUM for e in view.ensembles)
+    healthy = all(ensemble.quorum.health is QuorumHealth.QUORUM for ensemble in view.ensembles)
     return EXIT_OK if healthy and not stale else EXIT_BLOCKED
 
 
@@ -130,12 +145,8 @@ async def _retry_slow_members(session: Session) -> None:
 
 def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
     """Return whether the member timed out, and no answer from its ensemble has ruled out TLS."""
-    report = member.report
-    if (
-        report.mode not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
-        or report.duration < STALL_THRESHOLD
-        or not member.pod.ready
-    ):
+    has_timed_out = not _has_responded(member) and member.report.duration >= STALL_THRESHOLD
+    if not has_timed_out or not member.pod.ready:
         return False
     reports = [other.report for other in ensemble.members]
     return any(other.tls_only for other in reports) or not any(other.source for other in reports)
@@ -175,6 +186,15 @@ def _has_stalled(member: Member) -> bool:
     return _has_transport_error(member) and member.report.duration >= STALL_THRESHOLD
 
 
+def _has_responded(member: Member) -> bool:
+    return member.report.mode not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
+
+
+def _iter_members(ensembles: Iterable[EnsembleView]) -> Iterator[Member]:
+    for ensemble in ensembles:
+        yield from ensemble.members
+
+
 async def wait_for_sync(
     session: Session, consequence: str = "", is_ready: Callable[[ClusterView], bool] | None = None
 ) -> None:
@@ -183,7 +203,8 @@ async def wait_for_sync(
         await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
         await session.store.wait_for(is_ready or is_synced, FIRST_POLL_TIMEOUT)
     except TimeoutError:
-        warn(f"Some requests timed out{'; ' if consequence else ''}{consequence}.")
+        suffix = f"; {consequence}" if consequence else ""
+        warn(f"Some requests timed out{suffix}.")
 
 
 async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -> ClusterView:
@@ -198,10 +219,11 @@ async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -
         if not view.is_settled(session.clock.now()):
             return False
         if not expected:  # one stall may have hit all the first requests, whereas a rejection is immediate
-            return not any(_has_stalled(m) for e in view.ensembles for m in e.members)
-        return is_synced(view) and all(
-            is_conclusive(m.report, view.at) for e in view.polled_ensembles for m in e.members if m.pod.uid in expected
-        )
+            return not any(_has_stalled(member) for member in _iter_members(view.ensembles))
+        if not is_synced(view):
+            return False
+        members = _iter_members(view.polled_ensembles)
+        return all(is_conclusive(member.report, view.at) for member in members if member.pod.uid in expected)
 
     with suppress(TimeoutError):  # a list may have succeeded while its watch was told to retry later
         await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
@@ -213,12 +235,7 @@ async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -
 
 
 def _find_responding_uids(view: ClusterView) -> set[str]:
-    return {
-        m.pod.uid
-        for e in view.polled_ensembles
-        for m in e.members
-        if m.report.mode not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
-    }
+    return {member.pod.uid for member in _iter_members(view.polled_ensembles) if _has_responded(member)}
 
 
 def is_synced(view: ClusterView) -> bool:
@@ -230,21 +247,27 @@ def is_synced(view: ClusterView) -> bool:
 
 def _is_leader_settled(view: ClusterView) -> bool:
     """Return False while an ensemble without a quorum has both a follower and a member looking for a leader."""
-    role_sets = ({m.role for m in e.members} for e in view.ensembles if e.quorum.health is not QuorumHealth.QUORUM)
-    return not any({ServerMode.FOLLOWER, ServerMode.LOOKING} <= roles for roles in role_sets)
+    for ensemble in view.ensembles:
+        if ensemble.quorum.health is QuorumHealth.QUORUM:
+            continue
+        roles = {member.role for member in ensemble.members}
+        if ServerMode.FOLLOWER in roles and ServerMode.LOOKING in roles:
+            return False
+    return True
 
 
 def _is_polled(ensemble: EnsembleView) -> bool:
-    running = [m for m in ensemble.members if m.pod.phase == "Running" and not m.pod.is_terminating]
-    if any(m.report.mode is ServerMode.UNKNOWN and not m.report.error for m in running):
+    running = [member for member in ensemble.members if member.pod.phase == "Running" and not member.pod.is_terminating]
+    if any(member.report.mode is ServerMode.UNKNOWN and not member.report.error for member in running):
         return False
     is_late = any(map(_has_stalled, running))  # such a member may still report that its owner group is part of another
     if not is_late and all(_has_transport_error(member) for member in running):
         return True  # the configuration cannot be read either
+
     if ensemble.config is None and not ensemble.config_error:
         return False
     config = ensemble.config
-    serving = (m for m in running if m.role.is_serving)  # members that are down are not waited for
+    serving = (member for member in running if member.role.is_serving)  # members that are down are not waited for
     if ensemble.config_pending:  # one owner group's servers have not reported yet, although others have
         return not is_late and not any(serving)
     return config is None or not any(resolve_voter_view(member, config).pending for member in serving)
@@ -261,10 +284,12 @@ def build_no_ensemble_error(session: Session) -> ZktuiError:
         if freshness.state is SourceState.STALE and freshness.last_seen_at == float("-inf"):
             hint = f"Nothing was changed. Check context {context}, or choose another with --context."
             return ConnectionFailedError(f"Cannot list objects from the API server: {sanitize(freshness.error)}.", hint)
+
     settings = session.settings
     is_everywhere = settings.all_namespaces and not settings.namespace
     scope = "any namespace" if is_everywhere else f"namespace {session.context.namespace}"
-    named = f' named "{name}"' if (name := settings.ensemble or settings.statefulset) else ""
+    name = settings.ensemble or settings.statefulset
+    named = f' named "{name}"' if name else ""
     command = command_hints.format_zktui("status", "--explain")
     hint = f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}"
     return NoEnsembleError(
@@ -285,7 +310,7 @@ def build_status_document(view: ClusterView, session: Session) -> Document:
         "apiVersion": "zktui/v1",
         "kind": "Status",
         "context": session.context.context,
-        "ensembles": [_build_ensemble_document(e, view) for e in view.ensembles],
+        "ensembles": [_build_ensemble_document(ensemble, view) for ensemble in view.ensembles],
         "nodes": [_build_node_document(node) for node in view.nodes] if nodes_known else None,
         "stale": [kind.value for kind in view.list_stale_sources()],
     }
@@ -296,7 +321,8 @@ def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> D
     pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
     budgets_known = find_list_failure(cluster_view, SourceKind.BUDGETS) is None
     warnings = [describe_separate_data(view.members), *(f"{node.describe()}." for node in view.crowded_nodes)]
-    warnings += _describe_voter_list(view) if pods_known else ()
+    if pods_known:
+        warnings += _describe_voter_list(view)
     return {
         "namespace": view.ensemble.namespace,
         "name": view.ensemble.name,
@@ -313,14 +339,17 @@ def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> D
         },
         "warnings": [*filter(None, warnings)],
         "leader": quorum.leader or None,
-        "members": [_build_member_document(m, view.config) for m in view.members] if pods_known else None,
+        "members": [_build_member_document(member, view.config) for member in view.members] if pods_known else None,
         "creationFailures": [{"name": name, "message": cause} for name, cause in view.creation_failures],
-        "budgets": [_build_budget_document(b) for b in view.budgets] if pods_known and budgets_known else None,
+        "budgets": [_build_budget_document(budget) for budget in view.budgets]
+        if pods_known and budgets_known
+        else None,
     }
 
 
 def _build_member_document(member: Member, config: EnsembleConfig | None) -> Document:
-    pod, report = member.pod, member.report
+    pod = member.pod
+    report = member.report
     voters = resolve_voter_view(member, config).voters if config is not None else None
     return {
         "pod": pod.name,
@@ -362,7 +391,7 @@ def _build_node_document(node: Node) -> Document:
 
 
 def _format_status(view: ClusterView, session: Session) -> str:
-    blocks = [_format_ensemble(e, view) for e in view.ensembles]
+    blocks = [_format_ensemble(ensemble, view) for ensemble in view.ensembles]
     return "\n\n".join([f"context {sanitize(session.context.context)}", *blocks])
 
 
@@ -370,56 +399,86 @@ def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
     lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {format_quorum(view)}"]
     if advice := advise_on_quorum_loss(view, cluster_view):
         lines += [f"  {sanitize(line)}" for line in (*advice.sentences, f"$ {advice.command}")]
-    pods_error = find_list_failure(cluster_view, SourceKind.PODS)
-    budgets_error = find_list_failure(cluster_view, SourceKind.BUDGETS)
-    lines.append(
-        _format_members(view.members, cluster_view) if pods_error is None else "? Members unknown: cannot list pods"
-    )
-    if transport_error := next((member.report.error for member in view.members if _has_transport_error(member)), ""):
-        lines.append(f"? Cannot query members: {sanitize(transport_error)}")
-    if warning := describe_separate_data(view.members):
-        lines.append(f"! {sanitize(warning)}")
-    for crowded in view.crowded_nodes:
-        command = crowded.format_command(command_hints.get_connection_flags())
-        lines += [f"! {sanitize(crowded.describe())}. To {SPREAD_ACTION}:", f"  $ {sanitize(command)}"]
-    lines += format_notes(view.members)
-    lines += _iter_quote_lines(view.members)
-    if pods_error is None and advice is None:  # The advice names the voters without a pod.
+
+    pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
+    lines.append(_format_members(view.members, cluster_view) if pods_known else "? Members unknown: cannot list pods")
+    lines += _iter_member_warnings(view)
+    if pods_known and advice is None:  # The advice names the voters without a pod.
         lines += [f"! {sanitize(warning)}" for warning in _describe_voter_list(view)]
-    lines += [f"! {sanitize(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
-    lines += [f"! {sanitize(message)}" for message in remote_voters.describe_remote_voters(view.remote_voters)]
-    if view.voter_conflicts:
-        lines.append(f"! Members have different voter lists: {'; '.join(map(sanitize, view.voter_conflicts))}")
-    override_errors = dict.fromkeys(error for member in view.members for error in member.pod.override.errors)
-    lines += [f"! {sanitize(error)}" for error in override_errors]
-    for budget in view.budgets:
-        counts = (
-            f"({budget.current_healthy} healthy, minimum {budget.desired_healthy}, {budget.expected_pods} expected)"
-        )
-        lines.append(f"PDB {sanitize(budget.name)} allows {budget.describe_allowed()} {counts}")
-    if pods_error is not None or budgets_error is not None:
+    lines += _iter_membership_warnings(view)
+
+    lines += [_format_budget(budget) for budget in view.budgets]
+    if not pods_known or find_list_failure(cluster_view, SourceKind.BUDGETS) is not None:
         lines.append("? PDB unknown")
     elif not view.budgets:
         lines.append("! No PDB covers these members. A drain can break quorum.")
+
     if find_list_failure(cluster_view, SourceKind.NODES) is not None:
         lines.append("? Cordoned nodes unknown: cannot list nodes")
     return "\n".join(lines)
 
 
+def _iter_member_warnings(view: EnsembleView) -> Iterator[str]:
+    """Yield the lines about the state and the placement of the members."""
+    transport_errors = [member.report.error for member in view.members if _has_transport_error(member)]
+    if transport_errors:
+        yield f"? Cannot query members: {sanitize(transport_errors[0])}"
+    if warning := describe_separate_data(view.members):
+        yield f"! {sanitize(warning)}"
+    for crowded in view.crowded_nodes:
+        command = crowded.format_command(command_hints.get_connection_flags())
+        yield f"! {sanitize(crowded.describe())}. To {SPREAD_ACTION}:"
+        yield f"  $ {sanitize(command)}"
+    yield from format_notes(view.members)
+    yield from _iter_quote_lines(view.members)
+
+
+def _iter_membership_warnings(view: EnsembleView) -> Iterator[str]:
+    """Yield the lines about missing pods, voters elsewhere, differing voter lists and invalid overrides."""
+    for name, cause in view.creation_failures:
+        yield f"! {sanitize(name)} cannot be created: {cause}"
+    for message in remote_voters.describe_remote_voters(view.remote_voters):
+        yield f"! {sanitize(message)}"
+    if view.voter_conflicts:
+        conflicts = "; ".join(map(sanitize, view.voter_conflicts))
+        yield f"! Members have different voter lists: {conflicts}"
+    override_errors = [error for member in view.members for error in member.pod.override.errors]
+    for error in dict.fromkeys(override_errors):
+        yield f"! {sanitize(error)}"
+
+
+def _format_budget(budget: DisruptionBudget) -> str:
+    counts = f"{budget.current_healthy} healthy, minimum {budget.desired_healthy}, {budget.expected_pods} expected"
+    return f"PDB {sanitize(budget.name)} allows {budget.describe_allowed()} ({counts})"
+
+
 def _describe_voter_list(view: EnsembleView) -> Iterator[str]:
-    """Name the voters without a pod, except those that have a line of their own, and the servers in no voter list."""
-    known = {voter.server.myid for voter in view.remote_voters}
-    failed = {name for name, _ in view.creation_failures}
-    absent = [server for server in find_voters_without_pod(view.members, view.config) if server.myid not in known]
-    own = {s.host for s in absent if any(voter_list.is_group_host(group, s.host) for group in view.ensemble.parts)}
-    hosts = (voter_list.get_pod_name(s.host) if s.host in own else s.host for s in absent)
-    if names := [name for name in hosts if name not in failed]:
-        warning = f"{join_names(names)} {'are voters' if names[1:] else 'is a voter'} without a pod in this ensemble."
+    """Name the voters without a pod, and the servers in no voter list."""
+    if names := _name_voters_without_pod(view):
+        predicate = "are voters" if len(names) > 1 else "is a voter"
+        warning = f"{join_names(names)} {predicate} without a pod in this ensemble."
         leftovers = voter_list.find_leftover_voters(view.ensemble, view.members, view.config)
-        is_removable = leftovers and view.quorum.health is QuorumHealth.QUORUM
-        yield f"{warning} Next: {voter_list.describe_removal(view.ensemble, leftovers)[0]}" if is_removable else warning
+        if leftovers and view.quorum.health is QuorumHealth.QUORUM:
+            warning += f" Next: {voter_list.describe_removal(view.ensemble, leftovers)[0]}"
+        yield warning
+
     for member in voter_list.find_unlisted_members(view.members, view.config):
         yield f"{member.pod.name} {voter_list.UNLISTED_STATE}."
+
+
+def _name_voters_without_pod(view: EnsembleView) -> list[str]:
+    """Return the pod or host names of the voters without a pod, except those that have a line of their own."""
+    remote_ids = {voter.server.myid for voter in view.remote_voters}
+    failed = {name for name, _ in view.creation_failures}
+    names: list[str] = []
+    for server in find_voters_without_pod(view.members, view.config):
+        if server.myid in remote_ids:
+            continue
+        is_own = any(voter_list.is_group_host(group, server.host) for group in view.ensemble.parts)
+        name = voter_list.get_pod_name(server.host) if is_own else server.host
+        if name not in failed:
+            names.append(name)
+    return names
 
 
 def format_quorum(view: EnsembleView) -> str:
@@ -427,17 +486,8 @@ def format_quorum(view: EnsembleView) -> str:
     quorum = view.quorum
     if describe_separate_servers(view.members):
         return "QUORUM UNKNOWN: separate standalone servers"
-    voters = {server.myid for server in view.config.voters} if view.config is not None else set[int]()
-    members = (*view.members, *(remote.member for remote in view.remote_voters if remote.member is not None))
-    unknown = len({member.myid for member in members if member.is_unknown} & voters)
-    if not quorum.voters:
-        count = "voter count unknown"
-    elif quorum.health is QuorumHealth.UNKNOWN:
-        count = f"{quorum.voters} voters"
-    elif unknown and not quorum.serving:
-        count = f"{quorum.voters} voters ({unknown} unknown)"
-    else:
-        count = f"{quorum.serving}/{quorum.voters} up" + (f" ({unknown} unknown)" if unknown else "")
+
+    count = _format_voter_count(view)
     leader = f", leader {quorum.leader}" if quorum.leader else ""
     if quorum.health is QuorumHealth.QUORUM:
         crowded = join_names((node.node for node in view.crowded_nodes), conjunction="or")
@@ -445,6 +495,30 @@ def format_quorum(view: EnsembleView) -> str:
         return sanitize(f"Quorum: {count}{leader}; {quorum.describe()}{exception}")
     state = "NO QUORUM" if quorum.health is QuorumHealth.NO_QUORUM else "QUORUM UNKNOWN"
     return sanitize(f"{state}: {quorum.reason}; {count}{leader}")
+
+
+def _format_voter_count(view: EnsembleView) -> str:
+    quorum = view.quorum
+    if not quorum.voters:
+        return "voter count unknown"
+    if quorum.health is QuorumHealth.UNKNOWN:
+        return f"{quorum.voters} voters"
+
+    unknown = _count_unknown_voters(view)
+    if not unknown:
+        return f"{quorum.serving}/{quorum.voters} up"
+    if not quorum.serving:
+        return f"{quorum.voters} voters ({unknown} unknown)"
+    return f"{quorum.serving}/{quorum.voters} up ({unknown} unknown)"
+
+
+def _count_unknown_voters(view: EnsembleView) -> int:
+    if view.config is None:
+        return 0
+    remote_members = [remote.member for remote in view.remote_voters if remote.member is not None]
+    unknown_ids = {member.myid for member in (*view.members, *remote_members) if member.is_unknown}
+    voter_ids = {server.myid for server in view.config.voters}
+    return len(unknown_ids & voter_ids)
 
 
 def _iter_quote_lines(members: Sequence[Member]) -> Iterator[str]:
@@ -463,11 +537,12 @@ def format_notes(members: Sequence[Member]) -> list[str]:
             is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
             text = note if is_usual_source else f"{note} (source: {member.report.source})"
             pods_by_note.setdefault(text, []).append(member.pod.name)
-    member_count = len(members)
-    return [
-        f"! {'' if len(names) == member_count else f'{join_names(names)}: '}{sanitize(note)}"
-        for note, names in pods_by_note.items()
-    ]
+
+    lines: list[str] = []
+    for note, names in pods_by_note.items():
+        subject = "" if len(names) == len(members) else f"{join_names(names)}: "
+        lines.append(f"! {subject}{sanitize(note)}")
+    return lines
 
 
 def _format_members(members: Sequence[Member], view: ClusterView) -> str:

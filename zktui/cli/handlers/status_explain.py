@@ -29,6 +29,11 @@ WRAP_WIDTH = 80
 _ZOOKEEPER_HINT_PATTERN = re.compile(r"zoo-?keeper|\bzk|\b2181\b", re.IGNORECASE)
 
 
+class _ListedMember(NamedTuple):
+    ensemble_view: EnsembleView
+    member: Member
+
+
 class Workload(NamedTuple):
     """A group of pods created from the same workload."""
 
@@ -53,7 +58,7 @@ class Workload(NamedTuple):
                 container.image,
                 *container.command,
                 *(str(port) for _, port in container.ports),
-                *(v for _, v in container.env),
+                *(value for _, value in container.env),
             ]
         is_marked = bool(pod.override.sources or pod.override.errors)
         return is_marked or runs_keeper(pod.spec) or any(map(_ZOOKEEPER_HINT_PATTERN.search, texts))
@@ -93,22 +98,26 @@ async def read_detection_report(session: Session) -> DetectionReport:
     if not isinstance(pods_reply, Success):
         reason = pods_reply.message if isinstance(pods_reply, Rejection) else pods_reply.error
         return DetectionReport(config_file, read_error=f"cannot list pods: {reason}")
+
     pods_by_workload: dict[tuple[str, str, str], list[Pod]] = {}
     for pod in pods_reply.value:
         if not pod.is_finished:
             pods_by_workload.setdefault((pod.namespace, *pod.workload), []).append(pod)
+
     samples = {key: max(pods, key=lambda pod: pod.created_at or 0.0) for key, pods in pods_by_workload.items()}
-    for statefulset in statefulsets_reply.value if isinstance(statefulsets_reply, Success) else ():
-        samples[(statefulset.namespace, *statefulset.workload)] = _build_template_pod(statefulset)
-    workloads = (
-        Workload(pod, tuple(pods_by_workload.get(key, ())), detect_server(pod)) for key, pod in sorted(samples.items())
+    if isinstance(statefulsets_reply, Success):
+        for statefulset in statefulsets_reply.value:
+            samples[(statefulset.namespace, *statefulset.workload)] = _build_template_pod(statefulset)
+    workloads = tuple(
+        Workload(sample=pod, pods=tuple(pods_by_workload.get(key, ())), detection=detect_server(pod))
+        for key, pod in sorted(samples.items())
     )
-    unused_rules = (
-        rule.override.sources[0]
-        for rule in session.config.rules
-        if rule.matches_context(session.context.context) and not any(rule.covers(*key) for key in samples)
-    )
-    return DetectionReport(config_file, tuple(workloads), tuple(unused_rules))
+
+    unused_rules: list[str] = []
+    for rule in session.config.rules:
+        if rule.matches_context(session.context.context) and not any(rule.covers(*key) for key in samples):
+            unused_rules.append(rule.override.sources[0])
+    return DetectionReport(config_file, workloads, tuple(unused_rules))
 
 
 def _build_template_pod(owner: StatefulSet) -> Pod:
@@ -124,14 +133,18 @@ def _build_template_pod(owner: StatefulSet) -> Pod:
     )
 
 
-def _index_members(view: ClusterView) -> Mapping[str, tuple[EnsembleView, Member]]:
-    return {member.pod.uid: (ensemble, member) for ensemble in view.ensembles for member in ensemble.members}
+def _index_members(view: ClusterView) -> Mapping[str, _ListedMember]:
+    members_by_uid: dict[str, _ListedMember] = {}
+    for ensemble in view.ensembles:
+        for member in ensemble.members:
+            members_by_uid[member.pod.uid] = _ListedMember(ensemble, member)
+    return members_by_uid
 
 
 # --- text output ------------------------------------------------------------------------------------------------------
 
 
-def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
+def _format_report(report: DetectionReport, members_by_uid: Mapping[str, _ListedMember]) -> Iterator[str]:
     if report.read_error:
         yield _wrap(f"Detection results are unavailable: {report.read_error}.")
         return
@@ -139,6 +152,7 @@ def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[E
     undetected = [workload for workload in report.workloads if workload.detection is None]
     near_misses = [workload for workload in undetected if workload.resembles_zookeeper]
     others = [workload for workload in undetected if not workload.resembles_zookeeper]
+
     yield "Detected as ZooKeeper servers:" if servers else "No ZooKeeper servers were detected."
     for workload in servers:
         yield from _format_server(workload, members_by_uid)
@@ -146,55 +160,75 @@ def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[E
         yield "\nNot detected, but possibly related to ZooKeeper:"
         for workload in near_misses:
             reasons = "; ".join((non_detection_reason(workload.sample), *workload.sample.override.errors))
-            yield _wrap(f"{_format_name(workload)}: {reasons}", 1)
+            yield _wrap(f"{_format_name(workload)}: {reasons}", depth=1)
     if others:
         yield "\nUnrelated to ZooKeeper:"
-        yield _wrap(", ".join(map(_format_name, others)), 1)
+        yield _wrap(", ".join(map(_format_name, others)), depth=1)
     if report.unused_rules:
         yield "\nConfigured rules that match no workload:"
-        yield from (_wrap(rule, 1) for rule in report.unused_rules)
+        yield from (_wrap(rule, depth=1) for rule in report.unused_rules)
+    yield from _format_override_hint(report.config_file, near_misses, others)
+
+
+def _format_override_hint(config_file: str, near_misses: list[Workload], others: list[Workload]) -> Iterator[str]:
     candidates = [workload for workload in near_misses if not runs_keeper(workload.sample.spec)]
     if near_misses and not candidates:
         return  # No rule can make zktui work with ClickHouse Keeper.
     example = next((workload.title for workload in (*candidates, *others)), "statefulset/NAME")
-    yield "\n" + _wrap(f"To override the detection, add a rule to {report.config_file}:")
+    yield "\n" + _wrap(f"To override the detection, add a rule to {config_file}:")
     yield f'  [[workload]]\n  name = "{sanitize(example)}"'
     yield "  zookeeper = true   # or false; also: container, client-port, ensemble"
 
 
-def _format_server(workload: Workload, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
+def _format_server(workload: Workload, members_by_uid: Mapping[str, _ListedMember]) -> Iterator[str]:
     assert workload.detection is not None
-    member_pods = (pod for pod in workload.pods if pod.uid in members_by_uid)
-    group = next((members_by_uid[pod.uid][0].ensemble.get_owner_group(pod) for pod in member_pods), None)
-    port = f", client port {group.client_port}" if group is not None else ""
-    yield _wrap(f"{_format_name(workload)}, container {workload.detection.container.name}{port}", 1)
-    for line in (*workload.detection.evidence, *workload.sample.override.errors):
-        yield _wrap(line, 2)
+    port = ""
     for pod in workload.pods:
-        yield _wrap(f"{pod.name}: {_describe_member(pod, members_by_uid)}", 2)
+        if pod.uid in members_by_uid:
+            group = members_by_uid[pod.uid].ensemble_view.ensemble.get_owner_group(pod)
+            port = f", client port {group.client_port}"
+            break
+
+    yield _wrap(f"{_format_name(workload)}, container {workload.detection.container.name}{port}", depth=1)
+    for line in (*workload.detection.evidence, *workload.sample.override.errors):
+        yield _wrap(line, depth=2)
+    for pod in workload.pods:
+        yield _wrap(f"{pod.name}: {_describe_member(pod, members_by_uid)}", depth=2)
     if not workload.pods:
-        yield _wrap("no pods", 2)
+        yield _wrap("no pods", depth=2)
 
 
-def _describe_member(pod: Pod, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> str:
+def _describe_member(pod: Pod, members_by_uid: Mapping[str, _ListedMember]) -> str:
     """Describe the member's response, and how its server id and voter list were determined."""
     if pod.uid not in members_by_uid:
         return "not part of a listed ensemble"
     ensemble, member = members_by_uid[pod.uid]
-    report, voter_view = member.report, _get_voter_view(ensemble, member)
-    response = f"{report.source or 'srvr'} reports {report.mode}"
+    voters = _describe_voters(_get_voter_view(ensemble, member))
+    return f"{_describe_response(member)}; {_describe_identity(ensemble, member)}; {voters}"
+
+
+def _describe_response(member: Member) -> str:
+    report = member.report
     if report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN):
-        response = f"{report.mode.label}: {report.error or 'not queried'}"
-    id_sources = {
-        None: "server id unknown",
-        "server": "(self-reported)",
-        "line": "(from its server.N line)",
-    }
-    identity = f"server {member.myid} " if member.myid is not None else ""
-    voters = f"voters {join_names(map(str, sorted(voter_view.voters)))} (from {voter_view.source})"
-    if not voter_view.voters:
-        voters = f"voter list unknown{f': {voter_view.error}' if voter_view.error else ''}"
-    return f"{response}; {identity}{id_sources[_get_id_source(ensemble, member)]}; {voters}"
+        error = report.error or "not queried"
+        return f"{report.mode.label}: {error}"
+    source = report.source or "srvr"
+    return f"{source} reports {report.mode}"
+
+
+def _describe_identity(ensemble: EnsembleView, member: Member) -> str:
+    source = _get_id_source(ensemble, member)
+    if source is None:
+        return "server id unknown"
+    origin = "self-reported" if source == "server" else "from its server.N line"
+    return f"server {member.myid} ({origin})"
+
+
+def _describe_voters(voter_view: VoterView) -> str:
+    if voter_view.voters:
+        ids = join_names(map(str, sorted(voter_view.voters)))
+        return f"voters {ids} (from {voter_view.source})"
+    return f"voter list unknown: {voter_view.error}" if voter_view.error else "voter list unknown"
 
 
 def _get_id_source(ensemble: EnsembleView, member: Member) -> str | None:
@@ -214,7 +248,8 @@ def _format_name(workload: Workload) -> str:
 
 def _wrap(text: str, depth: int = 0) -> str:
     """Wrap the text at this indentation depth, with a hanging indent."""
-    indent, hanging_indent = "  " * depth, "  " * (depth + 1)
+    indent = "  " * depth
+    hanging_indent = "  " * (depth + 1)
     lines = textwrap.wrap(
         sanitize(text),
         WRAP_WIDTH,
@@ -229,7 +264,7 @@ def _wrap(text: str, depth: int = 0) -> str:
 # --- JSON output ------------------------------------------------------------------------------------------------------
 
 
-def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Document:
+def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, _ListedMember]) -> Document:
     kind, name = workload.sample.workload
     detection = workload.detection
     return {
@@ -238,17 +273,17 @@ def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, tu
         "name": name,
         "zookeeper": detection is not None,
         "container": detection.container.name if detection is not None else None,
-        "why": [*(detection.evidence if detection is not None else (non_detection_reason(workload.sample),))],
+        "why": list(detection.evidence) if detection is not None else [non_detection_reason(workload.sample)],
         "notFollowed": [*workload.sample.override.errors],
         "pods": [_build_pod_document(pod, members_by_uid) for pod in workload.pods],
     }
 
 
-def _build_pod_document(pod: Pod, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Document:
+def _build_pod_document(pod: Pod, members_by_uid: Mapping[str, _ListedMember]) -> Document:
     """Return the detection details of a pod. A member's other fields are in its ensemble's document."""
-    ensemble, member = members_by_uid.get(pod.uid, (None, None))
-    if ensemble is None or member is None:
+    if pod.uid not in members_by_uid:
         return {"pod": pod.name, "uid": pod.uid, "ensemble": None}
+    ensemble, member = members_by_uid[pod.uid]
     voter_view = _get_voter_view(ensemble, member)
     return {
         "pod": pod.name,

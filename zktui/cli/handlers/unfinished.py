@@ -58,23 +58,29 @@ async def read_overview(session: Session) -> UnfinishedOverview:
     view = session.store.get_view()
     ensembles_failure = find_list_failure(view, SourceKind.STATEFULSETS)
     state_dir = session.settings.state_dir
-    observer = LeaseObserver(session.cluster, session.clock, state_dir, "", session.context)
+    observer = LeaseObserver(session.cluster, session.clock, state_dir, holder="", context=session.context)
     # A run may remain in a namespace that has no ensemble, or none that is visible.
     namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.context.namespace}
     scan = await observer.scan(namespaces)
-    runs = await session.maintenance.list_unfinished()
+
+    runs = list(await session.maintenance.list_unfinished())
     run_ids = {run.run_id for run in runs}
-    others = (lease for lease in scan.runs if needs_attention(lease) and lease.run_id not in run_ids)
+    for lease in scan.runs:
+        if needs_attention(lease) and lease.run_id not in run_ids:
+            runs.append(to_unfinished_run(lease, observer.get_takeover_status(lease), {}))
+
+    read_failures = tuple(scan.read_failures)
+    if ensembles_failure is not None:  # If the ensembles could not be listed, their Leases were not read either.
+        read_failures = (ensembles_failure, *read_failures)
     return UnfinishedOverview(
         context=session.context,
-        runs=(*runs, *(to_unfinished_run(lease, observer.get_takeover_status(lease), {}) for lease in others)),
+        runs=tuple(runs),
         journal_runs=scan.journaled_runs,
         drills=list_unfinished_drills(state_dir, session.context),
         drills_elsewhere=list_other_cluster_drills(state_dir, session.context),
         cordoned=None if scan.nodes is None else tuple(node for node in scan.nodes if node.unschedulable),
         out_of_service=list_out_of_service(scan.nodes or ()),
-        # If the ensembles could not be listed, their Leases were not read either.
-        read_failures=(*((ensembles_failure,) if ensembles_failure is not None else ()), *scan.read_failures),
+        read_failures=read_failures,
     )
 
 

@@ -41,16 +41,21 @@ async def run_where(session: Session, output: str = "text") -> int:
 async def _watch_leases(session: Session, overview: UnfinishedOverview) -> UnfinishedOverview:
     """Wait until the owner of each other machine's run renews its Lease or misses a renewal. One read cannot tell."""
     clock = session.clock
-    unknown = {r.run_id: r for r in overview.runs if r.wait is not None and seems_active(r, clock.timestamp())}
+    unknown = {
+        run.run_id: run for run in overview.runs if run.wait is not None and seems_active(run, clock.timestamp())
+    }
     if not unknown:
         return overview
     owners = summarize_names(map(get_owner, unknown.values()))
     warn(sanitize(f"Checking for up to {format_duration(SILENCE_SECONDS)} whether {owners} is still active…"))
+
     deadline = clock.now() + SILENCE_SECONDS
     while unknown and clock.now() <= deadline:
         await clock.sleep(LEASE_POLL_INTERVAL)
         latest = await session.maintenance.list_unfinished()
-        unknown = {r.run_id: r for r in latest if r.run_id in unknown and r.renewed == unknown[r.run_id].renewed}
+        unknown = {
+            run.run_id: run for run in latest if run.run_id in unknown and run.renewed == unknown[run.run_id].renewed
+        }
     return await read_overview(session)
 
 
@@ -64,12 +69,14 @@ def format_overview(overview: UnfinishedOverview, timestamp: float, view: Cluste
         document = build_journaled_document(journal_run, timestamp, can_forget=not journal_run.in_this_cluster)
         blocks.append(format_document(document))
     blocks += [_format_remote_drill(drill) for drill in overview.drills_elsewhere]
+
     if not overview.has_unfinished:
         blocks.append(
             "No unfinished runs." if not overview.read_failures else "Cannot tell whether any run is unfinished."
         )
     if overview.read_failures:
         blocks.append(format_read_failures(overview.read_failures))
+
     if overview.cordoned:
         blocks.append(
             format_table(
@@ -134,7 +141,8 @@ def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
         return "unknown" if get_unproven_run_id(node) else "not zktui"
     if any(run.run_id == run_id for run in (*overview.runs, *overview.journal_runs)):
         return f"run {run_id}"
-    return f"run {run_id}, {'ended' if not overview.read_failures else 'state unknown'}"
+    state = "state unknown" if overview.read_failures else "ended"
+    return f"run {run_id}, {state}"
 
 
 def build_overview_document(overview: UnfinishedOverview) -> Document:
@@ -146,9 +154,7 @@ def build_overview_document(overview: UnfinishedOverview) -> Document:
         "context": overview.context.context,
         "runs": [_build_run_document(run) for run in overview.runs],
         "remembered": [_build_journal_run_document(run) for run in overview.journal_runs],
-        "cordoned": None
-        if cordoned is None
-        else [{"node": n.name, "uid": n.uid, "run": get_cordon_run_id(n) or None} for n in cordoned],
+        "cordoned": None if cordoned is None else [_build_cordon_document(node) for node in cordoned],
         "outOfService": [
             {
                 "node": outage.node,
@@ -165,6 +171,10 @@ def build_overview_document(overview: UnfinishedOverview) -> Document:
         ],
         "drills": [_build_drill_document(drill) for drill in (*overview.drills, *overview.drills_elsewhere)],
     }
+
+
+def _build_cordon_document(node: Node) -> Document:
+    return {"node": node.name, "uid": node.uid, "run": get_cordon_run_id(node) or None}
 
 
 def _build_journal_run_document(run: JournaledRun) -> Document:
@@ -197,7 +207,8 @@ def _build_run_document(run: UnfinishedRun) -> Document:
         "note": run.note or None,
         "message": run.message or None,
         "nodes": [
-            {"node": n.name, "uid": n.uid, "step": n.step.value, "cordoned": n.name in run.cordoned} for n in run.nodes
+            {"node": node.name, "uid": node.uid, "step": node.step.value, "cordoned": node.name in run.cordoned}
+            for node in run.nodes
         ],
         "cordoned": list(run.cordoned),
         "away": list(run.members_down),

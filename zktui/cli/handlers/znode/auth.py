@@ -30,9 +30,11 @@ def build_credentials(
     for name in filter(None, (ca, cert, key)):
         if not os.access(name, os.R_OK):
             raise UsageError(f"Cannot read {name}.")
+
     key_password = _read_key_password(key or cert) if cert else ""
     tls_files = TlsFiles(ca, cert, key, key_password) if tls or ca or cert else None
-    return ClientCredentials(_build_login(auth, password_file) if auth else None, tls_files, port)
+    login = _build_login(auth, password_file) if auth else None
+    return ClientCredentials(login, tls_files, port)
 
 
 def _build_login(auth: str, password_file: str) -> Login:
@@ -77,6 +79,7 @@ def _read_password_file(file: str) -> str:
             data = stream.read(PASSWORD_FILE_LIMIT + 1)
     except OSError as error:
         raise build_error(error.strerror or str(error), "Check the path given to --password-file.") from None
+
     is_complete = len(data) <= PASSWORD_FILE_LIMIT
     encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8"
     encoding_error = build_error("it is not UTF-8, or UTF-16 with a byte-order mark", "Save it as UTF-8.")
@@ -84,6 +87,7 @@ def _read_password_file(file: str) -> str:
         text = codecs.getincrementaldecoder(encoding)().decode(data, final=is_complete)
     except UnicodeError:
         raise encoding_error from None
+
     password, *rest = re.split(r"[\r\n]", text.removeprefix("\ufeff"), maxsplit=1)
     if not rest and not is_complete:
         problem = f"its first line is longer than {PASSWORD_FILE_LIMIT >> 10} KiB"

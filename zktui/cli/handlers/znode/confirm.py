@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from itertools import islice
 from typing import NamedTuple
 
@@ -56,7 +56,7 @@ class Presentation(Struct, frozen=True):
     """Returns the command's own keys of the JSON plan, or None to print no plan."""
     json_plan_always: bool = False
     """Print the JSON plan also without --plan."""
-    get_note: Callable[[], str] = str
+    get_note: Callable[[], str] = lambda: ""
     """Returns a sentence to add to the report of a success."""
 
 
@@ -75,11 +75,12 @@ def run_edit(
         if ctx.request.read_only_reason:
             raise BlockedError(ctx.request.read_only_reason, "Nothing was changed.")
         access = WriteAccess(ctx.connect_writable, ctx.request.state_folder, hold)
+
     try:
         client = reader or ctx.connect()
         result = execute_edit(edit, client, _TerminalFrontend(ctx, confirmation, presentation), access)
     except ProtectedZnodesError as error:
-        flags = shlex.join(arg for path in islice(error.reasons, _MAX_SHOWN) for arg in ("--unprotect", path))
+        flags = " ".join(f"--unprotect {shlex.quote(path)}" for path in islice(error.reasons, _MAX_SHOWN))
         action = "To delete it anyway" if error.deletes else "To change it anyway"
         raise BlockedError(str(error), f"Nothing was changed. {action}, add: {flags}") from None
     ctx.clear_progress()
@@ -105,13 +106,16 @@ class _TerminalFrontend:
         return self._confirmation.unprotected
 
     def show_plan(self, plan: EditPlan) -> None:
-        ctx, presentation, plan_only = self._ctx, self._presentation, self._confirmation.plan_only
+        ctx = self._ctx
+        presentation = self._presentation
+        plan_only = self._confirmation.plan_only
         ctx.clear_progress()
         if not ctx.out.json and (plan_only or presentation.question):
             unprotected = self._confirmation.unprotected
             document = build_plan_document(plan, _MAX_SHOWN, unprotected=unprotected, list_changes=plan_only)
             _write_lines(ctx, f"Plan: {sanitize(format_title(plan.edit))}\n{format_document(document)}")
             return
+
         wants_document = ctx.out.json and (plan_only or presentation.json_plan_always)
         if wants_document and (fields := presentation.json_fields(plan)) is not None:
             ctx.out.write_json({**fields, **_build_plan_fields(plan)})
@@ -119,7 +123,8 @@ class _TerminalFrontend:
             warn(warnings)
 
     def confirm(self, plan: EditPlan) -> bool:
-        question, answer = self._presentation.question, self._presentation.answer
+        question = self._presentation.question
+        answer = self._presentation.answer
         # A script without a terminal is warned, but needs no --yes.
         if not question and plan.lockouts and self._ctx.can_prompt:
             answer = next(iter(plan.lockouts.listed))
@@ -134,8 +139,13 @@ def build_deletion_fields(path: str, plan: EditPlan) -> JsonObject:
         for session, number in plan.sessions.items()
     }
     unreadable_path = plan.blocker.path if isinstance(plan.blocker, ZnodeError) else None
-    totals = {"znodes": plan.counts[ChangeKind.DELETE], "size": plan.sizes[ChangeKind.DELETE]}
-    return {"path": path, **totals, "sessions": sessions, "unread": unreadable_path}
+    return {
+        "path": path,
+        "znodes": plan.counts[ChangeKind.DELETE],
+        "size": plan.sizes[ChangeKind.DELETE],
+        "sessions": sessions,
+        "unread": unreadable_path,
+    }
 
 
 def build_outcome_fields(outcome: EditOutcome) -> JsonObject:
@@ -151,10 +161,9 @@ def build_outcome_fields(outcome: EditOutcome) -> JsonObject:
 
 
 def _build_plan_fields(plan: EditPlan) -> JsonObject:
-    changes = (_build_change_fields(action, op) for op in plan.operations for action in get_change_kinds(op))
     return {
         "counts": {action.value: plan.counts[action] for action in ChangeKind},
-        "changes": list(islice(changes, MAX_LISTED)),
+        "changes": list(islice(_iter_change_fields(plan), MAX_LISTED)),
         "protected": plan.protected,
         "skipped": plan.skipped.listed,
         "irreversible": plan.irreversible.listed | plan.unremovable.listed,
@@ -163,6 +172,12 @@ def _build_plan_fields(plan: EditPlan) -> JsonObject:
         "denied": plan.denials.listed,
         "warnings": plan.warnings.listed,
     }
+
+
+def _iter_change_fields(plan: EditPlan) -> Iterator[JsonObject]:
+    for operation in plan.operations:
+        for action in get_change_kinds(operation):
+            yield _build_change_fields(action, operation)
 
 
 def _build_change_fields(action: ChangeKind, operation: Operation) -> JsonObject:
@@ -187,6 +202,7 @@ def _report_outcome(
         if not ctx.out.json:
             ctx.out.write_line("Nothing was changed.")
         return EXIT_OK
+
     undo_command = ctx.format_command("undo", outcome.backup_id)
     report = build_result_report(plan, outcome, _MAX_SHOWN, undo_command=undo_command, note=presentation.get_note())
     ctx.out.flush(final=True)
@@ -194,6 +210,7 @@ def _report_outcome(
         warn(format_document(report.document))
     elif not ctx.out.json:
         _write_lines(ctx, format_document(report.document))
+
     if outcome.error is None and plan.edit.undoes is not None and count_unrestored(plan, outcome):
         warn(sanitize(f"→ To retry: {ctx.format_command('undo', plan.edit.undoes.id)}"))
         return EXIT_BLOCKED

@@ -128,8 +128,11 @@ class CommandContext:
     def _show_progress(self, progress: Progress, verb: str) -> None:
         self.out.flush()
         now = time.monotonic()
-        visible = sys.stderr.isatty() and not terminal.is_plain() and (verb != "read" or not sys.stdout.isatty())
-        if visible and now - max(self._progress_shown_at, self._started_at + 1.0) >= _PROGRESS_INTERVAL:
+        if not sys.stderr.isatty() or terminal.is_plain():
+            return
+        if verb == "read" and sys.stdout.isatty():
+            return  # the line would mix with the results
+        if now - max(self._progress_shown_at, self._started_at + 1.0) >= _PROGRESS_INTERVAL:
             self._progress_shown_at = now
             terminal.write_stderr(f"\r\x1b[K{progress.znode_count:,} {verb}  {sanitize(progress.last_path)[:60]}")
 
@@ -142,6 +145,7 @@ class CommandContext:
             raise UsageError(
                 "Cannot ask for confirmation without a terminal. Nothing was changed.", "Add --yes to confirm."
             )
+
         self.out.flush()
         terminal.write_stdout(f"{question} ")
         self.prompting = True
@@ -188,6 +192,7 @@ async def run_in_thread(open_client: OpenClient, request: ZnodeRequest, handler:
         if not future.done() and not ctx.prompting:
             await asyncio.wait({future}, timeout=INTERRUPT_TIMEOUT)
         interrupt_task.cancel()
+
     if not future.done():
         if ctx.prompting:
             terminal.write_stdout("\n")
@@ -205,7 +210,9 @@ def _run_handler(ctx: CommandContext, handler: ZnodeHandler) -> int:
     except (BrowserError, ChangeRefusedError, InvalidExportError, StorageError) as error:
         raise to_user_error(error, ctx.login_hint) from error
     except OSError as error:
-        raise ZktuiError(f"{error.filename or 'A file'}: {error.strerror or error}.") from error
+        subject = error.filename or "A file"
+        reason = error.strerror or error
+        raise ZktuiError(f"{subject}: {reason}.") from error
     else:
         return code
     finally:
@@ -263,7 +270,7 @@ def run_offline(request: ZnodeRequest, handler: ZnodeHandler) -> int:
     def fail_to_connect(_member: str, _credentials: ClientCredentials) -> ZnodeClient:
         raise ConnectionLostError("this command does not connect to an ensemble")
 
-    return _run_handler(CommandContext(fail_to_connect, request, None), handler)
+    return _run_handler(CommandContext(fail_to_connect, request, loop=None), handler)
 
 
 def _select_pods(view: EnsembleView, member: str) -> list[Pod]:

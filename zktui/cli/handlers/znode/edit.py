@@ -46,6 +46,7 @@ def run_create(ctx: CommandContext, znode: CreateZnode, confirmation: Confirmati
     code = run_edit(ctx, single_znode.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
     if not held:
         return code
+
     ctx.out.flush()
     warn("Holding the ephemeral znode. Press Ctrl-C to close the session and delete it.")
     progress = Progress(stop=ctx.stop)
@@ -122,7 +123,8 @@ def run_import(ctx: CommandContext, path: str, file: str, options: ImportOptions
 
 def run_undo(ctx: CommandContext, backup_id: str, acl: tuple[AclEntry, ...] | None, confirmation: Confirmation) -> int:
     """Undo the change with this id or, without one, the last change of this ensemble that is not undone."""
-    reader, state_dir = ctx.connect(), ctx.request.state_folder
+    reader = ctx.connect()
+    state_dir = ctx.request.state_folder
     if backup_id:
         backup = next((backup for backup in list_backups(state_dir) if backup.id == backup_id), None)
     else:
@@ -130,6 +132,7 @@ def run_undo(ctx: CommandContext, backup_id: str, acl: tuple[AclEntry, ...] | No
     if backup is None:
         missing = f"Change {backup_id} not found" if backup_id else f"Nothing to undo on {reader.ensemble_id}"
         raise UsageError(f"{missing}.", f"To list the changes: {ctx.format_command('undo', '--list')}")
+
     presentation = Presentation(
         question=f"Type yes to undo '{backup.description}':",
         answer="yes",
@@ -150,7 +153,7 @@ def list_changes(ctx: CommandContext, backup_id: str = "") -> int:
             backups,
             TextColumn("ID", lambda backup: backup.id),
             TextColumn("ENSEMBLE", lambda backup: backup.ensemble_id),
-            TextColumn("", lambda backup: "undone" * backup.undone),
+            TextColumn("", lambda backup: "undone" if backup.undone else ""),
             TextColumn("CHANGE", lambda backup: backup.description),
         )
         for line in listing.split("\n"):

@@ -55,7 +55,9 @@ class OutputWriter:
 
     def flush(self, *, final: bool = False) -> None:
         """Write the buffered output. Raises StoppedError if standard output is closed, unless `final` is set."""
-        parts, self._parts, self._size = self._parts, [], 0
+        parts = self._parts
+        self._parts = []
+        self._size = 0
         self._flush_at = time.monotonic() + _FLUSH_INTERVAL
         if parts:
             text = "".join(parts)
@@ -73,10 +75,9 @@ def build_znode_document(record: ZnodeRecord, path: str, *, with_data: bool) -> 
     `with_data` adds `text`, or `base64` if the data is not UTF-8.
     """
     encoded = encode_record(record)
-    document: dict[str, object] = {
-        "path": path,
-        **(build_stat_document(record.stat) if record.stat is not None else {}),
-    }
+    document: dict[str, object] = {"path": path}
+    if record.stat is not None:
+        document |= build_stat_document(record.stat)
     if with_data:
         document |= {key: encoded[key] for key in ("text", "base64") if key in encoded}
         document["null"] = record.data is None and not record.read_error

@@ -36,16 +36,19 @@ _POLL_INTERVAL = 0.2
 
 def run_ls(ctx: CommandContext, path: str, *, long: bool = False) -> int:
     """Print the names of a znode's children. `long` adds fields from their stats."""
-    client, out = ctx.connect(), ctx.out
+    client = ctx.connect()
+    out = ctx.out
     if long or out.json:
-        znodes = walk(client, path, progress := ctx.start_progress(DEFAULT_RATE), depth=1)
-        next(znodes)
+        progress = ctx.start_progress(DEFAULT_RATE)
+        znodes = walk(client, path, progress, depth=1)
+        next(znodes)  # the walk begins with the parent
         for child in znodes:
             if out.json:
                 out.write_json(build_znode_document(to_record(child), child.path, with_data=False))
             else:
                 out.write_line(f"{_format_stat_columns(child)}  {get_basename(child.path)}")
         return _report_denied(ctx, progress)
+
     _, (names,) = client.read((), (path,))
     if isinstance(names, ZnodeError):
         raise names
@@ -59,7 +62,8 @@ def _format_stat_columns(znode: ZnodeState) -> str:
     if znode.read_error and not stat.czxid:
         return f"{'?':>10} {'?':>9} {'?':>6}  {znode.read_error:<20}"
     ephemeral_flag = "e" if stat.ephemeral_owner else "-"
-    version, changed = f"v{stat.version}", format_millis(stat.mtime) or "–"
+    version = f"v{stat.version}"
+    changed = format_millis(stat.mtime) or "–"
     return f"{ephemeral_flag}{stat.num_children:>9,} {format_size(stat.data_length):>9} {version:>6}  {changed:<20}"
 
 
@@ -70,11 +74,16 @@ def run_tree(ctx: CommandContext, path: str, *, depth: int | None = None) -> int
         if ctx.out.json:
             ctx.out.write_json(build_znode_document(to_record(znode), znode.path, with_data=False))
             continue
+
         level = 0 if znode.path == "/" else znode.path.count("/") - base_depth
         name = znode.path if level == 0 else get_basename(znode.path)
         child_count = znode.stat.num_children
-        hidden = f"  … {format_count(child_count, 'child', 'children')}" if level == depth and child_count else ""
-        ctx.out.write_line(f"{'  ' * level}{name}{hidden}{f'  ({znode.read_error})' if znode.read_error else ''}")
+        line = "  " * level + name
+        if level == depth and child_count:
+            line += "  … " + format_count(child_count, "child", "children")
+        if znode.read_error:
+            line += f"  ({znode.read_error})"
+        ctx.out.write_line(line)
     return _report_denied(ctx, progress)
 
 
@@ -112,8 +121,10 @@ def run_stat(ctx: CommandContext, path: str) -> int:
 
 def show_acl(ctx: CommandContext, path: str, *, recursive: bool) -> int:
     """Print one entry per line. With `recursive`, each line starts with the path."""
-    client, progress = ctx.connect(), ctx.start_progress(DEFAULT_RATE)
-    for znode in walk(client, path, progress, acls=True) if recursive else [fetch_znode(client, path, value=False)]:
+    client = ctx.connect()
+    progress = ctx.start_progress(DEFAULT_RATE)
+    znodes = walk(client, path, progress, acls=True) if recursive else [fetch_znode(client, path, value=False)]
+    for znode in znodes:
         entries = [format_entry(entry) for entry in znode.acl or ()]
         if not ctx.out.json:
             for entry in entries:
@@ -135,7 +146,8 @@ def run_whoami(ctx: CommandContext) -> int:
 
 def run_find(ctx: CommandContext, path: str, query: ZnodeFilter) -> int:
     progress = ctx.start_progress(DEFAULT_RATE)
-    for znode in find_znodes(walk(ctx.connect(), path, progress, values=bool(query.value)), query, progress):
+    znodes = walk(ctx.connect(), path, progress, values=bool(query.value))
+    for znode in find_znodes(znodes, query, progress):
         if ctx.out.json:
             ctx.out.write_json(build_znode_document(to_record(znode), znode.path, with_data=False))
         else:
@@ -154,6 +166,7 @@ def run_grep(ctx: CommandContext, path: str, pattern: SearchPattern[bytes], *, n
         if names_only and hit.path == last_path:
             continue
         last_path = hit.path
+
         line = hit.text.decode("utf-8", "backslashreplace").rstrip("\r")
         if ctx.out.json:
             document: dict[str, object] = {
@@ -166,8 +179,11 @@ def run_grep(ctx: CommandContext, path: str, pattern: SearchPattern[bytes], *, n
             ctx.out.write_json(document)
         elif names_only:
             ctx.out.write_line(hit.path)
+        elif hit.line:
+            ctx.out.write_line(f"{hit.path}:{hit.line}:{line}")
         else:
-            ctx.out.write_line(f"{hit.path}:{hit.line}:{line}" if hit.line else f"{hit.path}: binary data matches")
+            ctx.out.write_line(f"{hit.path}: binary data matches")
+
     _report_too_large(ctx, progress)
     return _report_denied(ctx, progress) or (EXIT_OK if any_hit else EXIT_FAILED)
 
@@ -188,9 +204,11 @@ def run_du(ctx: CommandContext, path: str, *, depth: int = 1, top: int = 20) -> 
             totals = {"znodes": subtree.znodes, "size": subtree.size, "ephemerals": subtree.ephemerals}
             ctx.out.write_json({"path": subtree.path, **totals})
         return _report_denied(ctx, progress)
+
+    # The subtrees are counted as they pass, so that only the largest stay in memory.
     counter = itertools.count()
     counted = (subtree for subtree, _ in zip(usages, counter, strict=False))
-    total, *largest = heapq.nsmallest(top + 1, counted, key=lambda u: (-u.size, -u.znodes, u.path))
+    total, *largest = heapq.nsmallest(top + 1, counted, key=lambda usage: (-usage.size, -usage.znodes, usage.path))
     rows = (*largest, total)
     listing = format_table(
         rows,
@@ -199,6 +217,7 @@ def run_du(ctx: CommandContext, path: str, *, depth: int = 1, top: int = 20) -> 
         TextColumn("EPHEMERAL", lambda subtree: f"{subtree.ephemerals:,}", align_right=True),
         TextColumn("PATH", lambda subtree: subtree.path),
     )
+
     ctx.clear_progress()
     for line in listing.split("\n"):
         ctx.out.write_line(line)
@@ -228,6 +247,7 @@ def run_watch(ctx: CommandContext, path: str) -> int:
     warn(f"Note: {UNREADABLE_NOT_WATCHED_MESSAGE}")
     if not is_readable(client, path):
         warn(f"The ACL of {sanitize(path)} denies reading, so it may produce no events. {ctx.login_hint}")
+
     now = ctx.request.clock.timestamp
     while True:
         events: queue.SimpleQueue[_WatchEvent] = queue.SimpleQueue()
@@ -254,6 +274,7 @@ def _print_events(ctx: CommandContext, client: ZnodeClient, events: queue.Simple
             continue
         if event.type is WatchEventType.SESSION_LOST:
             return
+
         stat = None
         if event.type is not WatchEventType.DELETED:
             try:

@@ -23,7 +23,8 @@ from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
 def run_export(ctx: CommandContext, path: str, file: str, *, acls: bool = True, without: tuple[str, ...] = ()) -> int:
     """Write an export to `file`, or to standard output if that is empty."""
-    client, progress = ctx.connect(), ctx.start_progress(DEFAULT_RATE, "exported" if file else "read")
+    client = ctx.connect()
+    progress = ctx.start_progress(DEFAULT_RATE, "exported" if file else "read")
     export = ExportStream(client, path, progress, acls=acls, excluded=without)
     if file:
         saved = save_export(Path(file), export)
@@ -36,6 +37,7 @@ def run_export(ctx: CommandContext, path: str, file: str, *, acls: bool = True, 
     else:
         for line in export:
             ctx.out.write_line(line.decode().removesuffix("\n"))
+
     if export.unreadable:
         warn(f"ACLs deny reading {format_count(export.unreadable, 'znode')}. The export marks them as unread.")
     if export.masked:
@@ -63,10 +65,11 @@ def run_diff(ctx: CommandContext, left: str, right: str, *, acls: bool = True, u
 @contextmanager
 def _open_side(ctx: CommandContext, text: str, acls: bool) -> Generator[Iterable[ZnodeRecord]]:
     if (side := parse_side(text)) is not None:
-        client = ctx.connect(side[0])
+        member, path = side
+        client = ctx.connect(member)
         if not client.is_read_only:
             client.sync()
-        yield suggest_file_prefix(text, read_subtree(client, side[1], ctx.start_progress(DEFAULT_RATE), acls=acls))
+        yield suggest_file_prefix(text, read_subtree(client, path, ctx.start_progress(DEFAULT_RATE), acls=acls))
         return
     with load_export(text.removeprefix("file:")) as records:
         yield records
@@ -82,6 +85,7 @@ def _print_difference(ctx: CommandContext, difference: Difference, *, unified: b
         }
         ctx.out.write_json({"path": difference.path, "differs": [kind.value for kind in difference.kinds], **values})
         return
+
     sign = {DifferenceKind.LEFT_ONLY: "-", DifferenceKind.RIGHT_ONLY: "+"}.get(difference.kinds[0], "~")
     ctx.out.write_line(f"{sign} {difference.path}{_format_details(difference)}")
     if unified and DifferenceKind.DATA in difference.kinds:
@@ -103,9 +107,12 @@ def _iter_data_diff(left: ZnodeRecord, right: ZnodeRecord) -> Iterator[str]:
 def _format_details(difference: Difference) -> str:
     if difference.left is None or difference.right is None:
         return ""
-    records = (difference.left, difference.right)
-    parts = [f"{kind.value} ({', '.join(_format_side(r, kind) for r in records)})" for kind in difference.kinds]
-    return f"  {'; '.join(parts)}"
+    parts: list[str] = []
+    for kind in difference.kinds:
+        left = _format_side(difference.left, kind)
+        right = _format_side(difference.right, kind)
+        parts.append(f"{kind.value} ({left}, {right})")
+    return "  " + "; ".join(parts)
 
 
 def _format_side(record: ZnodeRecord, kind: DifferenceKind) -> str:
