@@ -29,7 +29,8 @@ class Parser(argparse.ArgumentParser):
     def __init__(self, *, examples: Sequence[str] = (), epilog: str = "", **options: Any) -> None:
         self.examples = examples
         lines = [f"  {line}".rstrip() for line in self.format_examples("%(prog)s")]
-        full_epilog = "\n\n".join(filter(None, ("\n".join(["examples:", *lines]) if lines else "", epilog)))
+        examples_text = "\n".join(["examples:", *lines]) if lines else ""
+        full_epilog = "\n\n".join(filter(None, (examples_text, epilog)))
         super().__init__(epilog=full_epilog, formatter_class=_HelpFormatter, **options)
         self.allow_abbrev = False
         """Abbreviations are off: `--acc` would accept an outage, and could match another flag in a later release."""
@@ -41,7 +42,9 @@ class Parser(argparse.ArgumentParser):
         for example in self.examples:
             arguments, _, comment = example.partition("  # ")
             if comment:
-                lines += ["", f"# {comment}"] if lines else [f"# {comment}"]
+                if lines:
+                    lines.append("")
+                lines.append(f"# {comment}")
             lines.append(f"{prog} {arguments}".rstrip())
         return lines
 

@@ -103,18 +103,22 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
         from zktui.cli.handlers.plain import PlainShell
 
         return run_with_session(settings, lambda session: PlainShell(session).run())
+
     config = _load_config(settings)
-    connection, ui_config = _connect(settings, config), config
+    connection = _connect(settings, config)
+    ui_config = config
     while True:
         code, next_settings = _run_app(settings, connection, ui_config, fault_injector)
         if next_settings is None:
             return code
+
         # Between two runs of the app, a login plugin can use the terminal, as it can at startup.
         terminal.write_stdout("Connecting...\n")
         next_settings = replace(next_settings, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
         try:
             connection = _connect(next_settings, config)
-            settings, ui_config = next_settings, replace(config, warnings=())
+            settings = next_settings
+            ui_config = replace(config, warnings=())
         except ZktuiError as error:
             debug_log.main_log.debug("context not switched: %s", debug_log.describe_exception(error))
             if connection.context.contexts:  # the kubeconfig's current context may have changed
@@ -155,6 +159,7 @@ def _run_app(
                     await app.run_async()
             except Exception as error:  # noqa: BLE001  # an active run must not be left unattended after any error
                 crashes.add(error)
+
             # Do not interrupt an operation started in the UI in the middle of a change.
             await app.operation_runner.stop()
             crashes.print_pending()
@@ -162,9 +167,14 @@ def _run_app(
             # A user who terminates the program or closes its terminal is not waiting for the run to finish.
             unattended = app.leave_unattended or bool(signals) or settings.served
             code = await _finish_active_run(session, unattended=unattended)
-            return code or (EXIT_INTERRUPTED if signals else app.return_code or 0)
+            if code:
+                return code
+            if signals:
+                return EXIT_INTERRUPTED
+            return app.return_code or 0
 
-    return _run_event_loop(settings, run_ui), next_settings
+    code = _run_event_loop(settings, run_ui)
+    return code, next_settings
 
 
 def _run_event_loop(settings: Settings, work: Callable[[CrashReporter], Coroutine[Any, Any, int]]) -> int:
@@ -184,7 +194,9 @@ def _run_event_loop(settings: Settings, work: Callable[[CrashReporter], Coroutin
     finally:
         threading.excepthook = previous_hook
         crashes.print_pending()
-    return code or (EXIT_FAILED if crashes.has_crashes else code)
+    if not code and crashes.has_crashes:
+        return EXIT_FAILED
+    return code
 
 
 async def _finish_active_run(session: Session, *, unattended: bool) -> int:
@@ -258,9 +270,13 @@ async def open_session(
 
     settings = settings.restrict(config.read_only_reason(connection.context.context))
     _log_guards(settings, config, connection.context)
+
     clock = connection.clock
     store = Store(
-        clock, ensemble_filter=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names)
+        clock,
+        ensemble_filter=lambda ensemble: any(
+            settings.selects_ensemble(ensemble.namespace, name) for name in ensemble.names
+        ),
     )
     member_client = PodMemberClient(
         connection.dialer, clock, executor=connection.executor, logs=connection.logs, get_view=store.get_view
@@ -274,7 +290,10 @@ async def open_session(
         limits=member_client.limits,
     )
     namespace = None if settings.all_namespaces else connection.context.namespace
-    feeds = _SourceFeeds(store, clock, (*connection.create_sources(namespace), *([watcher] if poll else [])), deferred)
+    sources: list[DeltaSource] = list(connection.create_sources(namespace))
+    if poll:
+        sources.append(watcher)
+    feeds = _SourceFeeds(store, clock, sources, deferred)
 
     def build_probe(writes: bool) -> SessionProbe:
         from zktui.clients.zookeeper.client_probe import SessionProbe
@@ -306,7 +325,9 @@ async def open_session(
             launcher=None if settings.served else ShellLauncher(settings.state_dir, connection.context, clock),
             find_default_server=find_default_server,
             machine=OwnMachine(
-                _read_value(BOOT_ID_FILE), _read_value(SERVICE_ACCOUNT_DIR / "namespace"), socket.gethostname()
+                boot_id=_read_value(BOOT_ID_FILE),
+                namespace=_read_value(SERVICE_ACCOUNT_DIR / "namespace"),
+                hostname=socket.gethostname(),
             ),
         )
 
@@ -340,12 +361,12 @@ async def open_session(
         )
         return DrillService(
             DrillClients(
-                connection.cluster,
-                members,
-                connection.objects,
-                connection.executor,
-                write_checker,
-                clock,
+                cluster=connection.cluster,
+                members=members,
+                objects=connection.objects,
+                executor=connection.executor,
+                write_checker=write_checker,
+                clock=clock,
                 logs=connection.logs,
             ),
             state_dir=settings.state_dir,

@@ -17,7 +17,8 @@ from argcomplete.shell_integration import shellcode
 from zktui.cli.arguments import get_subcommands
 from zktui.cli.parser import build_parser
 
-NO_FILES_DIRECTIVE, FILES_DIRECTIVE = ":4", ":0"
+NO_FILES_DIRECTIVE = ":4"
+FILES_DIRECTIVE = ":0"
 """Directives of Cobra's completion protocol, which kubectl uses with `kubectl_complete-zktui`."""
 
 
@@ -37,7 +38,8 @@ def complete(output: io.StringIO | None = None) -> None:
 
 def for_kubectl() -> int:
     """Print the completions of the last argument for kubectl. This is the `kubectl_complete-zktui` entry point."""
-    line = shlex.join(["zktui", *sys.argv[1:-1]]) + " " + "".join(sys.argv[1:][-1:])
+    *finished, current = sys.argv[1:] or [""]
+    line = shlex.join(["zktui", *finished]) + " " + current
     os.environ.update(
         _ARGCOMPLETE="1",
         _ARGCOMPLETE_IFS="\n",
@@ -49,7 +51,9 @@ def for_kubectl() -> int:
     )
     output = io.StringIO()
     complete(output)
-    sys.stdout.write(f"{output.getvalue()}\n{NO_FILES_DIRECTIVE if output.getvalue() else FILES_DIRECTIVE}\n")
+    completions = output.getvalue()
+    directive = NO_FILES_DIRECTIVE if completions else FILES_DIRECTIVE
+    sys.stdout.write(f"{completions}\n{directive}\n")
     return 0
 
 

@@ -23,6 +23,7 @@ def run_with_debug_log(path: str, invocation: str, command: Callable[[], int]) -
         reason = "no process is reading from it" if error.errno == errno.ENXIO else error.strerror
         message = f"Cannot open the debug log {path}: {reason}."
         raise UsageError(message, "Nothing was changed. Pass a writable file to --debug-log.") from None
+
     with closing(handler):
         handler.attach()
         main_log.debug("start: %s", "; ".join(format_versions().splitlines()))

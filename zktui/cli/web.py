@@ -95,11 +95,15 @@ class _GuardedServer(Server):
 def serve(listener: socket.socket, host: str, tls: ssl.SSLContext | None, flags: Sequence[str]) -> int:
     """Serve until Ctrl-C. `flags` are passed to each zktui process that is started."""
     name = f"[{host}]" if ":" in host else host.lower()
-    origin = f"{'https' if tls else 'http'}://{name}:{listener.getsockname()[1]}".removesuffix(":443" if tls else ":80")
+    scheme = "https" if tls else "http"
+    default_port = 443 if tls else 80
+    port = listener.getsockname()[1]
+    origin = f"{scheme}://{name}:{port}".removesuffix(f":{default_port}")
     command = shlex.join(["exec", sys.executable, "-P", "-m", "zktui", *flags])
 
     async def run() -> None:
-        secret, ended = secrets.token_urlsafe(24), asyncio.Event()
+        secret = secrets.token_urlsafe(24)
+        ended = asyncio.Event()
         app = await _GuardedServer(command, title="zktui", public_url=origin).build_app(secret)
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=2.0)
         await runner.setup()

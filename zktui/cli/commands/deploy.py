@@ -67,10 +67,14 @@ def build_request(args: argparse.Namespace) -> DeployRequest:
 
     for flag in ("size", "cpu", "memory"):
         value = getattr(args, flag)
-        if value and ((quantity := parse_quantity(value)) is None or quantity <= 0):
+        if not value:
+            continue
+        quantity = parse_quantity(value)
+        if quantity is None or quantity <= 0:
             raise UsageError(f"--{flag} {value!r} is not a valid quantity (examples: 500m, 10Gi).")
     if args.heap and not parse_heap_size(args.heap):
         raise UsageError(f"--heap {args.heap!r} is not a valid heap size (examples: 512M, 2G).")
+
     spec = DeploySpec(
         namespace="",
         name=DEFAULT_NAME if args.statefulset is None else args.statefulset,
@@ -85,7 +89,7 @@ def build_request(args: argparse.Namespace) -> DeployRequest:
     )
     if problem := find_spec_error(spec):
         raise UsageError(f"Cannot deploy: {problem}.", "Nothing was changed.")
-    return DeployRequest(spec, args.diff, args.force, build_change_options(args))
+    return DeployRequest(spec, diff=args.diff, force=args.force, options=build_change_options(args))
 
 
 def _parse_member_count(text: str) -> int:

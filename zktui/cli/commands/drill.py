@@ -28,6 +28,7 @@ def add_flags(parser: Parser) -> None:
     process = add_command(subparsers, "process", PROCESS_HELP, "zk-0")
     add_global_flags(process)
     process.add_argument("member", metavar="MEMBER", help="name of the member's pod")
+
     storage = add_command(subparsers, "storage", STORAGE_HELP, "", "--finish")
     add_global_flags(storage)
     storage.add_argument(
@@ -40,6 +41,7 @@ def add_flags(parser: Parser) -> None:
         help="allow the loss of quorum during the drill; required for --cascade background",
     )
     storage.add_argument("--finish", action="store_true", help="finish an interrupted drill")
+
     for subparser in (process, storage):
         subparser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
         add_acknowledge_flag(subparser)
@@ -52,7 +54,9 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     if args.drill == "process":
         from zktui.cli.handlers.drill import ProcessDrillRequest, run_process_drill
 
-        process_request = ProcessDrillRequest(args.member, args.yes, args.output, frozenset(args.acknowledged))
+        process_request = ProcessDrillRequest(
+            member=args.member, yes=args.yes, output=args.output, acknowledged=frozenset(args.acknowledged)
+        )
         return run_with_session(settings, lambda session: run_process_drill(session, process_request))
     from zktui.cli.handlers.drill import StorageDrillRequest, run_storage_drill
 

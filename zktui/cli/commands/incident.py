@@ -33,5 +33,5 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.bootstrap import run_with_session
     from zktui.cli.handlers.incident import IncidentRequest, run_incident
 
-    request = IncidentRequest(args.since, args.lines, args.utc, args.output)
+    request = IncidentRequest(since=args.since, lines=args.lines, utc=args.utc, output=args.output)
     return run_with_session(settings, lambda session: run_incident(session, request), poll=False)

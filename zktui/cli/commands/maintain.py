@@ -65,12 +65,18 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument(
         "--note", default="", metavar="TEXT", help="reason for the maintenance, shown to anyone who views the run"
     )
+
     hold_group = parser.add_argument_group("options for drained nodes")
     drain_group = parser.add_argument_group("kubectl drain options")
     zktui_group = parser.add_argument_group("ZooKeeper options")
     for option in OPTION_SPECS:
-        other_group = drain_group if option.from_kubectl else zktui_group
-        _add_option(hold_group if option.field in HOLD_FIELDS else other_group, option)
+        if option.field in HOLD_FIELDS:
+            _add_option(hold_group, option)
+        elif option.from_kubectl:
+            _add_option(drain_group, option)
+        else:
+            _add_option(zktui_group, option)
+
     drain_group.add_argument(
         "--dry-run",
         choices=("none", "server", "client"),
@@ -92,6 +98,7 @@ def _add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None: 
         action = "store_false" if option.is_on_by_default else "store_true"
         group.add_argument(option.flag, dest=option.field, action=action, help=option.help)
         return
+
     converters = {
         OptionKind.SECONDS: int,
         OptionKind.DURATION: parse_duration,
@@ -138,6 +145,7 @@ def build_request(args: argparse.Namespace) -> MaintainRequest:
             raise UsageError(
                 f"--{option.replace('_', '-')}: {error}.", "List labels with kubectl get --show-labels."
             ) from error
+
     return MaintainRequest(
         nodes=tuple(dict.fromkeys(args.nodes)),
         selector=args.selector,
@@ -160,8 +168,9 @@ def _build_options(args: argparse.Namespace) -> Options:
     fields: dict[str, Any] = {
         option.field: getattr(args, option.field) for option in OPTION_SPECS if option.kind is not OptionKind.HOLD
     }
-    # With --yes there are no prompts, so an unplanned election is accepted in advance.
-    codes: frozenset[str] = frozenset((*args.acknowledged, *([ELECTIONS_CODE] if args.yes else [])))
+    codes = frozenset[str](args.acknowledged)
+    if args.yes:  # There are no prompts, so an unplanned election is accepted in advance.
+        codes |= {ELECTIONS_CODE}
     grace_period = None if args.grace_period < 0 else args.grace_period
     fields.update(grace_period=grace_period, acknowledged=codes, no_wait_for=frozenset(args.no_wait_for))
     return Options(**fields)

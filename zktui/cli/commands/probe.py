@@ -36,5 +36,5 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.bootstrap import run_with_session
     from zktui.cli.handlers.probe import ProbeRequest, run_probe
 
-    request = ProbeRequest(args.seconds, args.writes, args.output)
+    request = ProbeRequest(seconds=args.seconds, writes=args.writes, output=args.output)
     return run_with_session(settings, lambda session: run_probe(session, request), poll=False)

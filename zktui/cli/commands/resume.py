@@ -79,22 +79,25 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
 
     if args.run and args.take_over not in ("", args.run):
         raise UsageError("RUN and --take-over refer to different runs.", "Specify only one.")
+
+    if abort:
+        changes = OptionChanges()
+    else:
+        changes = OptionChanges(
+            hold=args.hold,
+            exec=args.exec,
+            until=args.until,
+            hold_timeout=args.hold_timeout,
+            timeout=args.timeout,
+            no_wait_for=frozenset(args.no_wait_for),
+            acknowledged=frozenset(args.acknowledged),
+        )
     request = ResumeRequest(
         run=args.take_over or args.run,
         confirmation=args.take_over,
         abort=abort,
         yes=args.yes,
-        changes=OptionChanges()
-        if abort
-        else OptionChanges(
-            args.hold,
-            args.exec,
-            args.until,
-            args.hold_timeout,
-            args.timeout,
-            frozenset(args.no_wait_for),
-            frozenset(args.acknowledged),
-        ),
+        changes=changes,
         output=args.output,
         verbose=args.verbose,
     )

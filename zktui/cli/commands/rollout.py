@@ -52,20 +52,23 @@ def add_flags(parser: Parser) -> None:
             add_change_flags(subparser)
         else:
             add_output_flag(subparser)
+
         if verb == "status":
-            watch_help = "wait until the rollout finishes (default: true)"
-            subparser.add_argument(
-                "-w", "--watch", type=_parse_bool, nargs="?", const=True, default=True, metavar="BOOL", help=watch_help
-            )
-            timeout_help = "how long to wait (default: 10m)"
-            subparser.add_argument(
-                "--timeout", type=parse_duration, default=600.0, metavar="DURATION", help=timeout_help
-            )
+            _add_watch_flags(subparser)
         if verb == "undo":
             revision_help = "revision to roll back to (default: the previous revision)"
             subparser.add_argument("--to-revision", type=int, dest="revision", metavar="N", help=revision_help)
         if verb == "history":
             subparser.add_argument("--revision", type=int, metavar="N", help="show the details of this revision")
+
+
+def _add_watch_flags(parser: Parser) -> None:
+    watch_help = "wait until the rollout finishes (default: true)"
+    parser.add_argument(
+        "-w", "--watch", type=_parse_bool, nargs="?", const=True, default=True, metavar="BOOL", help=watch_help
+    )
+    timeout_help = "how long to wait (default: 10m)"
+    parser.add_argument("--timeout", type=parse_duration, default=600.0, metavar="DURATION", help=timeout_help)
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:

@@ -50,8 +50,10 @@ def add_flags(parser: Parser) -> None:
 def _add_read_operations(add: AddOperation) -> None:
     ls = add("ls", "list a znode's children", "/", "-l /brokers/ids")
     ls.add_argument("-l", "--long", action="store_true", help="show child count, size, version and modification time")
+
     tree = add("tree", "show a subtree", "/ --depth 2")
     tree.add_argument("-L", "--depth", type=parse_positive_int, metavar="LEVELS", help="maximum depth")
+
     add(
         "get",
         "print a znode's data",
@@ -59,6 +61,7 @@ def _add_read_operations(add: AddOperation) -> None:
         details="Prints the raw bytes. On a terminal, control characters are escaped.",
     )
     add("stat", "show a znode's stat and ACL", "/brokers")
+
     find = add(
         "find", "list the znodes in a subtree that match filters", "/ --name orders", "/ --ephemeral --newer 10m"
     )
@@ -71,12 +74,14 @@ def _add_read_operations(add: AddOperation) -> None:
     find.add_argument("--larger", type=parse_non_negative_int, metavar="BYTES", help="data has at least this size")
     find.add_argument("--newer", type=parse_duration, metavar="DURATION", help="modified within this duration")
     find.add_argument("--older", type=parse_duration, metavar="DURATION", help="not modified within this duration")
+
     grep = add("grep", "search znode data and print the matching lines", "host /brokers", "-il zk-0 /", path_metavar="")
     grep.add_argument("pattern", metavar="PATTERN", help="Python regular expression")
     grep.add_argument("path", metavar="PATH", nargs="?", default="/", help="subtree to search (default: /)")
     grep.add_argument("-i", "--ignore-case", action="store_true", help="ignore case")
     grep.add_argument("-l", "--names", action="store_true", help="print only the paths")
     grep.add_argument("-F", "--fixed", action="store_true", help="treat the pattern as plain text")
+
     du = add("du", "show the largest subtrees", "/", "/brokers --depth 2")
     du.add_argument(
         "--depth",
@@ -86,6 +91,7 @@ def _add_read_operations(add: AddOperation) -> None:
         help="depth of the subtrees to list (default: 1)",
     )
     du.add_argument("--top", type=parse_positive_int, default=20, metavar="N", help="show the N largest (default: 20)")
+
     add(
         "whoami",
         "show the identities of your session, as used by ACLs",
@@ -108,6 +114,7 @@ def _add_transfer_operations(add: AddOperation) -> None:
     export.add_argument(
         "--without", action="append", default=[], metavar="PATH", help="exclude this subtree; may be repeated"
     )
+
     import_ = add(
         "import", "create znodes from an export", "/app app.jsonl.gz --plan", "/copy all.jsonl --only /copy/a"
     )
@@ -120,6 +127,7 @@ def _add_transfer_operations(add: AddOperation) -> None:
     import_.add_argument("-p", "--parents", action="store_true", help="create missing parents of PATH")
     write_flags.add_acl_flag(import_)
     write_flags.add_confirmation_flags(import_)
+
     details = "Exits with 1 if they differ. Each side is a path, MEMBER:/path, or an export."
     diff = add(
         "diff",
@@ -174,8 +182,15 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     is_offline = args.operation == "undo" and args.list
     if not is_offline:
         credentials = build_credentials(
-            args.auth, args.password_file, args.tls, args.tls_ca, args.tls_cert, args.tls_key, args.port
+            auth=args.auth,
+            password_file=args.password_file,
+            tls=args.tls,
+            ca=args.tls_ca,
+            cert=args.tls_cert,
+            key=args.tls_key,
+            port=args.port,
         )
+
     is_json = args.output == "json"
     request = ZnodeRequest(
         state_folder=settings.state_dir,
@@ -186,6 +201,7 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
         connection_flags=_build_connection_flags(args),
         credentials=credentials,
     )
+
     if is_offline:
         return run_offline(request, handler)
     if args.connect:
@@ -201,7 +217,9 @@ def _build_connection_flags(args: argparse.Namespace) -> tuple[str, ...]:
     for name in ("ensemble", "connect", "port", "auth", "password_file", "tls_ca", "tls_cert", "tls_key"):
         if value := getattr(args, name, None):
             flags += (f"--{name.replace('_', '-')}", str(value))
-    return (*flags, *(["--tls"] if args.tls else []))
+    if args.tls:
+        flags.append("--tls")
+    return tuple(flags)
 
 
 def build_handler(args: argparse.Namespace, settings: Settings) -> ZnodeHandler:
@@ -211,11 +229,13 @@ def build_handler(args: argparse.Namespace, settings: Settings) -> ZnodeHandler:
     for name in ("path", "target"):
         path = getattr(args, name, None)
         if path is not None and (error := find_path_error(path, sequential=getattr(args, "sequential", False))):
-            raise UsageError(f"{path or 'An empty string'} is not a valid path: {error}.")
+            subject = path or "An empty string"
+            raise UsageError(f"{subject} is not a valid path: {error}.")
     for flag in ("only", "without"):
         for path in getattr(args, flag, ()):
             if reason := find_path_error(path):
                 raise UsageError(f"--{flag} {path} is not a valid path: {reason}.")
+
     if not write_flags.is_change(args):
         return _READ_HANDLER_BUILDERS[args.operation](args)
     if settings.read_only and not args.plan:

@@ -113,15 +113,16 @@ def build_handler(args: argparse.Namespace) -> ZnodeHandler:
     from zktui.znodes.edit.import_tree import ImportOptions
     from zktui.znodes.edit.operations import CreateZnode
 
-    confirmation = Confirmation(args.yes, tuple(getattr(args, "unprotect", ())), args.plan)
+    confirmation = Confirmation(yes=args.yes, unprotected=tuple(getattr(args, "unprotect", ())), plan_only=args.plan)
     match args.operation:
         case "set":
             data = _read_value(args)
-            return lambda ctx: edit.run_set(ctx, args.path, data, args.if_version, confirmation)
+            return lambda ctx: edit.run_set(ctx, args.path, data, version=args.if_version, confirmation=confirmation)
         case "create":
             ttl = int((args.ttl or 0) * 1000)
-            data, acl = _read_value(args), _parse_acl(args.acl) or OPEN_ACL
-            znode = CreateZnode(args.path, data, acl, _parse_create_mode(args), ttl)
+            data = _read_value(args)
+            acl = _parse_acl(args.acl) or OPEN_ACL
+            znode = CreateZnode(args.path, data, acl=acl, mode=_parse_create_mode(args), ttl=ttl)
             return lambda ctx: edit.run_create(ctx, znode, confirmation, parents=args.parents)
         case "rm":
             version = args.if_version
@@ -133,15 +134,24 @@ def build_handler(args: argparse.Namespace) -> ZnodeHandler:
             if args.delete and args.only:
                 raise UsageError("--delete and --only cannot be combined.", "Use only one of them.")
             choice = _parse_acl_choice(args.acl)
-            options = ImportOptions(args.overwrite, args.delete, args.parents, tuple(args.only), choice)
+            options = ImportOptions(
+                overwrite=args.overwrite, delete=args.delete, parents=args.parents, only=tuple(args.only), acl=choice
+            )
             return lambda ctx: edit.run_import(ctx, args.path, args.file, options, confirmation)
         case "undo":
             acl = _parse_acl(args.acl)
             return lambda ctx: edit.run_undo(ctx, args.change, acl or None, confirmation)
         case _:
-            choice, move = _parse_acl_choice(args.acl), args.operation == "mv"
+            choice = _parse_acl_choice(args.acl)
+            move = args.operation == "mv"
             return lambda ctx: edit.run_copy(
-                ctx, args.path, args.target, choice, confirmation, move=move, overwrite=args.overwrite
+                ctx,
+                source=args.path,
+                target=args.target,
+                acl=choice,
+                confirmation=confirmation,
+                move=move,
+                overwrite=args.overwrite,
             )
 
 
@@ -164,8 +174,10 @@ def _parse_acl_choice(texts: Sequence[str]) -> AclChoice:
 
 
 def _read_value(args: argparse.Namespace) -> bytes | None:
-    if (args.value is not None) + bool(args.file) + args.null > 1:
+    given = (args.value is not None, bool(args.file), args.null)
+    if sum(given) > 1:
         raise UsageError("VALUE, --file and --null cannot be combined.", "Use only one of them.")
+
     if args.null:
         return None
     if args.value is not None:
@@ -175,6 +187,7 @@ def _read_value(args: argparse.Namespace) -> bytes | None:
             return Path(args.file).read_bytes()
         except OSError as error:
             raise UsageError(f"Cannot read {args.file}: {error.strerror}.") from None
+
     if args.operation == "create" and not args.file:
         return None
     if sys.stdin.isatty() and not args.file:
@@ -186,10 +199,15 @@ def _parse_create_mode(args: argparse.Namespace) -> CreateMode:
     from zktui.core.interfaces.znodes import CreateMode
 
     has_ttl = args.ttl is not None
-    if (args.ephemeral and (args.container or has_ttl)) or (args.container and (args.sequential or has_ttl)):
+    conflicts_with_ephemeral = args.ephemeral and (args.container or has_ttl)
+    conflicts_with_container = args.container and (args.sequential or has_ttl)
+    if conflicts_with_ephemeral or conflicts_with_container:
         raise UsageError("These modes cannot be combined.", "Use one mode, or --sequential with --ephemeral or --ttl.")
+
     if args.container:
         return CreateMode.CONTAINER
     if has_ttl:
         return CreateMode.TTL_SEQUENTIAL if args.sequential else CreateMode.TTL
-    return CreateMode(args.ephemeral + 2 * args.sequential)
+    if args.ephemeral:
+        return CreateMode.EPHEMERAL_SEQUENTIAL if args.sequential else CreateMode.EPHEMERAL
+    return CreateMode.SEQUENTIAL if args.sequential else CreateMode.PERSISTENT
