@@ -53,6 +53,7 @@ def _default_pod(obj: JsonObject) -> None:
     for key in DEFAULT_TOLERATED_TAINTS:
         if not any(entry.get("key") in (key, None) for entry in tolerations):
             tolerations.append({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300})
+
     status = obj.setdefault("status", {})
     _set_defaults(status, phase="Pending", qosClass=compute_qos_class(spec))
     for entry in get_list(status, "conditions"):
@@ -90,11 +91,14 @@ def _default_container(container: JsonObject) -> None:
         terminationMessagePath="/dev/termination-log",
         terminationMessagePolicy="File",
     )
+
     for part in ("limits", "requests"):
         _canonicalize_quantities(get_map(container, "resources", part))
-    limits, requests = container["resources"].get("limits"), container["resources"].get("requests")
+    limits = container["resources"].get("limits")
+    requests = container["resources"].get("requests")
     if limits:
         container["resources"]["requests"] = {**limits, **(requests or {})}
+
     for port in get_list(container, "ports"):
         _set_defaults(port, protocol="TCP")
     for name in ("livenessProbe", "readinessProbe", "startupProbe"):
@@ -121,7 +125,8 @@ def compute_qos_class(spec: JsonObject) -> str:
     if not any(entry.get("requests") or entry.get("limits") for entry in resources):
         return "BestEffort"
     for entry in resources:
-        limits, requests = get_map(entry, "limits"), get_map(entry, "requests")
+        limits = get_map(entry, "limits")
+        requests = get_map(entry, "requests")
         for name in ("cpu", "memory"):
             if name not in limits or requests.get(name, limits[name]) != limits[name]:
                 return "Burstable"

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from zktui.demo.storage import errors
 from zktui.demo.storage.resources import Resource
 from zktui.demo.storage.times import parse_time
-from zktui.demo.storage.unstructured import JsonObject, get_map
+from zktui.demo.storage.unstructured import JsonObject, get_map, is_finished, is_terminating
 
 
 def check_preconditions(resource: Resource, current: JsonObject, preconditions: Mapping[str, str]) -> None:
@@ -43,17 +43,20 @@ def compute_grace_period(resource: Resource, current: JsonObject, requested: int
     """Return a deletion's grace period in seconds. Only scheduled, unfinished pods have one."""
     if resource.key != "pods":
         return 0
-    spec, phase = get_map(current, "spec"), get_map(current, "status").get("phase")
-    if current["metadata"].get("deletionTimestamp"):
+    if requested is not None and requested < 0:
+        requested = 1
+
+    if is_terminating(current):
         current_grace = int(current["metadata"].get("deletionGracePeriodSeconds") or 0)
-        if requested is None:
-            return current_grace
-        return min(current_grace, max(requested, 1) if requested < 0 else requested)
-    if not spec.get("nodeName") or phase in ("Succeeded", "Failed"):
+        return current_grace if requested is None else min(current_grace, requested)
+
+    spec = get_map(current, "spec")
+    if not spec.get("nodeName") or is_finished(current):
         return 0
-    if requested is None:
-        requested = int(spec.get("terminationGracePeriodSeconds", 30))
-    return 1 if requested < 0 else requested
+    if requested is not None:
+        return requested
+    default = int(spec.get("terminationGracePeriodSeconds", 30))
+    return 1 if default < 0 else default
 
 
 def mark_deleted(metadata: JsonObject, grace: int) -> bool:

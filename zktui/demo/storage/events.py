@@ -42,6 +42,7 @@ class EventRecorder:
             self._recorded.move_to_end(key)
             self._store.modify("events", *existing, _increment_count)
             return
+
         reference = {
             "kind": obj["kind"],
             "namespace": get_namespace(obj),
@@ -51,7 +52,8 @@ class EventRecorder:
             "resourceVersion": get_meta(obj)["resourceVersion"],
             "fieldPath": field_path,
         }
-        namespace, name = get_namespace(obj) or "default", f"{get_name(obj)}.{time.time_ns():x}"
+        namespace = get_namespace(obj) or "default"
+        name = f"{get_name(obj)}.{time.time_ns():x}"
         timestamp = format_now()
         event: JsonObject = {
             "metadata": {"name": name, "namespace": namespace},
@@ -67,6 +69,7 @@ class EventRecorder:
             "reportingComponent": component,
             "reportingInstance": host,
         }
+
         try:
             self._store.create("events", event)
         except ApiError:

@@ -78,21 +78,23 @@ def _parse_manager(entry: JsonObject) -> FieldManager:
 
 def track_update(resource: Resource, updated: JsonObject, current: JsonObject | None, manager: FieldManager) -> None:
     """Update the managedFields of `updated` for a write by `manager`. Do nothing if no field has changed."""
-    type_def, managed = schema.get_resource_type(resource), decode_managed_fields(updated)
+    type_def = schema.get_resource_type(resource)
+    managed = decode_managed_fields(updated)
     changed, removed = _diff_fields(type_def, current or {}, updated, manager)
     if not changed and not removed:
         return
     for other in managed.keys() - {manager}:
         managed[other] = managed[other] - changed - removed
     managed[manager] = (managed.get(manager, set()) - removed) | changed
-    _encode_managed_fields(resource, updated, current or {}, managed, {manager})
+    _encode_managed_fields(resource, updated, before=current or {}, managed=managed, touched={manager})
 
 
 def _diff_fields(
     type_def: schema.SchemaType, old: JsonObject, new: JsonObject, manager: FieldManager
 ) -> tuple[set[FieldPath], set[FieldPath]]:
     """Return the added or changed paths and the removed paths, limited to those that this manager can write."""
-    before, after = flatten_fields(old, type_def), flatten_fields(new, type_def)
+    before = flatten_fields(old, type_def)
+    after = flatten_fields(new, type_def)
     changed = {path for path, value in after.items() if path not in before or before[path] != value}
     return _filter_writable(changed, manager), _filter_writable(before.keys() - after.keys(), manager)
 
@@ -116,34 +118,49 @@ def apply_config(
 
     Raise a 409 for a conflict, unless `force` is set.
     """
-    type_def, before = schema.get_resource_type(resource), live or {}
+    type_def = schema.get_resource_type(resource)
+    before = live or {}
     managed = decode_managed_fields(before)
     if live is not None and not managed:
         live_fields = flatten_fields(live, type_def)
         managed[BEFORE_FIRST_APPLY_MANAGER] = _filter_writable(live_fields, BEFORE_FIRST_APPLY_MANAGER)
+
     try:
         merged = merge(before, config, type_def)
     except DuplicateKeyError as exc:
         raise _build_typed_patch_error(resource, config, str(exc)) from exc
     previously_owned = managed.get(manager, set[FieldPath]())
     managed[manager] = _filter_writable(flatten_fields(config, type_def), manager)
-    unowned = with_parents(previously_owned) - with_parents(path for owned in managed.values() for path in owned)
+    still_owned = set[FieldPath]().union(*managed.values())
+    unowned = with_parents(previously_owned) - with_parents(still_owned)
     merged = remove_paths(merged, unowned, type_def)
+
     changed, removed = _diff_fields(type_def, before, merged, manager)
     allowed = _find_client_side_fields(resource, before) if manager.name == KUBECTL_MANAGER else set[FieldPath]()
-    conflicts = {other: owned & changed for other, owned in managed.items() if other != manager and owned & changed}
-    conflicts = {other: paths - allowed for other, paths in conflicts.items() if paths - allowed}
+    conflicts = _find_conflicts(managed, manager, changed - allowed)
     if conflicts and not force:
         raise _build_conflict_error(resource, conflicts)
     for other in managed.keys() - {manager}:
         managed[other] = managed[other] - changed - removed
+
+    if manager.name == KUBECTL_MANAGER:
+        _update_last_applied(merged, config)
     touched = {manager} if changed or removed or managed[manager] != previously_owned else set[FieldManager]()
-    if manager.name == KUBECTL_MANAGER and LAST_APPLIED_ANNOTATION in get_map(merged, "metadata", "annotations"):
-        text = json.dumps(config, separators=(",", ":")) + "\n"
-        annotations = {**get_map(merged, "metadata", "annotations"), LAST_APPLIED_ANNOTATION: text}
-        merged["metadata"] = {**merged["metadata"], "annotations": annotations}
-    _encode_managed_fields(resource, merged, before, managed, touched)
+    _encode_managed_fields(resource, merged, before=before, managed=managed, touched=touched)
     return merged
+
+
+def _find_conflicts(managed: ManagedFields, manager: FieldManager, changed: set[FieldPath]) -> ManagedFields:
+    """Return the changed paths that other managers own, by manager."""
+    return {other: owned & changed for other, owned in managed.items() if other != manager and owned & changed}
+
+
+def _update_last_applied(obj: JsonObject, config: JsonObject) -> None:
+    """Write the configuration into the annotation of a client-side apply, if the object has it."""
+    annotations = get_map(obj, "metadata", "annotations")
+    if LAST_APPLIED_ANNOTATION in annotations:
+        text = json.dumps(config, separators=(",", ":")) + "\n"
+        obj["metadata"] = {**obj["metadata"], "annotations": {**annotations, LAST_APPLIED_ANNOTATION: text}}
 
 
 def _find_client_side_fields(resource: Resource, live: JsonObject) -> set[FieldPath]:
@@ -156,7 +173,8 @@ def _find_client_side_fields(resource: Resource, live: JsonObject) -> set[FieldP
         if config.get("apiVersion") != resource.api_version:
             return set()
         type_def = schema.get_resource_type(resource)
-        applied, current = flatten_fields(config, type_def), flatten_fields(live, type_def)
+        applied = flatten_fields(config, type_def)
+        current = flatten_fields(live, type_def)
     except (ValueError, AttributeError, TypeError):
         return set()  # the annotation may hold anything
     return {path for path, value in applied.items() if path in current and current[path] == value}
@@ -165,7 +183,7 @@ def _find_client_side_fields(resource: Resource, live: JsonObject) -> set[FieldP
 def _build_typed_patch_error(resource: Resource, config: JsonObject, reason: str) -> ApiError:
     group_version = f"{resource.group}/{resource.version}" if resource.group else f"/{resource.version}"
     subject = f"{get_namespace(config)}/{get_name(config)}; {group_version}, Kind={resource.kind}"
-    return ApiError(500, "", f"failed to create typed patch object ({subject}): {reason}")
+    return ApiError(500, reason="", message=f"failed to create typed patch object ({subject}): {reason}")
 
 
 def build_undeclared_field_error(resource: Resource, config: JsonObject, path: str) -> ApiError:
@@ -179,6 +197,7 @@ def _encode_managed_fields(
     """Write managedFields into the object. The entries of the `touched` managers get the current time."""
     timestamps = {_parse_manager(entry): entry.get("time") for entry in get_list(before, "metadata", "managedFields")}
     timestamps |= {_parse_manager(entry): entry.get("time") for entry in get_list(obj, "metadata", "managedFields")}
+
     entries: list[JsonObject] = []
     for manager, paths in managed.items():
         if not paths:
@@ -192,7 +211,10 @@ def _encode_managed_fields(
             "fieldsType": "FieldsV1",
             "fieldsV1": to_fields_v1(paths),
         }
-        entries.append({**entry, "subresource": manager.subresource} if manager.subresource else entry)
+        if manager.subresource:
+            entry["subresource"] = manager.subresource
+        entries.append(entry)
+
     metadata = {**get_map(obj, "metadata"), "managedFields": sorted(entries, key=_rank_entry)}
     if not entries:
         del metadata["managedFields"]
@@ -234,9 +256,11 @@ def _build_conflict_error(resource: Resource, conflicts: ManagedFields) -> ApiEr
         manager_label = _format_manager(manager, resource)
         lines.append(f"conflicts with {manager_label}:")
         for path in sorted(conflicts[manager]):
-            field, message = format_field_path(path), f"conflict with {manager_label}"
+            field = format_field_path(path)
+            message = f"conflict with {manager_label}"
             lines.append(f"- {field}")
             causes.append({"reason": "FieldManagerConflict", "message": message, "field": field})
+
     summary = f"{len(causes)} conflicts: " + "\n".join(lines)
     if len(causes) == 1:
         summary = f"1 conflict: {causes[0]['message']}: {causes[0]['field']}"

@@ -28,8 +28,13 @@ def flatten_fields(value: Any, type_def: SchemaType | None) -> dict[FieldPath, A
     return {path: part for path, part in _walk(value, type_def, ()) if path}
 
 
+def _is_leaf(type_def: SchemaType) -> bool:
+    """Return whether a value of this type is owned and replaced as a whole."""
+    return type_def.atomic or type_def.kind == "scalar"
+
+
 def _walk(value: Any, type_def: SchemaType | None, path: FieldPath) -> Iterator[tuple[FieldPath, Any]]:
-    if type_def is None or type_def.atomic or type_def.kind == "scalar" or not value:
+    if type_def is None or _is_leaf(type_def) or not value:
         yield path, value
     elif type_def.kind == "list":
         for item in cast("list[Any]", value):
@@ -46,7 +51,8 @@ def _walk(value: Any, type_def: SchemaType | None, path: FieldPath) -> Iterator[
 def to_path_element(item: Any, type_def: SchemaType) -> str:
     """Return the path element that identifies a list item."""
     key = item if type_def.is_set else type_def.get_item_key(item)
-    return f"{'v' if type_def.is_set else 'k'}:{json.dumps(key, separators=(',', ':'), sort_keys=True)}"
+    prefix = "v:" if type_def.is_set else "k:"
+    return prefix + json.dumps(key, separators=(",", ":"), sort_keys=True)
 
 
 def with_parents(paths: Iterable[FieldPath]) -> set[FieldPath]:
@@ -100,7 +106,8 @@ def format_field_path(path: FieldPath) -> str:
             text += f"[={element[2:]}]"
         else:
             keys = json.loads(element[2:])
-            text += f"[{','.join(f'{key}={json.dumps(value)}' for key, value in keys.items())}]"
+            terms = ",".join(f"{key}={json.dumps(value)}" for key, value in keys.items())
+            text += f"[{terms}]"
     return text
 
 
@@ -109,7 +116,7 @@ def format_field_path(path: FieldPath) -> str:
 
 def merge(live: Any, config: Any, type_def: SchemaType | None) -> Any:
     """Return `live` with `config` merged into it, matching list items by key. Raise `DuplicateKeyError`."""
-    if type_def is None or type_def.atomic or type_def.kind == "scalar" or config is None or not live:
+    if type_def is None or _is_leaf(type_def) or config is None or not live:
         return _ensure_unique(copy.deepcopy(config), type_def)
     if type_def.kind == "list":
         return _merge_items(live, config, type_def)
@@ -173,6 +180,7 @@ def _remove_path(value: Any, path: FieldPath, type_def: SchemaType | None) -> No
         is_last = depth == len(path) - 1
         if not value or type_def is None:
             return
+
         if type_def.kind == "list":
             index = next((i for i, item in enumerate(value) if to_path_element(item, type_def) == element), None)
             if index is None:
@@ -180,10 +188,12 @@ def _remove_path(value: Any, path: FieldPath, type_def: SchemaType | None) -> No
             if is_last:
                 del value[index]
                 return
-            value, type_def = value[index], type_def.item
+            value = value[index]
+            type_def = type_def.item
         else:
             key = element[2:]
             if is_last:
                 value.pop(key, None)
                 return
-            value, type_def = value.get(key), get_field_type(type_def, key)
+            value = value.get(key)
+            type_def = get_field_type(type_def, key)

@@ -28,6 +28,7 @@ def apply_patch(resource: Resource, obj: JsonObject, media_type: str, body: Any)
                 "error decoding patch: json: cannot unmarshal object into a list of operations"
             )
         return apply_json_patch(target, cast("list[Any]", body))
+
     if media_type not in PATCH_TYPES:
         raise errors.new_unsupported_patch()
     if not isinstance(body, dict):
@@ -59,6 +60,7 @@ def _apply_strategic_patch(target: JsonObject, patch: JsonObject, type_def: Sche
     if "$retainKeys" in patch:
         retained = patch["$retainKeys"]
         target = {key: value for key, value in target.items() if key in retained}
+
     for key, value in patch.items():
         if key.startswith("$deleteFromPrimitiveList/"):
             field = key.partition("/")[2]
@@ -68,20 +70,23 @@ def _apply_strategic_patch(target: JsonObject, patch: JsonObject, type_def: Sche
         elif value is None:
             target.pop(key, None)
         elif isinstance(value, dict):
-            part = cast("JsonObject", value)
-            if part.get("$patch") == "delete":
-                target.pop(key, None)
-            else:
-                current = target.get(key)
-                nested = cast("JsonObject", current) if isinstance(current, dict) else {}
-                field_type = get_field_type(type_def, key)
-                base: JsonObject = {} if field_type and field_type.patch_replaced else nested
-                target[key] = _apply_strategic_patch(base, part, field_type)
+            _patch_object_field(target, key, cast("JsonObject", value), get_field_type(type_def, key))
         elif isinstance(value, list):
             target[key] = _merge_list(get_list(target, key), cast("list[Any]", value), get_field_type(type_def, key))
         else:
             target[key] = value
     return target
+
+
+def _patch_object_field(target: JsonObject, key: str, patch: JsonObject, field_type: SchemaType | None) -> None:
+    """Delete, replace or merge the object at `target[key]`."""
+    if patch.get("$patch") == "delete":
+        target.pop(key, None)
+        return
+    current = target.get(key)
+    is_replaced = field_type is not None and field_type.patch_replaced
+    base = cast("JsonObject", current) if isinstance(current, dict) and not is_replaced else {}
+    target[key] = _apply_strategic_patch(base, patch, field_type)
 
 
 def _merge_list(current: list[Any], patch: list[Any], type_def: SchemaType | None) -> list[Any]:
@@ -97,6 +102,7 @@ def _merge_list(current: list[Any], patch: list[Any], type_def: SchemaType | Non
     key = type_def.keys[0]
     if {"$patch": "replace"} in patch:
         return [copy.deepcopy(entry) for entry in patch if entry != {"$patch": "replace"}]
+
     merged = list(current)
     for entry in cast("list[JsonObject]", patch):
         index = next((i for i, old in enumerate(merged) if old.get(key) == entry.get(key)), None)

@@ -29,6 +29,7 @@ def _describe_violations(spec: JsonObject, level: str | None) -> str:
     contexts = [
         {**get_map(spec, "securityContext"), **get_map(container, "securityContext")} for container in containers
     ]
+
     violations = {
         "host namespaces": any(spec.get(name) for name in ("hostNetwork", "hostPID", "hostIPC")),
         "hostPath volumes": any("hostPath" in volume for volume in get_list(spec, "volumes")),
@@ -36,11 +37,16 @@ def _describe_violations(spec: JsonObject, level: str | None) -> str:
     }
     if level == "restricted":
         violations |= {
-            "allowPrivilegeEscalation != false": any(c.get("allowPrivilegeEscalation") is not False for c in contexts),
-            "unrestricted capabilities": any("ALL" not in get_list(c, "capabilities", "drop") for c in contexts),
-            "runAsNonRoot != true": any(not c.get("runAsNonRoot") for c in contexts),
+            "allowPrivilegeEscalation != false": any(
+                context.get("allowPrivilegeEscalation") is not False for context in contexts
+            ),
+            "unrestricted capabilities": any(
+                "ALL" not in get_list(context, "capabilities", "drop") for context in contexts
+            ),
+            "runAsNonRoot != true": any(not context.get("runAsNonRoot") for context in contexts),
             "seccompProfile": any(
-                get_map(c, "seccompProfile").get("type") not in ("RuntimeDefault", "Localhost") for c in contexts
+                get_map(context, "seccompProfile").get("type") not in ("RuntimeDefault", "Localhost")
+                for context in contexts
             ),
         }
     violated = [name for name, is_violated in violations.items() if is_violated]

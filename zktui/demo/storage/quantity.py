@@ -35,11 +35,10 @@ def parse_quantity(value: str | float) -> Decimal:
     text = str(value)
     candidates = (*_BINARY_SUFFIXES, *_DECIMAL_SUFFIXES)
     suffix = next((candidate for candidate in candidates if candidate and text.endswith(candidate)), "")
-    unit = (
-        1024 ** (_BINARY_SUFFIXES.index(suffix) + 1)
-        if suffix in _BINARY_SUFFIXES
-        else Decimal(1000) ** (_DECIMAL_SUFFIXES.index(suffix) - 1)
-    )
+    if suffix in _BINARY_SUFFIXES:
+        unit = 1024 ** (_BINARY_SUFFIXES.index(suffix) + 1)
+    else:
+        unit = Decimal(1000) ** (_DECIMAL_SUFFIXES.index(suffix) - 1)
     return min(Decimal(text.removesuffix(suffix)) * unit, _MAX_QUANTITY)
 
 
@@ -55,7 +54,10 @@ def canonicalize_quantity(text: str) -> str:
 
 
 def _format_with_largest_suffix(amount: Decimal, step: Decimal, suffixes: tuple[str, ...]) -> str:
+    if not amount:
+        return "0"
     index = 0
-    while amount and index + 1 < len(suffixes) and amount % step == 0:
-        amount, index = amount / step, index + 1
-    return f"{int(amount)}{suffixes[index] if amount else ''}"
+    while index + 1 < len(suffixes) and amount % step == 0:
+        amount /= step
+        index += 1
+    return f"{int(amount)}{suffixes[index]}"

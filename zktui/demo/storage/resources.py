@@ -58,10 +58,10 @@ class Resource:
 
 
 STATUS_SUBRESOURCE = Subresource("status", ("get", "patch", "update"))
-SCALE_SUBRESOURCE = Subresource("scale", ("get", "patch", "update"), "Scale", "autoscaling", "v1")
+SCALE_SUBRESOURCE = Subresource("scale", ("get", "patch", "update"), kind="Scale", group="autoscaling", version="v1")
 POD_SUBRESOURCES = (
     Subresource("binding", ("create",), "Binding"),
-    Subresource("eviction", ("create",), "Eviction", "policy", "v1"),
+    Subresource("eviction", ("create",), kind="Eviction", group="policy", version="v1"),
     Subresource("exec", ("create", "get"), "PodExecOptions"),
     Subresource("log", ("get",)),
     Subresource("portforward", ("create", "get"), "PodPortForwardOptions"),

@@ -97,9 +97,13 @@ def _load_definitions() -> dict[str, _ObjectDefinition]:
 
 
 def _parse_type(text: str, definitions: dict[str, _ObjectDefinition]) -> SchemaType:
-    required, text = text.endswith("!"), text.removesuffix("!")
-    atomic, text = text.endswith("~"), text.removesuffix("~")
-    replaced, text = text.endswith("^"), text.removesuffix("^")
+    required = text.endswith("!")
+    text = text.removesuffix("!")
+    atomic = text.endswith("~")
+    text = text.removesuffix("~")
+    replaced = text.endswith("^")
+    text = text.removesuffix("^")
+
     if text.startswith("{"):
         return SchemaType("map", item=_parse_type(text[1:-1], definitions), atomic=atomic, required=required)
     if not text.startswith("["):
@@ -108,6 +112,7 @@ def _parse_type(text: str, definitions: dict[str, _ObjectDefinition]) -> SchemaT
         return SchemaType(
             "object", text, atomic=atomic or definitions[text].atomic, required=required, patch_replaced=replaced
         )
+
     inner, _, suffix = text[1:].rpartition("]")
     keys = tuple(filter(None, suffix.removesuffix("?").removeprefix("/").split(",")))
     return SchemaType(
@@ -148,27 +153,17 @@ class DecodeError(Exception):
 def decode(value: Any, type_def: SchemaType) -> tuple[Any, list[str]]:
     """Return a copy with only the fields that the type has, and the paths of the others. Raise `DecodeError`."""
     unknown: list[str] = []
-    return _decode(value, type_def, "", "", unknown), unknown
+    decoded = _decode(value, type_def, struct_name="", path="", unknown=unknown)
+    return decoded, unknown
 
 
 def _decode(value: Any, type_def: SchemaType, struct_name: str, path: str, unknown: list[str]) -> Any:
     if value is None:
         return None
     if type_def.kind == "scalar":
-        allowed = SCALAR_TYPES[type_def.name]
-        mismatched = not isinstance(value, allowed) or (
-            isinstance(value, bool) and type_def.name not in ("boolean", "any")
-        )
-        if mismatched or (
-            isinstance(value, int) and type_def.name in INT_LIMITS and abs(value) > INT_LIMITS[type_def.name]
-        ):
-            raise _build_type_error(value, GO_TYPE_NAMES.get(type_def.name, type_def.name), struct_name, path)
-        if type_def.name == "time" and not is_valid_time(str(value)):
-            detail = f'cannot parse "{value}" as "2006"'
-            raise DecodeError(f'parsing time "{value}" as "2006-01-02T15:04:05Z07:00": {detail}')
-        if type_def.name == "quantity" and not is_quantity(value):
-            raise DecodeError(f"quantities must match the regular expression '{QUANTITY_PATTERN_TEXT}'")
+        _check_scalar(value, type_def.name, struct_name, path)
         return value
+
     if type_def.kind == "list":
         if not isinstance(value, list):
             raise _build_type_error(value, "[]", struct_name, path)
@@ -176,6 +171,7 @@ def _decode(value: Any, type_def: SchemaType, struct_name: str, path: str, unkno
         items = enumerate(_get_zero_value(type_def.item) if item is None else item for item in cast("list[Any]", value))
         # Like Go's decoder, report the list index for an unknown field, but not for a value of the wrong type.
         return [_decode(item, type_def.item, struct_name, f"{path}[{index}]", unknown) for index, item in items]
+
     if not isinstance(value, dict):
         raise _build_type_error(value, "map[string]" if type_def.kind == "map" else type_def.name, struct_name, path)
     mapping = cast("JsonObject", value)
@@ -184,6 +180,7 @@ def _decode(value: Any, type_def: SchemaType, struct_name: str, path: str, unkno
         return {
             key: _decode(item, type_def.item, struct_name, f"{path}.{key}", unknown) for key, item in mapping.items()
         }
+
     decoded: JsonObject = {}
     for key, item in mapping.items():
         field_path = f"{path}.{key}" if path else key
@@ -192,6 +189,25 @@ def _decode(value: Any, type_def: SchemaType, struct_name: str, path: str, unkno
         else:
             unknown.append(field_path)
     return decoded
+
+
+def _check_scalar(value: Any, type_name: str, struct_name: str, path: str) -> None:
+    """Raise `DecodeError` if the value is not a valid scalar of this type."""
+    if not _fits_scalar_type(value, type_name):
+        raise _build_type_error(value, GO_TYPE_NAMES.get(type_name, type_name), struct_name, path)
+    if type_name == "time" and not is_valid_time(str(value)):
+        detail = f'cannot parse "{value}" as "2006"'
+        raise DecodeError(f'parsing time "{value}" as "2006-01-02T15:04:05Z07:00": {detail}')
+    if type_name == "quantity" and not is_quantity(value):
+        raise DecodeError(f"quantities must match the regular expression '{QUANTITY_PATTERN_TEXT}'")
+
+
+def _fits_scalar_type(value: Any, type_name: str) -> bool:
+    if isinstance(value, bool):  # Python would also accept it as an int
+        return type_name in ("boolean", "any")
+    if isinstance(value, int) and type_name in INT_LIMITS:
+        return abs(value) <= INT_LIMITS[type_name]
+    return isinstance(value, SCALAR_TYPES[type_name])
 
 
 def _get_zero_value(type_def: SchemaType) -> Any:
@@ -223,10 +239,14 @@ def find_field_errors(value: Any, type_def: SchemaType, path: str = "") -> Itera
             yield from find_field_errors(item, type_def.item, f"{path}[{index}]")
     elif type_def.kind == "object":
         for key, field_type in type_def.fields.items():
-            field_path, field_value = f"{path}.{key}" if path else key, value.get(key)
-            if field_type.required and (field_value is None or (field_value == "" and key != "value")):
+            field_path = f"{path}.{key}" if path else key
+            field_value = value.get(key)
+            is_missing = field_value is None or (field_value == "" and key != "value")
+            is_negative_count = key in NON_NEGATIVE_FIELDS and isinstance(field_value, int) and field_value < 0
+
+            if field_type.required and is_missing:
                 yield field_path, "FieldValueRequired", "Required value"
-            elif key in NON_NEGATIVE_FIELDS and isinstance(field_value, int) and field_value < 0 and path != "status":
+            elif is_negative_count and path != "status":
                 message = f"Invalid value: {field_value}: must be greater than or equal to 0"
                 yield field_path, "FieldValueInvalid", message
             elif field_value is not None and field_path != "status":
@@ -234,7 +254,8 @@ def find_field_errors(value: Any, type_def: SchemaType, path: str = "") -> Itera
 
 
 def _build_type_error(value: Any, expected: str, struct_name: str, path: str) -> DecodeError:
-    field_path = "".join(segment.partition("]")[2] if i else segment for i, segment in enumerate(path.split("[")))
+    head, *indexed = path.split("[")
+    field_path = head + "".join(segment.partition("]")[2] for segment in indexed)  # the path without list indexes
     actual = next((name for python_type, name in JSON_TYPE_NAMES.items() if isinstance(value, python_type)), "string")
     location = f"struct field {struct_name}.{field_path}" if struct_name else "value"
     return DecodeError(f"json: cannot unmarshal {actual} into Go {location} of type {expected}")

@@ -17,25 +17,32 @@ _EXISTS_PATTERN = re.compile(r"^(?P<no>!?)\s*(?P<key>[^\s!=(),<>]+)$")
 
 
 def _split_terms(text: str) -> list[str]:
-    """Split the text at commas that are outside parentheses."""
+    """Split the text at commas that are outside parentheses. Blank text has no terms."""
+    if not text.strip():
+        return []
     return [part.strip() for part in re.split(r",(?![^(]*\))", text)]
 
 
 def _parse_label_term(term: str) -> LabelPredicate:
     if match := _SET_PATTERN.match(term):
-        key, values = match["key"], {value.strip() for value in match["values"].split(",")}
+        key = match["key"]
+        values = {value.strip() for value in match["values"].split(",")}
         if match["op"] == "in":
             return lambda labels: labels.get(key) in values
         return lambda labels: labels.get(key) not in values
+
     if match := _EQUALITY_PATTERN.match(term):
-        key, value = match["key"], match["value"]
+        key = match["key"]
+        value = match["value"]
         if match["op"] == "!=":
             return lambda labels: labels.get(key) != value
         return lambda labels: labels.get(key) == value
+
     if match := _COMPARISON_PATTERN.match(term):
         return _make_comparison(match["key"], match["op"], int(match["value"]))
     if match := _EXISTS_PATTERN.match(term):
-        key, absent = match["key"], bool(match["no"])
+        key = match["key"]
+        absent = bool(match["no"])
         return lambda labels: (key in labels) != absent
     raise new_bad_request(f"unable to parse requirement: found {term!r}, expected an operator or a key")
 
@@ -58,7 +65,7 @@ def parse_label_selector(text: str) -> LabelPredicate:
 
     An empty selector matches everything. Raise a 400 for invalid text.
     """
-    terms = [_parse_label_term(term) for term in _split_terms(text)] if text.strip() else []
+    terms = [_parse_label_term(term) for term in _split_terms(text)]
     return lambda labels: all(term(labels) for term in terms)
 
 
@@ -71,22 +78,30 @@ def matches_selector(selector: JsonObject | None, labels: Mapping[str, str]) -> 
         return False
     if any(labels.get(key) != value for key, value in get_map(selector, "matchLabels").items()):
         return False
-    for requirement in get_list(selector, "matchExpressions"):
-        key, values = requirement["key"], get_list(requirement, "values")
-        satisfied = {
-            "In": labels.get(key) in values,
-            "NotIn": labels.get(key) not in values,
-            "Exists": key in labels,
-            "DoesNotExist": key not in labels,
-            "Gt": _parse_operand(labels.get(key)) > _parse_operand(*values[:1]),
-            "Lt": _parse_operand(labels.get(key)) < _parse_operand(*values[:1]),
-        }.get(requirement["operator"], False)
-        if not satisfied:
+    return all(_matches_requirement(requirement, labels) for requirement in get_list(selector, "matchExpressions"))
+
+
+def _matches_requirement(requirement: JsonObject, labels: Mapping[str, str]) -> bool:
+    key = requirement["key"]
+    values = get_list(requirement, "values")
+    match requirement["operator"]:
+        case "In":
+            return labels.get(key) in values
+        case "NotIn":
+            return labels.get(key) not in values
+        case "Exists":
+            return key in labels
+        case "DoesNotExist":
+            return key not in labels
+        case "Gt" if values:
+            return _parse_operand(labels.get(key)) > _parse_operand(values[0])
+        case "Lt" if values:
+            return _parse_operand(labels.get(key)) < _parse_operand(values[0])
+        case _:
             return False
-    return True
 
 
-def _parse_operand(text: str | None = None) -> float:
+def _parse_operand(text: str | None) -> float:
     """Parse an integer for a node selector's Gt or Lt. Anything else becomes NaN, which fails both comparisons."""
     try:
         return float(int(text or ""))
@@ -147,7 +162,7 @@ def parse_field_selector(resource: str, text: str) -> Callable[[JsonObject], boo
     """
     supported = COMMON_SELECTABLE_FIELDS | SELECTABLE_FIELDS.get(resource, frozenset())
     terms: list[tuple[str, bool, str]] = []
-    for part in _split_terms(text) if text.strip() else []:
+    for part in _split_terms(text):
         match = _FIELD_TERM_PATTERN.match(part)
         if match is None:
             raise new_bad_request(f"invalid selector: '{part}'; can't understand '{part}'")

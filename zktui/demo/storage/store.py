@@ -32,7 +32,15 @@ from zktui.demo.storage.patch import apply_patch
 from zktui.demo.storage.pod_security import check_pod_security
 from zktui.demo.storage.resources import RESOURCES_BY_KEY, Resource
 from zktui.demo.storage.times import format_now
-from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_meta, get_name, get_namespace
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_labels,
+    get_list,
+    get_meta,
+    get_name,
+    get_namespace,
+    is_terminating,
+)
 from zktui.demo.storage.validation import check_identity, check_shape, validate_create, validate_update
 from zktui.demo.storage.watch_history import DEFAULT_HISTORY_SIZE, ChangeCallback, StoreChange, WatchHistory
 
@@ -48,6 +56,16 @@ INTERNAL_MANAGER = "kube-controller-manager"
 """The field manager of writes from inside the cluster. It is recorded only on objects that have managedFields."""
 
 FOREGROUND_FINALIZER = "foregroundDeletion"
+
+_SERVER_SET_FIELDS = (
+    "uid",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "generation",
+    "resourceVersion",
+)
+"""The metadata fields that an update cannot change."""
 
 
 def deep_copy(obj: JsonObject) -> JsonObject:
@@ -108,7 +126,9 @@ class ObjectStore:
             objects = self.history.rewind(resource, objects, at_version)
         matches_labels = selectors.parse_label_selector(label_selector)
         matches_fields = selectors.parse_field_selector(resource, field_selector)
-        items = [objects[key] for key in sorted(key for key in objects if not namespace or key[0] == namespace)]
+
+        keys = sorted(key for key in objects if not namespace or key[0] == namespace)
+        items = [objects[key] for key in keys]
         if label_selector:
             items = [obj for obj in items if matches_labels(get_labels(obj))]
         if field_selector:
@@ -158,6 +178,7 @@ class ObjectStore:
         metadata = new_obj.setdefault("metadata", {})
         if not metadata.get("name") and metadata.get("generateName"):
             metadata["name"] = metadata["generateName"] + generate_suffix()
+
         self._check_namespace(resource_info, metadata)
         apply_defaults(resource_info, new_obj)
         validate_create(resource_info, new_obj)
@@ -165,6 +186,7 @@ class ObjectStore:
             check_pod_security(new_obj, self.find("namespaces", "", metadata["namespace"]) or {})
         if metadata.get("name") and self.find(resource, metadata.get("namespace", ""), metadata["name"]):
             raise errors.new_already_exists(resource, metadata["name"])
+
         metadata["uid"] = str(uuid.uuid4())
         metadata["creationTimestamp"] = format_now()
         if resource_info.key in RESOURCES_WITH_GENERATION:
@@ -172,12 +194,12 @@ class ObjectStore:
         metadata.pop("deletionTimestamp", None)
         metadata.pop("deletionGracePeriodSeconds", None)
         if manager is not None:
-            track_update(resource_info, new_obj, None, manager)
-        return self._put("ADDED", resource_info, new_obj, None, dry_run)
+            track_update(resource_info, new_obj, current=None, manager=manager)
+        return self._put("ADDED", resource_info, new_obj, previous=None, dry_run=dry_run)
 
     def insert_raw(self, resource: str, obj: JsonObject) -> JsonObject:
         """Store a complete new object without copying or checking it, so that thousands of objects can share parts."""
-        return self._put("ADDED", RESOURCES_BY_KEY[resource], obj, None, dry_run=False)
+        return self._put("ADDED", RESOURCES_BY_KEY[resource], obj, previous=None, dry_run=False)
 
     def _check_namespace(self, resource_info: Resource, metadata: JsonObject) -> None:
         if not resource_info.namespaced:
@@ -187,7 +209,7 @@ class ObjectStore:
         namespace_obj = self.find("namespaces", "", namespace)
         if namespace_obj is None:
             raise errors.new_not_found("namespaces", namespace)
-        if get_meta(namespace_obj).get("deletionTimestamp"):
+        if is_terminating(namespace_obj):
             detail = f"unable to create new content in namespace {namespace} because it is being terminated"
             cause_message = f"namespace {namespace} is being terminated"
             causes = [{"reason": "NamespaceTerminating", "message": cause_message, "field": "metadata.namespace"}]
@@ -203,7 +225,9 @@ class ObjectStore:
         """
         resource_info = RESOURCES_BY_KEY[resource]
         current, new_obj = self._prepare_update(resource_info, obj, manager)
-        return self._replace(resource_info, new_obj, current, dry_run, manager or FieldManager(INTERNAL_MANAGER))
+        return self._replace(
+            resource_info, new_obj, current, dry_run=dry_run, manager=manager or FieldManager(INTERNAL_MANAGER)
+        )
 
     def _replace(
         self,
@@ -221,7 +245,7 @@ class ObjectStore:
         validate_update(resource_info, new_obj, current)
         if new_obj.get("spec") != current.get("spec") and "generation" in get_meta(current):
             get_meta(new_obj)["generation"] = get_meta(current)["generation"] + 1
-        return self._commit_update(resource_info, new_obj, current, dry_run, manager)
+        return self._commit_update(resource_info, new_obj, current, dry_run=dry_run, manager=manager)
 
     def update_status(
         self, resource: str, obj: JsonObject, *, dry_run: bool = False, manager: FieldManager | None = None
@@ -234,7 +258,11 @@ class ObjectStore:
             new_obj["status"] = submitted["status"]
             apply_defaults(resource_info, new_obj)
         return self._commit_update(
-            resource_info, new_obj, current, dry_run, manager or FieldManager(INTERNAL_MANAGER, subresource="status")
+            resource_info,
+            new_obj,
+            current,
+            dry_run=dry_run,
+            manager=manager or FieldManager(INTERNAL_MANAGER, subresource="status"),
         )
 
     def modify(
@@ -257,6 +285,7 @@ class ObjectStore:
         metadata = new_obj.setdefault("metadata", {})
         namespace = metadata.get("namespace", "") if resource_info.namespaced else ""
         current = self.get(resource_info.key, namespace, metadata.get("name", ""))
+
         version = metadata.get("resourceVersion")
         if version and version != get_meta(current)["resourceVersion"]:
             raise errors.new_conflict(resource_info.key, metadata["name"])
@@ -264,15 +293,10 @@ class ObjectStore:
             raise errors.new_conflict(
                 resource_info.key, metadata["name"], describe_uid_mismatch(resource_info, metadata, current)
             )
-        new_obj["apiVersion"], new_obj["kind"] = resource_info.api_version, resource_info.kind
-        for field in (
-            "uid",
-            "creationTimestamp",
-            "deletionTimestamp",
-            "deletionGracePeriodSeconds",
-            "generation",
-            "resourceVersion",
-        ):
+
+        new_obj["apiVersion"] = resource_info.api_version
+        new_obj["kind"] = resource_info.kind
+        for field in _SERVER_SET_FIELDS:
             metadata.pop(field, None)
             if field in get_meta(current):
                 metadata[field] = get_meta(current)[field]
@@ -297,11 +321,12 @@ class ObjectStore:
             return current
         if manager is not None and (manager.name != INTERNAL_MANAGER or "managedFields" in get_meta(new_obj)):
             track_update(resource_info, new_obj, current, manager)
+
         has_finalizers = get_meta(new_obj).get("finalizers") or _has_namespace_finalizer(resource_info, new_obj)
-        deletable = get_meta(new_obj).get("deletionTimestamp") and not has_finalizers
+        deletable = is_terminating(new_obj) and not has_finalizers
         if deletable and not get_meta(new_obj).get("deletionGracePeriodSeconds") and not dry_run:
             return self._remove(resource_info, new_obj, current)
-        return self._put("MODIFIED", resource_info, new_obj, current, dry_run)
+        return self._put("MODIFIED", resource_info, new_obj, previous=current, dry_run=dry_run)
 
     def patch(
         self,
@@ -323,7 +348,9 @@ class ObjectStore:
         current = self.get(resource, namespace, name)
         patched = apply_patch(RESOURCES_BY_KEY[resource], current, patch_type, body)
         check_shape(patched)
-        patched = decode(patched) if decode is not None else patched
+        if decode is not None:
+            patched = decode(patched)
+
         metadata = patched.setdefault("metadata", {})
         check_identity(RESOURCES_BY_KEY[resource], metadata, current)
         metadata["name"] = name
@@ -345,17 +372,19 @@ class ObjectStore:
 
         Raise a 409 if another manager owns a field with a different value, unless `force` is set.
         """
-        resource_info, metadata = RESOURCES_BY_KEY[resource], config["metadata"]
+        resource_info = RESOURCES_BY_KEY[resource]
+        metadata = config["metadata"]
         current = self.find(resource, metadata.get("namespace", ""), metadata["name"])
         if current is None:
             applied = apply_config(resource_info, None, config, manager, force=force)
             return self.create(resource, applied, dry_run=dry_run), True
+
         check_identity(resource_info, {"uid": get_meta(current)["uid"], **metadata}, current)
         new_obj = deep_copy(apply_config(resource_info, current, config, manager, force=force))
         if manager.subresource == "status":
             apply_defaults(resource_info, new_obj)
-            return self._commit_update(resource_info, new_obj, current, dry_run, None), False
-        return self._replace(resource_info, new_obj, current, dry_run, None), False
+            return self._commit_update(resource_info, new_obj, current, dry_run=dry_run, manager=None), False
+        return self._replace(resource_info, new_obj, current, dry_run=dry_run, manager=None), False
 
     def _put(
         self, event_type: str, resource_info: Resource, new_obj: JsonObject, previous: JsonObject | None, dry_run: bool
@@ -394,6 +423,7 @@ class ObjectStore:
         resource_info = RESOURCES_BY_KEY[resource]
         current = self.get(resource, namespace, name)
         check_preconditions(resource_info, current, preconditions or {})
+
         if propagation == "Orphan" and not dry_run:
             orphan_dependents(self, current)
         new_obj = deep_copy(current)
@@ -402,16 +432,18 @@ class ObjectStore:
             finalizers = metadata.setdefault("finalizers", [])
             if FOREGROUND_FINALIZER not in finalizers:
                 finalizers.append(FOREGROUND_FINALIZER)
+
         grace = compute_grace_period(resource_info, current, grace_seconds)
         has_finalizers = bool(metadata.get("finalizers") or _has_namespace_finalizer(resource_info, new_obj))
         if grace == 0 and not has_finalizers:
-            return (current if dry_run else self._remove_immediately(resource_info, current, new_obj)), True
+            last_state = current if dry_run else self._remove_immediately(resource_info, current, new_obj)
+            return last_state, True
         if not mark_deleted(metadata, grace):
             return current, False
         if resource_info.key == "namespaces":
             metadata.pop("deletionGracePeriodSeconds")
             new_obj["status"] = {**new_obj.get("status", {}), "phase": "Terminating"}
-        return self._put("MODIFIED", resource_info, new_obj, current, dry_run), False
+        return self._put("MODIFIED", resource_info, new_obj, previous=current, dry_run=dry_run), False
 
     def finish_deletion(self, resource: str, namespace: str, name: str, uid: str = "") -> None:
         """Remove a pod whose containers the kubelet has stopped. Do nothing if it is missing or has another UID.
@@ -442,11 +474,11 @@ class ObjectStore:
 
 def list_dependents(store: ObjectStore, uid: str) -> list[tuple[str, JsonObject]]:
     """Return every object that has `uid` among its owners, together with its resource key."""
-    return [
-        (resource, obj)
-        for resource, obj in store.list_all()
-        if any(owner.get("uid") == uid for owner in get_list(get_meta(obj), "ownerReferences"))
-    ]
+    return [(resource, obj) for resource, obj in store.list_all() if _has_owner(obj, uid)]
+
+
+def _has_owner(obj: JsonObject, uid: str) -> bool:
+    return any(owner.get("uid") == uid for owner in get_list(get_meta(obj), "ownerReferences"))
 
 
 def orphan_dependents(store: ObjectStore, owner: JsonObject) -> None:
@@ -471,7 +503,7 @@ def delete_dependents(store: ObjectStore, owner: JsonObject) -> bool:
 
 
 def finish_foreground_deletions(store: ObjectStore, owner_refs: list[JsonObject]) -> None:
-    """Release those of these owners that are in foreground deletion and have no dependents left."""
+    """Release each of these owners that is in foreground deletion and has no dependents left."""
     for owner_ref in owner_refs:
         for resource, obj in store.list_all():
             metadata = get_meta(obj)

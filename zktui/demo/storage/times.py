@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-MINUTE, HOUR, DAY = 60, 3600, 86400
+SECOND = 1
+MINUTE = 60
+HOUR = 3600
+DAY = 86400
 YEAR = 365 * DAY
+_UNIT_SUFFIXES = {SECOND: "s", MINUTE: "m", HOUR: "h", DAY: "d", YEAR: "y"}
 
 
 def format_now() -> str:
@@ -53,22 +57,24 @@ def format_duration(seconds: float) -> str:
     if total_seconds < 2 * MINUTE:
         return f"{total_seconds}s"
     if total_seconds < 10 * MINUTE:
-        return _format_two_units(total_seconds, MINUTE, "m", 1, "s")
+        return _format_two_units(total_seconds, MINUTE, SECOND)
     if total_seconds < 3 * HOUR:
         return f"{total_seconds // MINUTE}m"
     if total_seconds < 8 * HOUR:
-        return _format_two_units(total_seconds, HOUR, "h", MINUTE, "m")
+        return _format_two_units(total_seconds, HOUR, MINUTE)
     if total_seconds < 2 * DAY:
         return f"{total_seconds // HOUR}h"
     if total_seconds < 8 * DAY:
-        return _format_two_units(total_seconds, DAY, "d", HOUR, "h")
+        return _format_two_units(total_seconds, DAY, HOUR)
     if total_seconds < 2 * YEAR:
         return f"{total_seconds // DAY}d"
     if total_seconds < 8 * YEAR:
-        return _format_two_units(total_seconds, YEAR, "y", DAY, "d")
+        return _format_two_units(total_seconds, YEAR, DAY)
     return f"{total_seconds // YEAR}y"
 
 
-def _format_two_units(total_seconds: int, major: int, major_suffix: str, minor: int, minor_suffix: str) -> str:
-    remainder = total_seconds % major // minor
-    return f"{total_seconds // major}{major_suffix}" + (f"{remainder}{minor_suffix}" if remainder else "")
+def _format_two_units(total_seconds: int, major: int, minor: int) -> str:
+    text = f"{total_seconds // major}{_UNIT_SUFFIXES[major]}"
+    if remainder := total_seconds % major // minor:
+        text += f"{remainder}{_UNIT_SUFFIXES[minor]}"
+    return text

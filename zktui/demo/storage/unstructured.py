@@ -54,6 +54,17 @@ def get_controller_ref(obj: JsonObject) -> JsonObject | None:
     return next((owner for owner in get_list(get_meta(obj), "ownerReferences") if owner.get("controller")), None)
 
 
+def get_controller_uid(obj: JsonObject) -> str | None:
+    """Return the UID of the object's controller, or None."""
+    owner = get_controller_ref(obj)
+    return None if owner is None else owner.get("uid")
+
+
+def is_finished(pod: JsonObject) -> bool:
+    """Return whether the pod has succeeded or failed."""
+    return get_map(pod, "status").get("phase") in ("Succeeded", "Failed")
+
+
 def is_terminating(obj: JsonObject) -> bool:
     """Return whether the object is being deleted."""
     return bool(get_meta(obj).get("deletionTimestamp"))

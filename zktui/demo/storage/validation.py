@@ -54,7 +54,8 @@ def check_identity(resource: Resource, metadata: JsonObject, current: JsonObject
     if version and version != current_meta["resourceVersion"]:
         raise new_conflict(resource.key, current_meta["name"])
     if metadata.get("uid") != current_meta["uid"]:
-        message = f'Invalid value: "{metadata.get("uid") or ""}": field is immutable'
+        uid = metadata.get("uid") or ""
+        message = f'Invalid value: "{uid}": field is immutable'
         raise new_invalid(resource.group_kind, current_meta["name"], [("metadata.uid", "FieldValueInvalid", message)])
 
 
@@ -80,6 +81,7 @@ def validate_create(resource: Resource, obj: JsonObject) -> None:
         causes.append(_build_required_cause("metadata.name", "Required value: name or generateName is required"))
     elif not isinstance(name, str) or not _DNS_SUBDOMAIN_PATTERN.fullmatch(name) or len(name) > 253:
         causes.append(("metadata.name", "FieldValueInvalid", f'Invalid value: "{name}": {_DNS_SUBDOMAIN_MESSAGE}'))
+
     spec = get_map(obj, "spec")
     if resource.plural in _WORKLOAD_RESOURCES:
         causes += _validate_selector(spec)
@@ -100,12 +102,14 @@ def _validate_schema(resource: Resource, obj: JsonObject, reported: list[FieldCa
         for cause in schema.find_field_errors(obj, schema.get_resource_type(resource))
         if cause[0] not in reported_fields
     ]
-    spec, path = get_map(obj, "spec"), "spec"
+
+    spec = get_map(obj, "spec")
     claims = {get_map(claim, "metadata").get("name", "") for claim in get_list(spec, "volumeClaimTemplates")}
     if resource.plural in _WORKLOAD_RESOURCES:
-        spec, path = get_map(spec, "template", "spec"), "spec.template.spec"
-    has_pod_spec = resource.plural in _WORKLOAD_RESOURCES | {"pods"}
-    return causes + (_validate_pod_spec(spec, path, claims) if has_pod_spec else [])
+        causes += _validate_pod_spec(get_map(spec, "template", "spec"), "spec.template.spec", claims)
+    elif resource.plural == "pods":
+        causes += _validate_pod_spec(spec, "spec", claims)
+    return causes
 
 
 def _validate_pod_spec(spec: JsonObject, path: str, claims: set[str]) -> list[FieldCause]:
@@ -119,10 +123,12 @@ def _validate_pod_spec(spec: JsonObject, path: str, claims: set[str]) -> list[Fi
                 causes.append((field_path, "FieldValueInvalid", f'Invalid value: "{name}": {_DNS_LABEL_MESSAGE}'))
             elif name in names[:index]:
                 causes.append((field_path, "FieldValueDuplicate", f'Duplicate value: "{name}"'))
+
     volumes = get_list(spec, "volumes")
     for index, volume in enumerate(volumes):
         if volume.get("configMap") is not None and not volume["configMap"].get("name"):
             causes.append(_build_required_cause(f"{path}.volumes[{index}].configMap.name"))
+
     volume_names = claims | {volume.get("name") for volume in volumes}
     for index, container in enumerate(get_list(spec, "containers")):
         for mount_index, mount in enumerate(get_list(container, "volumeMounts")):
@@ -140,7 +146,8 @@ def _validate_lease_spec(spec: JsonObject) -> list[FieldCause]:
 
 
 def _validate_selector(spec: JsonObject) -> list[FieldCause]:
-    selector, template = spec.get("selector"), get_map(spec, "template")
+    selector = spec.get("selector")
+    template = get_map(spec, "template")
     if not selector:
         return [_build_required_cause("spec.selector")]
     labels = get_map(get_map(template, "metadata"), "labels")
@@ -162,10 +169,12 @@ def _validate_pdb_spec(spec: JsonObject) -> list[FieldCause]:
         }
         message = f"Invalid value: {_to_json(go_struct)}: minAvailable and maxUnavailable cannot be both set"
         return [("spec", "FieldValueInvalid", message)]
+
     for field in ("minAvailable", "maxUnavailable"):
         value = spec.get(field)
         if isinstance(value, str) and not _PERCENT_PATTERN.fullmatch(value):
             return [(f"spec.{field}", "FieldValueInvalid", f'Invalid value: "{value}": {_PERCENT_MESSAGE}')]
+
     policy = spec.get("unhealthyPodEvictionPolicy")
     if policy not in (None, "IfHealthyBudget", "AlwaysAllow"):
         message = f'Unsupported value: "{policy}": supported values: "AlwaysAllow", "IfHealthyBudget"'
@@ -175,7 +184,8 @@ def _validate_pdb_spec(spec: JsonObject) -> list[FieldCause]:
 
 def validate_update(resource: Resource, obj: JsonObject, old: JsonObject) -> None:
     """Raise a 422 for an update that is invalid or changes an immutable field."""
-    spec, old_spec = get_map(obj, "spec"), get_map(old, "spec")
+    spec = get_map(obj, "spec")
+    old_spec = get_map(old, "spec")
     causes: list[FieldCause] = []
     if resource.key == "statefulsets.apps":
         changed = [field for field in _IMMUTABLE_STATEFUL_SET_FIELDS if spec.get(field) != old_spec.get(field)]

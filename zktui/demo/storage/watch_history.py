@@ -60,7 +60,7 @@ class WatchHistory:
 
     def record(self, event_type: str, resource: str, obj: JsonObject, previous: JsonObject | None) -> None:
         """Store the change under the version that was just allocated, and notify all waiters and listeners."""
-        self._changes.append(StoreChange(event_type, obj, previous, resource, self._version))
+        self._changes.append(StoreChange(event_type, obj, previous=previous, resource=resource, version=self._version))
         for waiter in self._waiters:
             waiter.set()
         for callback in list(self._callbacks):
@@ -75,7 +75,8 @@ class WatchHistory:
         """Return the changes after `version`, oldest first. Raise a watch's 410 if they have been dropped."""
         if version < self.oldest_version:
             raise errors.new_resource_expired(f"too old resource version: {version} ({self.oldest_version})")
-        size, count = len(self._changes), max(self._version - version, 0)
+        size = len(self._changes)
+        count = max(self._version - version, 0)
         return [self._changes[index] for index in range(size - count, size)]
 
     async def wait_for_changes(self, version: int, timeout: float | None = None) -> list[StoreChange]:
