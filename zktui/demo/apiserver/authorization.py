@@ -67,7 +67,7 @@ def _evaluate_access_review(spec: JsonObject, authorizer: Authorizer) -> JsonObj
         if spec.get("nonResourceAttributes"):
             return {"allowed": True}
         message = "Invalid value: null: exactly one of nonResourceAttributes or resourceAttributes must be specified"
-        raise errors.new_invalid(".authorization.k8s.io", "", [("spec", "FieldValueInvalid", message)])
+        raise errors.new_invalid(".authorization.k8s.io", name="", causes=[("spec", "FieldValueInvalid", message)])
     parts = [attributes.get("resource", ""), attributes.get("subresource", "")]
     allowed = authorizer.allows(attributes.get("verb", ""), "/".join(filter(None, parts)))
     return {"allowed": allowed}

@@ -73,6 +73,7 @@ def _build_legacy_entries(resource: Resource) -> list[JsonObject]:
         main_entry["shortNames"] = list(resource.short_names)
     if resource.categories:
         main_entry["categories"] = list(resource.categories)
+
     entries = [main_entry]
     for subresource in resource.subresources:
         entry: JsonObject = {
@@ -92,10 +93,13 @@ def build_aggregated_discovery(*, core: bool) -> JsonObject:
     """Build the APIGroupDiscoveryList for `/api` (if `core` is set) or `/apis`."""
     items: list[JsonObject] = []
     for (group, version), resources in group_resources().items():
-        if bool(group) == core:
+        is_core_group = not group
+        if is_core_group != core:
             continue
         entries = [_build_aggregated_entry(resource) for resource in resources]
-        metadata: JsonObject = {"creationTimestamp": None, **({"name": group} if group else {})}
+        metadata: JsonObject = {"creationTimestamp": None}
+        if group:
+            metadata["name"] = group
         items.append(
             {
                 "metadata": metadata,
@@ -126,15 +130,11 @@ def _build_aggregated_entry(resource: Resource) -> JsonObject:
         entry["shortNames"] = list(resource.short_names)
     if resource.categories:
         entry["categories"] = list(resource.categories)
-    if resource.subresources:
-        entry["subresources"] = [
-            {
-                "subresource": subresource.name,
-                "responseKind": build_gvk(subresource.group, subresource.version or "v1", subresource.kind)
-                if subresource.kind
-                else resource_gvk,
-                "verbs": list(subresource.verbs),
-            }
-            for subresource in resource.subresources
-        ]
+
+    for subresource in resource.subresources:
+        gvk = resource_gvk
+        if subresource.kind:
+            gvk = build_gvk(subresource.group, subresource.version or "v1", subresource.kind)
+        subresource_entry = {"subresource": subresource.name, "responseKind": gvk, "verbs": list(subresource.verbs)}
+        entry.setdefault("subresources", []).append(subresource_entry)
     return entry

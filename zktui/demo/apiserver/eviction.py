@@ -23,6 +23,7 @@ from zktui.demo.storage.unstructured import (
     get_name,
     get_namespace,
     is_ready,
+    is_terminating,
 )
 
 PDB_RESOURCE = "poddisruptionbudgets.policy"
@@ -44,14 +45,8 @@ def evict(store: ObjectStore, namespace: str, name: str, options: DeleteOptions)
     - 500 if more than one PDB selects the pod
     """
     pod = store.get("pods", namespace, name)
-    if can_ignore_pdb(pod):
-        _mark_and_delete(store, pod, options)
-        return errors.build_success_status(code=201)
-    budget = _find_pdb(store, pod)
-    if budget is None:
-        _mark_and_delete(store, pod, options)
-        return errors.build_success_status(code=201)
-    if not _can_evict_unhealthy(pod, budget):
+    budget = None if can_ignore_pdb(pod) else _find_pdb(store, pod)
+    if budget is not None and not _can_evict_unhealthy(pod, budget):
         _check_and_decrement(store, pod, budget, dry_run=options.dry_run)
     _mark_and_delete(store, pod, options)
     return errors.build_success_status(code=201)
@@ -60,7 +55,7 @@ def evict(store: ObjectStore, namespace: str, name: str, options: DeleteOptions)
 def can_ignore_pdb(pod: JsonObject) -> bool:
     """Return whether the pod is pending, finished or terminating, and so is deleted without a PDB check."""
     phase = get_map(pod, "status").get("phase")
-    return phase in ("Succeeded", "Failed", "Pending") or bool(get_meta(pod).get("deletionTimestamp"))
+    return phase in ("Succeeded", "Failed", "Pending") or is_terminating(pod)
 
 
 def _find_pdb(store: ObjectStore, pod: JsonObject) -> JsonObject | None:
@@ -74,7 +69,7 @@ def _find_pdb(store: ObjectStore, pod: JsonObject) -> JsonObject | None:
         if matches_selector(get_map(budget, "spec").get("selector"), get_labels(pod))
     ]
     if len(budgets) > 1:
-        raise ApiError(500, "", MULTIPLE_PDBS_MESSAGE)
+        raise ApiError(500, reason="", message=MULTIPLE_PDBS_MESSAGE)
     return budgets[0] if budgets else None
 
 
@@ -99,17 +94,20 @@ def _build_pdb_violation_error(cause: str, retry_after: int) -> ApiError:
 
 def _check_and_decrement(store: ObjectStore, pod: JsonObject, budget: JsonObject, *, dry_run: bool) -> None:
     """Check the PDB, decrement its allowed disruptions and add the pod to `disruptedPods`. Raise a 429 or 403."""
-    name, status = get_name(budget), get_map(budget, "status")
+    name = get_name(budget)
+    status = get_map(budget, "status")
     allowed = int(status.get("disruptionsAllowed") or 0)
     if int(status.get("observedGeneration") or 0) < int(get_meta(budget).get("generation") or 0):
-        raise _build_pdb_violation_error(f"The disruption budget {name} is still being processed by the server.", 10)
+        raise _build_pdb_violation_error(
+            f"The disruption budget {name} is still being processed by the server.", retry_after=10
+        )
     if allowed < 0:
         raise errors.new_forbidden("poddisruptionbudget.policy", name, "pdb disruptions allowed is negative")
     if len(get_map(status, "disruptedPods")) > MAX_DISRUPTED_PODS:
         reason = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
         raise errors.new_forbidden("poddisruptionbudget.policy", name, reason)
     if allowed == 0:
-        raise _build_pdb_violation_error(_describe_exhausted_pdb(budget), 0)
+        raise _build_pdb_violation_error(_describe_exhausted_pdb(budget), retry_after=0)
     if dry_run:
         return
 
@@ -124,12 +122,15 @@ def _check_and_decrement(store: ObjectStore, pod: JsonObject, budget: JsonObject
 
 def _describe_exhausted_pdb(budget: JsonObject) -> str:
     """Return the message of the 429 cause for a PDB that allows no disruptions."""
-    name, status = get_name(budget), get_map(budget, "status")
+    name = get_name(budget)
+    status = get_map(budget, "status")
     allowed_condition = find_condition(budget, "DisruptionAllowed") or {}
-    message = allowed_condition.get("status") == "False" and allowed_condition.get("message")
+    message = allowed_condition.get("message") if allowed_condition.get("status") == "False" else None
     if message and allowed_condition.get("reason") == "SyncFailed":
         return f"The disruption budget {name} does not allow evicting pods currently because it failed sync: {message}"
-    current, desired = int(status.get("currentHealthy") or 0), int(status.get("desiredHealthy") or 0)
+
+    current = int(status.get("currentHealthy") or 0)
+    desired = int(status.get("desiredHealthy") or 0)
     if current <= desired:
         return f"The disruption budget {name} needs {desired} healthy pods and has {current} currently"
     if message:
@@ -149,6 +150,7 @@ def update_disruption_allowed_condition(budget: JsonObject) -> None:
         "message": "",
         "observedGeneration": int(budget["status"].get("observedGeneration") or 0),
     }
+
     existing = next((entry for entry in conditions if entry.get("type") == "DisruptionAllowed"), None)
     if existing is None:
         conditions.append({**desired, "lastTransitionTime": format_now()})
@@ -160,7 +162,8 @@ def update_disruption_allowed_condition(budget: JsonObject) -> None:
 
 def _mark_and_delete(store: ObjectStore, pod: JsonObject, options: DeleteOptions) -> None:
     """Add the DisruptionTarget condition to the pod and delete the pod. Raise a 409 if a precondition fails."""
-    namespace, name = get_namespace(pod), get_name(pod)
+    namespace = get_namespace(pod)
+    name = get_name(pod)
     check_preconditions(RESOURCES_BY_KEY["pods"], pod, options.preconditions)
     if options.dry_run:
         return

@@ -89,14 +89,19 @@ class RestHandler:
 
     def _list(self, info: RequestInfo, _body: Any, _content_type: str) -> RestResponse:
         validate_list_options(info)
-        labels, fields = info.query.get("labelSelector", ""), info.query.get("fieldSelector", "")
-        limit, start, at_version = max(info.get_int_param("limit") or 0, 0), ("", ""), self._parse_exact_version(info)
+        labels = info.query.get("labelSelector", "")
+        fields = info.query.get("fieldSelector", "")
+        limit = max(info.get_int_param("limit") or 0, 0)
+        start = ("", "")
+        at_version = self._parse_exact_version(info)
         token = info.query.get("continue", "")
         if token:
             at_version, start = _decode_token(token)
+
         objects, version = self._list_from_store(info, at_version, start)
         remaining = [obj for obj in objects if (get_namespace(obj), get_name(obj)) > start]
         page = remaining[:limit] if limit else remaining
+
         metadata: JsonObject = {"resourceVersion": version}
         if len(page) < len(remaining):
             metadata["continue"] = _build_continue_token(int(version), page[-1])
@@ -106,15 +111,15 @@ class RestHandler:
             "kind": info.resource.kind + "List",
             "apiVersion": info.resource.api_version,
             "metadata": metadata,
-            # Items omit their kind and apiVersion, which the list carries.
-            "items": [{key: part for key, part in obj.items() if key not in ("kind", "apiVersion")} for obj in page],
+            "items": [_to_list_item(obj) for obj in page],
         }
         return RestResponse(200, envelope, page)
 
     def _list_from_store(
         self, info: RequestInfo, at_version: int | None, start: tuple[str, str]
     ) -> tuple[list[JsonObject], str]:
-        labels, fields = info.query.get("labelSelector", ""), info.query.get("fieldSelector", "")
+        labels = info.query.get("labelSelector", "")
+        fields = info.query.get("fieldSelector", "")
         try:
             return self._store.list(info.resource.key, info.namespace, labels, fields, at_version=at_version)
         except errors.ApiError as exc:
@@ -195,6 +200,7 @@ class RestHandler:
         if not node:
             cause = ("target.name", "FieldValueRequired", "Required value")
             raise errors.new_invalid("Binding", info.name, [cause])
+
         pod = self._store.get("pods", info.namespace, info.name)
         assigned_node = get_map(pod, "spec").get("nodeName")
         if assigned_node:
@@ -216,6 +222,11 @@ class RestHandler:
 
 def _to_response(result: WriteResult) -> RestResponse:
     return RestResponse(result.code, result.obj, warnings=result.warnings)
+
+
+def _to_list_item(obj: JsonObject) -> JsonObject:
+    """Return the object without its kind and apiVersion, which the list carries."""
+    return {key: value for key, value in obj.items() if key not in ("kind", "apiVersion")}
 
 
 # -- continue tokens: the resourceVersion of the first page, and the key of the last object sent --------

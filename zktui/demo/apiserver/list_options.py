@@ -7,12 +7,14 @@ from zktui.demo.storage import errors
 from zktui.demo.storage.errors import FieldCause, forbid_field
 
 LIST_OPTIONS_KIND = "ListOptions.meta.k8s.io"
-MATCH_EXACT, MATCH_NOT_OLDER_THAN = "Exact", "NotOlderThan"
+MATCH_EXACT = "Exact"
+MATCH_NOT_OLDER_THAN = "NotOlderThan"
 
 
 def validate_list_options(info: RequestInfo) -> None:
     """Raise the error that a real API server returns for invalid list options."""
-    match, version = info.query.get("resourceVersionMatch", ""), info.query.get("resourceVersion", "")
+    match = info.query.get("resourceVersionMatch", "")
+    version = info.query.get("resourceVersion", "")
     causes: list[FieldCause] = []
     if match:
         if not version:
@@ -27,6 +29,7 @@ def validate_list_options(info: RequestInfo) -> None:
     if info.query.get("sendInitialEvents"):
         causes.append(_build_forbidden_cause("sendInitialEvents is forbidden for list", "sendInitialEvents"))
     _raise_if_invalid(causes)
+
     if info.query.get("continue") and version not in ("", "0"):
         raise errors.new_bad_request("specifying resource version is not allowed when using continue")
     if not _is_valid_version(version):
@@ -35,7 +38,8 @@ def validate_list_options(info: RequestInfo) -> None:
 
 def validate_watch_options(info: RequestInfo) -> None:
     """Raise the error that a real API server returns for invalid watch options."""
-    match, version = info.query.get("resourceVersionMatch", ""), info.query.get("resourceVersion", "")
+    match = info.query.get("resourceVersionMatch", "")
+    version = info.query.get("resourceVersion", "")
     send_initial_events = bool(info.query.get("sendInitialEvents"))
     causes: list[FieldCause] = []
     if send_initial_events and match != MATCH_NOT_OLDER_THAN:
@@ -49,12 +53,12 @@ def validate_watch_options(info: RequestInfo) -> None:
     _raise_if_invalid(causes)
     if not _is_valid_version(version):
         # A 400 would fit better, but the real API server returns a 500.
-        raise errors.ApiError(500, "", _describe_invalid_version(version))
+        raise errors.ApiError(500, reason="", message=_describe_invalid_version(version))
 
 
 def _raise_if_invalid(causes: list[FieldCause]) -> None:
     if causes:
-        raise errors.new_invalid(LIST_OPTIONS_KIND, "", causes)
+        raise errors.new_invalid(LIST_OPTIONS_KIND, name="", causes=causes)
 
 
 def _build_forbidden_cause(message: str, field: str = "resourceVersionMatch") -> FieldCause:

@@ -54,23 +54,27 @@ def build_v3_document(path: str) -> JsonObject | None:
     """Build the response to `/openapi/v3/PATH`, or return None for a group that is not served."""
     for (group, version), resources in group_resources().items():
         if _format_group_path(group, version) == path:
-            paths: JsonObject = {}
-            for resource in resources:
-                namespace_prefix = "namespaces/{namespace}/" if resource.namespaced else ""
-                collection_path = f"/{path}/{namespace_prefix}{resource.plural}"
-                paths[collection_path] = {"get": _build_operation("list", resource)}
-                paths[collection_path + "/{name}"] = {
-                    "get": _build_operation("get", resource),
-                    "patch": _build_patch_operation(resource),
-                }
             info = {"title": "zktui demo", "version": version}
             return {
                 "openapi": "3.0.0",
                 "info": info,
-                "paths": paths,
+                "paths": _build_paths(path, resources),
                 "components": {"schemas": _build_schemas(resources)},
             }
     return None
+
+
+def _build_paths(group_path: str, resources: list[Resource]) -> JsonObject:
+    paths: JsonObject = {}
+    for resource in resources:
+        namespace_prefix = "namespaces/{namespace}/" if resource.namespaced else ""
+        collection_path = f"/{group_path}/{namespace_prefix}{resource.plural}"
+        paths[collection_path] = {"get": _build_operation("list", resource)}
+        paths[collection_path + "/{name}"] = {
+            "get": _build_operation("get", resource),
+            "patch": _build_patch_operation(resource),
+        }
+    return paths
 
 
 def _build_gvk(resource: Resource) -> JsonObject:
@@ -131,6 +135,7 @@ def _build_field_schema(type_def: SchemaType, schemas: JsonObject) -> JsonObject
         _add_schema(type_def, schemas)
         strategy: JsonObject = {"x-kubernetes-patch-strategy": "replace"} if type_def.patch_replaced else {}
         return {"allOf": [{"$ref": SCHEMA_REF_PREFIX + type_def.name}], "default": {}, **strategy}
+
     assert type_def.item is not None
     if type_def.kind == "map":
         atomic: JsonObject = {"x-kubernetes-map-type": "atomic"} if type_def.atomic else {}
@@ -138,10 +143,14 @@ def _build_field_schema(type_def: SchemaType, schemas: JsonObject) -> JsonObject
     return {"type": "array", "items": _build_field_schema(type_def.item, schemas), **_build_list_extensions(type_def)}
 
 
+def _get_list_type(type_def: SchemaType) -> str:
+    if type_def.atomic:
+        return "atomic"
+    return "set" if type_def.is_set else "map"
+
+
 def _build_list_extensions(type_def: SchemaType) -> dict[str, Any]:
-    extensions: JsonObject = {
-        "x-kubernetes-list-type": "atomic" if type_def.atomic else "set" if type_def.is_set else "map"
-    }
+    extensions: JsonObject = {"x-kubernetes-list-type": _get_list_type(type_def)}
     if type_def.keys and not type_def.atomic:
         extensions["x-kubernetes-list-map-keys"] = list(type_def.keys)
     if type_def.patch_merged:

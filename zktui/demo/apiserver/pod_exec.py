@@ -23,7 +23,11 @@ from zktui.demo.storage.errors import new_bad_request
 from zktui.demo.storage.unstructured import JsonObject
 
 WEBSOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
-STDIN, STDOUT, STDERR, ERROR, CLOSE = 0, 1, 2, 3, 255
+STDIN = 0
+STDOUT = 1
+STDERR = 2
+ERROR = 3
+CLOSE = 255
 SPDY_PROTOCOLS = ("v4.channel.k8s.io",)
 STREAM_TYPES = {STDIN: "stdin", STDOUT: "stdout", STDERR: "stderr", ERROR: "error"}
 STREAM_CREATION_TIMEOUT = 30.0
@@ -156,10 +160,13 @@ async def _open_channels(request: web.Request, info: RequestInfo) -> tuple[web.S
         await socket.prepare(request)
         await asyncio.sleep(FIRST_MESSAGE_DELAY)
         return socket, _WebSocketChannels(socket)
+
     channels = _SpdyChannels(await spdy.upgrade_connection(request, *SPDY_PROTOCOLS))
     stream_types = {name for name in ("stdin", "stdout", "stderr") if info.get_bool_param(name)} | {"error"}
+    if info.get_bool_param("tty"):
+        stream_types.discard("stderr")
     async with asyncio.timeout(STREAM_CREATION_TIMEOUT):
-        if not await channels.wait_for_streams(stream_types - ({"stderr"} if info.get_bool_param("tty") else set())):
+        if not await channels.wait_for_streams(stream_types):
             raise ConnectionResetError("the client is gone")
     return web.Response(), channels
 
@@ -175,6 +182,7 @@ async def serve_exec(
     check_host_assigned(pod)
     if request.headers.get("Upgrade", "").lower() not in ("websocket", "spdy/3.1"):
         raise new_bad_request("Upgrade request required")
+
     stdin = _StdinStream() if info.get_bool_param("stdin") else None
     try:
         process = await runtime.exec(
@@ -187,6 +195,7 @@ async def serve_exec(
         await channels.send(ERROR, json.dumps(status).encode())
         await channels.close()
         return response
+
     try:
         response, channels = await _open_channels(request, info)
         await _stream_process(channels, process, stdin, tty=info.get_bool_param("tty"))

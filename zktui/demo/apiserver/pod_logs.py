@@ -23,6 +23,7 @@ def resolve_container_name(pod: JsonObject, requested: str) -> str:
         if requested not in names:
             raise errors.new_bad_request(f"container {requested} is not valid for pod {name}")
         return requested
+
     default = get_map(pod, "metadata", "annotations").get("kubectl.kubernetes.io/default-container")
     if default in names:
         return default
@@ -40,19 +41,12 @@ def check_host_assigned(pod: JsonObject) -> None:
 
 def parse_log_options(info: RequestInfo, pod: JsonObject) -> PodLogOptions:
     """Parse `v1.PodLogOptions` from the query. Raise a 400 or 422 for invalid options."""
-    since_time, since_seconds = info.query.get("sinceTime"), info.get_int_param("sinceSeconds")
-    tail, limit = info.get_int_param("tailLines"), info.get_int_param("limitBytes")
-    start = None
-    if since_time:
-        try:
-            start = parse_time(since_time).timestamp()
-        except ValueError:
-            message = (
-                f'parsing time "{since_time}" as "2006-01-02T15:04:05Z07:00": cannot parse "{since_time}" as "2006"'
-            )
-            raise errors.new_bad_request(message) from None
-    elif since_seconds is not None:
-        start = time.time() - since_seconds
+    since_time = info.query.get("sinceTime")
+    since_seconds = info.get_int_param("sinceSeconds")
+    tail = info.get_int_param("tailLines")
+    limit = info.get_int_param("limitBytes")
+    start = _parse_start_time(since_time, since_seconds)
+
     bounds = (("sinceSeconds", since_seconds, 1), ("tailLines", tail, 0), ("limitBytes", limit, 1))
     causes = [
         _build_minimum_cause(field, value, minimum)
@@ -64,6 +58,7 @@ def parse_log_options(info: RequestInfo, pod: JsonObject) -> PodLogOptions:
         causes.append(("[]", "FieldValueForbidden", message))
     if causes:
         raise errors.new_invalid("PodLogOptions", info.name, causes)
+
     return PodLogOptions(
         container=resolve_container_name(pod, info.query.get("container", "")),
         follow=info.get_bool_param("follow"),
@@ -73,6 +68,19 @@ def parse_log_options(info: RequestInfo, pod: JsonObject) -> PodLogOptions:
         timestamps=info.get_bool_param("timestamps"),
         limit_bytes=limit,
     )
+
+
+def _parse_start_time(since_time: str | None, since_seconds: int | None) -> float | None:
+    """Return the Unix time of the first line, or None for the whole log. Raise a 400 for an invalid time."""
+    if since_time:
+        try:
+            return parse_time(since_time).timestamp()
+        except ValueError:
+            message = (
+                f'parsing time "{since_time}" as "2006-01-02T15:04:05Z07:00": cannot parse "{since_time}" as "2006"'
+            )
+            raise errors.new_bad_request(message) from None
+    return None if since_seconds is None else time.time() - since_seconds
 
 
 def _build_minimum_cause(field: str, value: int, minimum: int) -> tuple[str, str, str]:
@@ -87,6 +95,7 @@ async def serve_logs(
     options = parse_log_options(info, pod)
     if not get_map(pod, "spec").get("nodeName"):
         return web.Response(status=204)  # an unscheduled pod has an empty log, which is not an error
+
     chunks = runtime.stream_logs(info.namespace, info.name, options)
     response = web.StreamResponse(headers={"Content-Type": "text/plain"})
     first_chunk = asyncio.ensure_future(anext(chunks, None))
@@ -116,7 +125,8 @@ async def _copy_chunks(
     limit: int | None,
 ) -> None:
     """Write the chunks, up to `limit` bytes. The headers are sent with the first chunk, or at the end."""
-    remaining, chunk = limit, await first_chunk
+    remaining = limit
+    chunk = await first_chunk
     while chunk is not None:
         if not response.prepared:
             await response.prepare(request)

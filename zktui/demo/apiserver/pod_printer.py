@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.demo.storage.times import format_age
-from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, is_ready
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, is_ready, is_terminating
 
 
 def get_container_statuses(pod: JsonObject) -> list[JsonObject]:
@@ -15,7 +15,7 @@ def format_pod_status(pod: JsonObject) -> str:
     status = get_map(pod, "status")
     reason = str(status.get("reason") or status.get("phase") or "")
     reason = _format_init_status(pod) or _format_container_status(pod, reason)
-    if get_meta(pod).get("deletionTimestamp"):
+    if is_terminating(pod):
         if status.get("reason") == "NodeLost":
             return "Unknown"
         if status.get("phase") not in ("Succeeded", "Failed"):
@@ -26,13 +26,15 @@ def format_pod_status(pod: JsonObject) -> str:
 def _format_container_status(pod: JsonObject, reason: str) -> str:
     running = False
     for entry in reversed(get_container_statuses(pod)):
-        waiting, terminated = get_map(entry, "state", "waiting"), get_map(entry, "state", "terminated")
+        waiting = get_map(entry, "state", "waiting")
+        terminated = get_map(entry, "state", "terminated")
         if waiting.get("reason"):
             reason = waiting["reason"]
         elif terminated:
             reason = _format_terminated_state(terminated)
         elif entry.get("ready") and "running" in get_map(entry, "state"):
             running = True
+
     if reason == "Completed" and running:
         return "Running" if is_ready(pod) else "NotReady"
     return reason
@@ -49,7 +51,8 @@ def _format_terminated_state(terminated: JsonObject) -> str:
 def _format_init_status(pod: JsonObject) -> str:
     statuses = get_list(pod, "status", "initContainerStatuses")
     for index, entry in enumerate(statuses):
-        waiting, terminated = get_map(entry, "state", "waiting"), get_map(entry, "state", "terminated")
+        waiting = get_map(entry, "state", "waiting")
+        terminated = get_map(entry, "state", "terminated")
         if terminated and not terminated.get("exitCode"):
             continue
         if terminated:
@@ -74,4 +77,5 @@ def format_readiness_gates(pod: JsonObject) -> str:
     true_conditions = {
         entry["type"] for entry in get_list(pod, "status", "conditions") if entry.get("status") == "True"
     }
-    return f"{sum(gate in true_conditions for gate in gates)}/{len(gates)}" if gates else "<none>"
+    passed = sum(gate in true_conditions for gate in gates)
+    return f"{passed}/{len(gates)}" if gates else "<none>"

@@ -54,7 +54,8 @@ class _PortForward:
 
     def __init__(self, socket: web.WebSocketResponse, index: int, port: int) -> None:
         self._socket = socket
-        self._data_channel, self._error_channel = bytes([index * 2]), bytes([index * 2 + 1])
+        self._data_channel = bytes([index * 2])
+        self._error_channel = bytes([index * 2 + 1])
         self._port = port
         self._input: asyncio.Queue[bytes] = asyncio.Queue()
 
@@ -76,12 +77,15 @@ class _PortForward:
         except OSError as error:
             await self._send_error(pod, _describe_dial_error(self._port, error))
             return
+
         copy_tasks = {asyncio.create_task(self._copy_from_pod(reader)), asyncio.create_task(self._copy_to_pod(writer))}
         try:
             done, pending = await asyncio.wait(copy_tasks, return_when=asyncio.FIRST_COMPLETED)
             if pending:
-                done |= (await asyncio.wait(pending, timeout=HALF_CLOSE_TIMEOUT))[0]
-            if error := next(filter(None, (task.result() for task in done)), ""):
+                done_later, _ = await asyncio.wait(pending, timeout=HALF_CLOSE_TIMEOUT)
+                done |= done_later
+            error_texts = (task.result() for task in done)
+            if error := next(filter(None, error_texts), ""):
                 await self._send_error(pod, error)
         finally:
             writer.close()  # before any await, where this task may be canceled
@@ -146,6 +150,13 @@ async def serve_portforward(
         raise new_bad_request(
             f"only streaming with the subprotocols {CHANNEL_PROTOCOL} and {TUNNEL_PROTOCOL} is served"
         )
+    return await _serve_channels(request, info, pod, runtime)
+
+
+async def _serve_channels(
+    request: web.Request, info: RequestInfo, pod: JsonObject, runtime: PodRuntime
+) -> web.StreamResponse:
+    """Serve the WebSocket channel protocol."""
     ports = parse_ports(request)
     if not ports:
         return web.Response(status=400, text=PORT_REQUIRED_MESSAGE)
@@ -154,6 +165,7 @@ async def serve_portforward(
     forwards = [_PortForward(socket, index, port) for index, port in enumerate(ports)]
     for forward in forwards:
         await forward.send_port_header()
+
     tasks = {asyncio.create_task(forward.run(info, pod, runtime)) for forward in forwards}
     reader = asyncio.create_task(_dispatch_messages(socket, forwards))
     try:
@@ -173,9 +185,9 @@ async def _dispatch_messages(socket: web.WebSocketResponse, forwards: list[_Port
         if message.type != WSMsgType.BINARY or not message.data:
             continue
         data: bytes = message.data
-        channel = data[0]
-        if channel % 2 == 0 and channel // 2 < len(forwards):
-            forwards[channel // 2].put(data[1:])
+        index, is_error_channel = divmod(data[0], 2)
+        if not is_error_channel and index < len(forwards):
+            forwards[index].put(data[1:])
 
 
 # -- SPDY ----------------------------------------------------------------------------------------------
@@ -216,7 +228,9 @@ class _SpdyStreamHandler:
     """Pairs the error and data streams of one SPDY connection by request ID, and forwards each pair."""
 
     def __init__(self, info: RequestInfo, pod: JsonObject, runtime: PodRuntime) -> None:
-        self._info, self._pod, self._runtime = info, pod, runtime
+        self._info = info
+        self._pod = pod
+        self._runtime = runtime
         self._error_streams: dict[str, spdy.SpdyStream] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 

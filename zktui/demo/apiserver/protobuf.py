@@ -13,6 +13,8 @@ from zktui.demo.storage.errors import new_bad_request, new_unsupported_media_typ
 from zktui.demo.storage.unstructured import JsonObject
 
 MAGIC = b"k8s\x00"
+_WIRE_VARINT = 0
+_WIRE_LENGTH_DELIMITED = 2
 FieldSpec = tuple[str, str]
 """A field's JSON name and type.
 
@@ -115,11 +117,12 @@ def _iter_fields(raw: bytes) -> Iterator[tuple[int, Any]]:
     offset = 0
     while offset < len(raw):
         tag, offset = _read_varint(raw, offset)
-        number, wire_type = tag >> 3, tag & 7
-        if wire_type == 0:
+        number = tag >> 3
+        wire_type = tag & 7
+        if wire_type == _WIRE_VARINT:
             value, offset = _read_varint(raw, offset)
             yield number, value
-        elif wire_type == 2:
+        elif wire_type == _WIRE_LENGTH_DELIMITED:
             size, offset = _read_varint(raw, offset)
             if offset + size > len(raw):
                 raise IndexError("a field is longer than its message")
@@ -134,7 +137,8 @@ def _read_varint(raw: bytes, offset: int) -> tuple[int, int]:
     while True:
         byte = raw[offset]
         value |= (byte & 127) << shift
-        offset, shift = offset + 1, shift + 7
+        offset += 1
+        shift += 7
         if byte < 128:
             return value, offset
 
@@ -147,10 +151,10 @@ def _decode_message(name: str, raw: bytes) -> JsonObject:
             continue
         key, field_type = field
         if field_type.startswith("list "):
-            message.setdefault(key, []).append(_decode_value(field_type[5:], value))
+            message.setdefault(key, []).append(_decode_value(field_type.removeprefix("list "), value))
         elif field_type.startswith("map "):
             entry = dict(_iter_fields(value))
-            entry_value = _decode_value(field_type[4:], entry.get(2, b""))
+            entry_value = _decode_value(field_type.removeprefix("map "), entry.get(2, b""))
             message.setdefault(key, {})[_decode_value("str", entry.get(1, b""))] = entry_value
         elif value != b"" or field_type != "str":  # an unset string is sent as an empty one
             message[key] = _decode_value(field_type, value)

@@ -65,21 +65,37 @@ def parse_request(method: str, path: str, query: dict[str, str], user_agent: str
     """Parse a request under `/api` or `/apis`. Return None if the path does not name a served resource."""
     parts = [part for part in path.split("/") if part]
     if len(parts) >= 3 and parts[0] == "api":
-        group, version, rest = "", parts[1], parts[2:]
+        group = ""
+        version = parts[1]
+        rest = parts[2:]
     elif len(parts) >= 4 and parts[0] == "apis":
-        group, version, rest = parts[1], parts[2], parts[3:]
+        group = parts[1]
+        version = parts[2]
+        rest = parts[3:]
     else:
         return None
+
     namespace = ""
     if rest[0] == "namespaces" and len(rest) >= 3 and rest[2] not in ("status", "finalize"):
-        namespace, rest = rest[1], rest[2:]
+        namespace = rest[1]
+        rest = rest[2:]
     resource = RESOURCES_BY_PATH.get((group, version, rest[0]))
     if resource is None or len(rest) > 3 or (namespace and not resource.namespaced):
         return None
-    name, subresource = [*rest[1:], "", ""][:2]
+
+    name = rest[1] if len(rest) > 1 else ""
+    subresource = rest[2] if len(rest) > 2 else ""
     if subresource and resource.find_subresource(subresource) is None:
         return None
-    return RequestInfo(_resolve_verb(method, name, query), resource, namespace, name, subresource, query, user_agent)
+    return RequestInfo(
+        verb=_resolve_verb(method, name, query),
+        resource=resource,
+        namespace=namespace,
+        name=name,
+        subresource=subresource,
+        query=query,
+        user_agent=user_agent,
+    )
 
 
 def _resolve_verb(method: str, name: str, query: dict[str, str]) -> str:
@@ -123,6 +139,7 @@ async def read_body(request: web.Request, kind: str = "") -> Any:
         raise errors.new_unsupported_media_type(list(BODY_MEDIA_TYPES[:3]))
     if request.content_type.endswith("protobuf"):
         return protobuf.decode(raw)
+
     try:
         # A body that is declared as YAML is usually JSON.
         is_yaml = request.content_type.endswith("yaml") and not raw.lstrip().startswith(b"{")
@@ -146,6 +163,7 @@ async def read_object(request: web.Request, info: RequestInfo) -> JsonObject:
     obj: JsonObject = drop_nulls(cast("JsonObject", body))
     _check_kind(obj, kind, (subresource.group if subresource else "") or info.resource.group)
     check_shape(obj)
+
     metadata = obj.setdefault("metadata", {})
     if info.resource.namespaced and info.namespace:
         if (metadata.get("namespace") or info.namespace) != info.namespace:
@@ -172,13 +190,13 @@ def drop_nulls(value: Any) -> Any:
 
 def _check_kind(obj: JsonObject, kind: str, group: str) -> None:
     """Raise a 400 if the object has another kind, or a version in which this kind is not served."""
-    actual_kind, version = obj.get("kind") or kind, str(obj.get("apiVersion") or "")
+    actual_kind = obj.get("kind") or kind
+    version = str(obj.get("apiVersion") or "")
     message = f'{actual_kind} in version "{version}" cannot be handled as a {kind}'
     if actual_kind != kind:
         internal_group = group.partition(".")[0] or "core"
-        conversion_error = (
-            f"converting ({version.rpartition('/')[2]}.{actual_kind}) to ({internal_group}.{kind}): unknown conversion"
-        )
+        bare_version = version.rpartition("/")[2]
+        conversion_error = f"converting ({bare_version}.{actual_kind}) to ({internal_group}.{kind}): unknown conversion"
         raise errors.new_bad_request(f"{message}: {conversion_error}")
     if version and version not in VERSIONS_BY_KIND[kind]:
         raise errors.new_bad_request(f'{message}: no kind "{kind}" is registered for version "{version}"')
@@ -209,13 +227,20 @@ def parse_delete_options(info: RequestInfo, body: Any) -> DeleteOptions:
     grace = info.get_int_param("gracePeriodSeconds")
     if grace is None:
         grace = body.get("gracePeriodSeconds")
-    propagation = info.query.get("propagationPolicy") or body.get("propagationPolicy") or ""
-    propagation = propagation or ("Orphan" if body.get("orphanDependents") else "Background")
+
+    default_propagation = "Orphan" if body.get("orphanDependents") else "Background"
+    propagation = info.query.get("propagationPolicy") or body.get("propagationPolicy") or default_propagation
     if propagation not in ("Orphan", "Background", "Foreground"):
         message = f'Unsupported value: "{propagation}": supported values: "Background", "Foreground", "Orphan"'
         raise _build_delete_option_error("propagationPolicy", "FieldValueNotSupported", message)
+
     preconditions = {key: str(value) for key, value in get_map(body, "preconditions").items() if value is not None}
-    return DeleteOptions(grace, preconditions, propagation, info.dry_run or body.get("dryRun") == ["All"])
+    return DeleteOptions(
+        grace_seconds=grace,
+        preconditions=preconditions,
+        propagation=propagation,
+        dry_run=info.dry_run or body.get("dryRun") == ["All"],
+    )
 
 
 def _check_delete_options(body: JsonObject) -> None:
@@ -230,4 +255,4 @@ def _check_delete_options(body: JsonObject) -> None:
 
 
 def _build_delete_option_error(field: str, reason: str, message: str) -> errors.ApiError:
-    return errors.new_invalid("DeleteOptions.meta.k8s.io", "", [(field, reason, message)])
+    return errors.new_invalid("DeleteOptions.meta.k8s.io", name="", causes=[(field, reason, message)])

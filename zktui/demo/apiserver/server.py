@@ -71,7 +71,8 @@ class ApiServer:
         self._runner: web.AppRunner | None = None
         self._listener: TrackingListener | None = None
         self._port = 0
-        self._fault, self._fault_deadline = "", 0.0
+        self._fault = ""
+        self._fault_deadline = 0.0
         self.control_handler: Handler | None = None
 
     # -- lifecycle -------------------------------------------------------------------------------------
@@ -91,7 +92,8 @@ class ApiServer:
         """Stop listening and end every stream. This is idempotent."""
         if self._runner is None or self._listener is None:
             return
-        runner, self._runner = self._runner, None
+        runner = self._runner
+        self._runner = None
         open_transports = [connection.transport for connection in runner.server.connections] if runner.server else []
         await runner.cleanup()
         for transport in filter(None, open_transports):
@@ -108,7 +110,8 @@ class ApiServer:
 
     def inject_fault(self, fault: str, seconds: float) -> None:
         """Inject a fault for `seconds`: `fail` returns a 500 for every request, and `stall` withholds responses."""
-        self._fault, self._fault_deadline = fault, asyncio.get_running_loop().time() + seconds
+        self._fault = fault
+        self._fault_deadline = asyncio.get_running_loop().time() + seconds
 
     def clear_fault(self) -> None:
         self._fault = ""
@@ -179,29 +182,32 @@ class ApiServer:
                 raise errors.new_unauthorized()
         elif request.path not in PUBLIC_PATHS:
             info = parse_request(request.method, request.path, dict(request.query))
-            raise (
-                errors.new_path_forbidden(ANONYMOUS_USER, request.path)
-                if info is None
-                else build_forbidden_error(ANONYMOUS_USER, info)
-            )
+            if info is None:
+                raise errors.new_path_forbidden(ANONYMOUS_USER, request.path)
+            raise build_forbidden_error(ANONYMOUS_USER, info)
 
     async def _handle_request(self, request: web.Request) -> web.StreamResponse:
         user_agent = request.headers.get("User-Agent", "")
         info = parse_request(request.method, request.path, dict(request.query), user_agent)
         if info is None:
             return self._serve_non_resource(request)
+
         if any(name.lower().startswith("impersonate-") for name in request.headers):
             # The demo cluster has only one user.
             raise errors.new_impersonation_forbidden(DEMO_USER, request.headers.get("Impersonate-User", ""))
         self._authorizer.authorize(info)
         for hook in self.request_hooks:
             await hook(info, request)
+
         if info.verb == "watch":
             response_kind = negotiate_response_kind(request.headers.get("Accept", ""))
             return await WatchServer(self._store, info, response_kind, self._bookmark_seconds).serve(request)
         stream_handler = STREAM_HANDLERS.get(info.subresource)
         if stream_handler is not None:
             return await self._serve_stream(request, info, stream_handler)
+        return await self._serve_rest(request, info)
+
+    async def _serve_rest(self, request: web.Request, info: RequestInfo) -> web.Response:
         response_kind = negotiate_response_kind(request.headers.get("Accept", ""))
         try:
             check_verb(info)
@@ -210,7 +216,9 @@ class ApiServer:
             await self._run_response_hooks(info, request, exc.code)
             raise
         await self._run_response_hooks(info, request, reply.code)
-        return _build_response(info, response_kind, reply, self._store.find("namespaces", "", info.namespace) or {})
+
+        namespace = self._store.find("namespaces", "", info.namespace) or {}
+        return _build_response(info, response_kind, reply, namespace)
 
     async def _run_response_hooks(self, info: RequestInfo, request: web.Request, code: int) -> None:
         for hook in self.response_hooks:
@@ -227,6 +235,7 @@ class ApiServer:
         path = request.path.rstrip("/")
         if path in ("/readyz", "/livez", "/healthz"):
             return web.Response(text="ok")
+
         accept = request.headers.get("Accept", "")
         if path in ("/api", "/apis") and discovery.accepts_aggregated(accept):
             body = json.dumps(discovery.build_aggregated_discovery(core=path == "/api")).encode()
@@ -236,6 +245,7 @@ class ApiServer:
         document = self._find_document(path)
         if document is not None:
             return _build_json_response(document)
+
         match [part for part in path.split("/") if part]:
             case ["api", "v1", *_]:
                 raise errors.new_path_not_found()
@@ -283,6 +293,7 @@ def _build_response(info: RequestInfo, response_kind: str, reply: RestResponse, 
         messages += warnings.get_object_warnings(info.resource, body, namespace)
     if body.get("kind") == "Status" or not response_kind or info.verb not in ("get", "list"):
         return _build_json_response(body, reply.code, warnings.build_warning_header(messages))
+
     items = reply.items if reply.items is not None else [body]
     if response_kind == TABLE_KIND:
         body = build_table(info.resource, items, body["metadata"], include_object=parse_include_object(info.query))

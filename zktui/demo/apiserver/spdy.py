@@ -74,6 +74,7 @@ class SpdyConnection:
                 await self._write(spdy.encode_ping(frame.stream))
             elif frame.kind == GOAWAY:
                 self.new_streams.put_nowait(None)
+
             if stream is None:
                 continue
             if frame.data:
@@ -141,19 +142,21 @@ class HijackedConnection(asyncio.Protocol):
 
 async def upgrade_connection(request: web.Request, *protocols: str) -> HijackedConnection:
     """Accept a SPDY upgrade with a 101 and hijack the connection. Raise a 403 if no offered protocol is supported."""
-    offered = [
-        protocol.strip()
-        for line in request.headers.getall("X-Stream-Protocol-Version", [])
-        for protocol in line.split(",")
-    ]
+    offered: list[str] = []
+    for line in request.headers.getall("X-Stream-Protocol-Version", []):
+        offered += [protocol.strip() for protocol in line.split(",")]
     chosen = next((name for name in protocols if name in offered), "")
     if offered and not chosen:
-        raise ApiError(403, "", f"unable to upgrade: unable to negotiate protocol: client supports {offered}")
+        raise ApiError(
+            403, reason="", message=f"unable to upgrade: unable to negotiate protocol: client supports {offered}"
+        )
+
     if request.transport is None:
         raise ConnectionResetError("the client is gone")
     hijacked = HijackedConnection(request.transport)
     lines = ["HTTP/1.1 101 Switching Protocols", "Connection: Upgrade", "Upgrade: SPDY/3.1"]
-    lines += [f"X-Stream-Protocol-Version: {chosen}"] if chosen else []
+    if chosen:
+        lines.append(f"X-Stream-Protocol-Version: {chosen}")
     await hijacked.write(("\r\n".join(lines) + "\r\n\r\n").encode())
     return hijacked
 

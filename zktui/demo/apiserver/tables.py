@@ -1,7 +1,6 @@
 """Server-side printing for `kubectl get`: converts objects to the rows of a `meta.k8s.io/v1` Table.
 
-A column is a tuple of name, priority and cell function. Columns of priority 1 appear with `-o wide`. Names, order and
-contents match Kubernetes' printers.
+The names, order and contents of the columns match Kubernetes' printers.
 """
 
 from __future__ import annotations
@@ -18,13 +17,17 @@ from zktui.demo.apiserver.pod_printer import (
 from zktui.demo.storage.errors import new_bad_request
 from zktui.demo.storage.resources import Resource
 from zktui.demo.storage.times import format_age
-from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta, is_terminating
 
 CellFunc = Callable[[JsonObject], Any]
 Column = tuple[str, int, CellFunc]
+"""A column's name, priority and cell function."""
 NONE = "<none>"
 UNSET = "<unset>"
 UNKNOWN = "<unknown>"
+ALWAYS = 0
+WIDE = 1
+"""The priorities of columns. A wide column appears only with `-o wide`."""
 
 
 def build_table(
@@ -41,10 +44,8 @@ def build_table(
     """
     columns = COLUMNS.get(resource.key, DEFAULT_COLUMNS)
     list_meta = {key: metadata[key] for key in ("resourceVersion", "continue", "remainingItemCount") if key in metadata}
-    rows = [
-        {"cells": [cell(obj) for _, _, cell in columns], **_build_row_object(obj, include_object)} for obj in objects
-    ]
-    definitions = [_build_column_definition(resource, *column[:2]) for column in columns] if with_header else None
+    rows = [_build_row(obj, columns, include_object) for obj in objects]
+    definitions = [_build_column_definition(resource, column) for column in columns] if with_header else None
     return {
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
@@ -63,16 +64,22 @@ def parse_include_object(query: Mapping[str, str]) -> str:
     return policy
 
 
-def _build_column_definition(resource: Resource, name: str, priority: int) -> JsonObject:
-    column_type = "integer" if name in INTEGER_COLUMNS.get(resource.key, ()) else "string"
-    column_format = "name" if name == "Name" else ""
-    return {"name": name, "type": column_type, "format": column_format, "description": "", "priority": priority}
+def _build_column_definition(resource: Resource, column: Column) -> JsonObject:
+    name, priority, _ = column
+    return {
+        "name": name,
+        "type": "integer" if name in INTEGER_COLUMNS.get(resource.key, ()) else "string",
+        "format": "name" if name == "Name" else "",
+        "description": "",
+        "priority": priority,
+    }
 
 
-def _build_row_object(obj: JsonObject, include_object: str) -> JsonObject:
+def _build_row(obj: JsonObject, columns: list[Column], include_object: str) -> JsonObject:
+    cells = [get_cell(obj) for _, _, get_cell in columns]
     if include_object == "None":
-        return {"object": None}
-    return {"object": obj if include_object == "Object" else to_partial_metadata(obj)}
+        return {"cells": cells, "object": None}
+    return {"cells": cells, "object": obj if include_object == "Object" else to_partial_metadata(obj)}
 
 
 def to_partial_metadata(obj: JsonObject) -> JsonObject:
@@ -135,15 +142,20 @@ def _format_images(obj: JsonObject) -> str:
 
 
 def _make_ratio_cell(status_field: str, get_desired: CellFunc) -> CellFunc:
-    return lambda obj: f"{get_map(obj, 'status').get(status_field) or 0}/{get_desired(obj)}"
+    def format_ratio(obj: JsonObject) -> str:
+        count = get_map(obj, "status").get(status_field) or 0
+        return f"{count}/{get_desired(obj)}"
+
+    return format_ratio
 
 
 _get_replicas = _make_field_cell("spec", "replicas", default=0)
 
 
 def _format_pod_ready(obj: JsonObject) -> str:
-    statuses = get_container_statuses(obj)
-    return f"{sum(bool(entry.get('ready')) for entry in statuses)}/{len(get_list(obj, 'spec', 'containers'))}"
+    ready = sum(1 for entry in get_container_statuses(obj) if entry.get("ready"))
+    containers = get_list(obj, "spec", "containers")
+    return f"{ready}/{len(containers)}"
 
 
 def _format_node_status(obj: JsonObject) -> str:
@@ -178,7 +190,7 @@ def _format_service_ports(obj: JsonObject) -> str:
 
 
 def _format_volume_phase(obj: JsonObject) -> str:
-    return "Terminating" if get_meta(obj).get("deletionTimestamp") else get_map(obj, "status").get("phase", "")
+    return "Terminating" if is_terminating(obj) else get_map(obj, "status").get("phase", "")
 
 
 def _format_claim_capacity(obj: JsonObject) -> str:
@@ -225,12 +237,10 @@ def _join_first_three(addresses: list[str]) -> str:
 
 
 def _format_endpoints(obj: JsonObject) -> str:
-    addresses = [
-        f"{address['ip']}:{port['port']}"
-        for subset in get_list(obj, "subsets")
-        for port in get_list(subset, "ports")
-        for address in get_list(subset, "addresses")
-    ]
+    addresses: list[str] = []
+    for subset in get_list(obj, "subsets"):
+        for port in get_list(subset, "ports"):
+            addresses += [f"{address['ip']}:{port['port']}" for address in get_list(subset, "addresses")]
     return _join_first_three(addresses) or NONE
 
 
@@ -252,11 +262,11 @@ def _format_controller(obj: JsonObject) -> str:
     return f"{kind}/{owners[0]['name']}"
 
 
-NAME_COLUMN: Column = ("Name", 0, _format_name)
-AGE_COLUMN: Column = ("Age", 0, _format_creation_age)
-DEFAULT_COLUMNS: list[Column] = [NAME_COLUMN, ("Created At", 0, _make_field_cell("metadata", "creationTimestamp"))]
-WORKLOAD_COLUMNS: list[Column] = [("Containers", 1, _format_container_names), ("Images", 1, _format_images)]
-SELECTOR_COLUMN: Column = ("Selector", 1, _format_spec_selector)
+NAME_COLUMN: Column = ("Name", ALWAYS, _format_name)
+AGE_COLUMN: Column = ("Age", ALWAYS, _format_creation_age)
+DEFAULT_COLUMNS: list[Column] = [NAME_COLUMN, ("Created At", ALWAYS, _make_field_cell("metadata", "creationTimestamp"))]
+WORKLOAD_COLUMNS: list[Column] = [("Containers", WIDE, _format_container_names), ("Images", WIDE, _format_images)]
+SELECTOR_COLUMN: Column = ("Selector", WIDE, _format_spec_selector)
 
 INTEGER_COLUMNS = {
     "daemonsets.apps": ("Desired", "Current", "Ready", "Up-to-date", "Available"),
@@ -268,149 +278,157 @@ INTEGER_COLUMNS = {
 COLUMNS: dict[str, list[Column]] = {
     "pods": [
         NAME_COLUMN,
-        ("Ready", 0, _format_pod_ready),
-        ("Status", 0, format_pod_status),
-        ("Restarts", 0, format_pod_restarts),
+        ("Ready", ALWAYS, _format_pod_ready),
+        ("Status", ALWAYS, format_pod_status),
+        ("Restarts", ALWAYS, format_pod_restarts),
         AGE_COLUMN,
-        ("IP", 1, _make_field_cell("status", "podIP", default=NONE)),
-        ("Node", 1, _make_field_cell("spec", "nodeName", default=NONE)),
-        ("Nominated Node", 1, _make_field_cell("status", "nominatedNodeName", default=NONE)),
-        ("Readiness Gates", 1, format_readiness_gates),
+        ("IP", WIDE, _make_field_cell("status", "podIP", default=NONE)),
+        ("Node", WIDE, _make_field_cell("spec", "nodeName", default=NONE)),
+        ("Nominated Node", WIDE, _make_field_cell("status", "nominatedNodeName", default=NONE)),
+        ("Readiness Gates", WIDE, format_readiness_gates),
     ],
     "nodes": [
         NAME_COLUMN,
-        ("Status", 0, _format_node_status),
-        ("Roles", 0, _format_node_roles),
+        ("Status", ALWAYS, _format_node_status),
+        ("Roles", ALWAYS, _format_node_roles),
         AGE_COLUMN,
-        ("Version", 0, _make_field_cell("status", "nodeInfo", "kubeletVersion")),
-        ("Internal-IP", 1, _make_address_cell("InternalIP")),
-        ("External-IP", 1, _make_address_cell("ExternalIP")),
-        ("OS-Image", 1, _make_field_cell("status", "nodeInfo", "osImage", default=UNKNOWN)),
-        ("Kernel-Version", 1, _make_field_cell("status", "nodeInfo", "kernelVersion", default=UNKNOWN)),
-        ("Container-Runtime", 1, _make_field_cell("status", "nodeInfo", "containerRuntimeVersion", default=UNKNOWN)),
+        ("Version", ALWAYS, _make_field_cell("status", "nodeInfo", "kubeletVersion")),
+        ("Internal-IP", WIDE, _make_address_cell("InternalIP")),
+        ("External-IP", WIDE, _make_address_cell("ExternalIP")),
+        ("OS-Image", WIDE, _make_field_cell("status", "nodeInfo", "osImage", default=UNKNOWN)),
+        ("Kernel-Version", WIDE, _make_field_cell("status", "nodeInfo", "kernelVersion", default=UNKNOWN)),
+        ("Container-Runtime", WIDE, _make_field_cell("status", "nodeInfo", "containerRuntimeVersion", default=UNKNOWN)),
     ],
-    "namespaces": [NAME_COLUMN, ("Status", 0, _make_field_cell("status", "phase")), AGE_COLUMN],
+    "namespaces": [NAME_COLUMN, ("Status", ALWAYS, _make_field_cell("status", "phase")), AGE_COLUMN],
     "services": [
         NAME_COLUMN,
-        ("Type", 0, _make_field_cell("spec", "type")),
-        ("Cluster-IP", 0, _make_field_cell("spec", "clusterIP", default=NONE)),
-        ("External-IP", 0, lambda obj: NONE if get_map(obj, "spec").get("type") else UNKNOWN),
-        ("Port(s)", 0, _format_service_ports),
+        ("Type", ALWAYS, _make_field_cell("spec", "type")),
+        ("Cluster-IP", ALWAYS, _make_field_cell("spec", "clusterIP", default=NONE)),
+        ("External-IP", ALWAYS, lambda obj: NONE if get_map(obj, "spec").get("type") else UNKNOWN),
+        ("Port(s)", ALWAYS, _format_service_ports),
         AGE_COLUMN,
         SELECTOR_COLUMN,
     ],
-    "endpoints": [NAME_COLUMN, ("Endpoints", 0, _format_endpoints), AGE_COLUMN],
+    "endpoints": [NAME_COLUMN, ("Endpoints", ALWAYS, _format_endpoints), AGE_COLUMN],
     "events": [
-        ("Last Seen", 0, _format_last_seen),
-        ("Type", 0, _make_field_cell("type")),
-        ("Reason", 0, _make_field_cell("reason")),
-        ("Object", 0, _format_involved_object),
-        ("Subobject", 1, _make_field_cell("involvedObject", "fieldPath")),
-        ("Source", 1, _format_event_source),
-        ("Message", 0, lambda obj: str(obj.get("message", "")).strip()),
-        ("First Seen", 1, lambda obj: format_age(obj.get("firstTimestamp") or obj.get("eventTime"))),
-        ("Count", 1, lambda obj: obj.get("count", 1)),
-        ("Name", 1, _format_name),
+        ("Last Seen", ALWAYS, _format_last_seen),
+        ("Type", ALWAYS, _make_field_cell("type")),
+        ("Reason", ALWAYS, _make_field_cell("reason")),
+        ("Object", ALWAYS, _format_involved_object),
+        ("Subobject", WIDE, _make_field_cell("involvedObject", "fieldPath")),
+        ("Source", WIDE, _format_event_source),
+        ("Message", ALWAYS, lambda obj: str(obj.get("message", "")).strip()),
+        ("First Seen", WIDE, lambda obj: format_age(obj.get("firstTimestamp") or obj.get("eventTime"))),
+        ("Count", WIDE, lambda obj: obj.get("count", 1)),
+        ("Name", WIDE, _format_name),
     ],
     "configmaps": [
         NAME_COLUMN,
-        ("Data", 0, lambda obj: len(get_map(obj, "data")) + len(get_map(obj, "binaryData"))),
+        ("Data", ALWAYS, lambda obj: len(get_map(obj, "data")) + len(get_map(obj, "binaryData"))),
         AGE_COLUMN,
     ],
     "secrets": [
         NAME_COLUMN,
-        ("Type", 0, _make_field_cell("type")),
-        ("Data", 0, lambda obj: len(get_map(obj, "data"))),
+        ("Type", ALWAYS, _make_field_cell("type")),
+        ("Data", ALWAYS, lambda obj: len(get_map(obj, "data"))),
         AGE_COLUMN,
     ],
     "serviceaccounts": [NAME_COLUMN, AGE_COLUMN],
     "persistentvolumeclaims": [
         NAME_COLUMN,
-        ("Status", 0, _format_volume_phase),
-        ("Volume", 0, _make_field_cell("spec", "volumeName")),
-        ("Capacity", 0, _format_claim_capacity),
-        ("Access Modes", 0, _format_access_modes),
-        ("StorageClass", 0, _make_field_cell("spec", "storageClassName")),
-        ("VolumeAttributesClass", 0, lambda _: UNSET),
+        ("Status", ALWAYS, _format_volume_phase),
+        ("Volume", ALWAYS, _make_field_cell("spec", "volumeName")),
+        ("Capacity", ALWAYS, _format_claim_capacity),
+        ("Access Modes", ALWAYS, _format_access_modes),
+        ("StorageClass", ALWAYS, _make_field_cell("spec", "storageClassName")),
+        ("VolumeAttributesClass", ALWAYS, lambda _: UNSET),
         AGE_COLUMN,
-        ("VolumeMode", 1, _make_field_cell("spec", "volumeMode", default=UNSET)),
+        ("VolumeMode", WIDE, _make_field_cell("spec", "volumeMode", default=UNSET)),
     ],
     "persistentvolumes": [
         NAME_COLUMN,
-        ("Capacity", 0, _make_field_cell("spec", "capacity", "storage", default="0")),
-        ("Access Modes", 0, _format_access_modes),
-        ("Reclaim Policy", 0, _make_field_cell("spec", "persistentVolumeReclaimPolicy")),
-        ("Status", 0, _format_volume_phase),
-        ("Claim", 0, _format_claim_ref),
-        ("StorageClass", 0, _make_field_cell("spec", "storageClassName")),
-        ("VolumeAttributesClass", 0, lambda _: UNSET),
-        ("Reason", 0, _make_field_cell("status", "reason")),
+        ("Capacity", ALWAYS, _make_field_cell("spec", "capacity", "storage", default="0")),
+        ("Access Modes", ALWAYS, _format_access_modes),
+        ("Reclaim Policy", ALWAYS, _make_field_cell("spec", "persistentVolumeReclaimPolicy")),
+        ("Status", ALWAYS, _format_volume_phase),
+        ("Claim", ALWAYS, _format_claim_ref),
+        ("StorageClass", ALWAYS, _make_field_cell("spec", "storageClassName")),
+        ("VolumeAttributesClass", ALWAYS, lambda _: UNSET),
+        ("Reason", ALWAYS, _make_field_cell("status", "reason")),
         AGE_COLUMN,
-        ("VolumeMode", 1, _make_field_cell("spec", "volumeMode", default=UNSET)),
+        ("VolumeMode", WIDE, _make_field_cell("spec", "volumeMode", default=UNSET)),
     ],
     "statefulsets.apps": [
         NAME_COLUMN,
-        ("Ready", 0, _make_ratio_cell("readyReplicas", _get_replicas)),
+        ("Ready", ALWAYS, _make_ratio_cell("readyReplicas", _get_replicas)),
         AGE_COLUMN,
         *WORKLOAD_COLUMNS,
     ],
     "deployments.apps": [
         NAME_COLUMN,
-        ("Ready", 0, _make_ratio_cell("readyReplicas", _get_replicas)),
-        ("Up-to-date", 0, _make_field_cell("status", "updatedReplicas", default=0)),
-        ("Available", 0, _make_field_cell("status", "availableReplicas", default=0)),
+        ("Ready", ALWAYS, _make_ratio_cell("readyReplicas", _get_replicas)),
+        ("Up-to-date", ALWAYS, _make_field_cell("status", "updatedReplicas", default=0)),
+        ("Available", ALWAYS, _make_field_cell("status", "availableReplicas", default=0)),
         AGE_COLUMN,
         *WORKLOAD_COLUMNS,
-        ("Selector", 1, lambda obj: _format_spec_selector(obj) if get_map(obj, "spec").get("selector") else ""),
+        ("Selector", WIDE, lambda obj: _format_spec_selector(obj) if get_map(obj, "spec").get("selector") else ""),
     ],
     "replicasets.apps": [
         NAME_COLUMN,
-        ("Desired", 0, _get_replicas),
-        ("Current", 0, _make_field_cell("status", "replicas", default=0)),
-        ("Ready", 0, _make_field_cell("status", "readyReplicas", default=0)),
+        ("Desired", ALWAYS, _get_replicas),
+        ("Current", ALWAYS, _make_field_cell("status", "replicas", default=0)),
+        ("Ready", ALWAYS, _make_field_cell("status", "readyReplicas", default=0)),
         AGE_COLUMN,
         *WORKLOAD_COLUMNS,
         SELECTOR_COLUMN,
     ],
     "daemonsets.apps": [
         NAME_COLUMN,
-        ("Desired", 0, _make_field_cell("status", "desiredNumberScheduled", default=0)),
-        ("Current", 0, _make_field_cell("status", "currentNumberScheduled", default=0)),
-        ("Ready", 0, _make_field_cell("status", "numberReady", default=0)),
-        ("Up-to-date", 0, _make_field_cell("status", "updatedNumberScheduled", default=0)),
-        ("Available", 0, _make_field_cell("status", "numberAvailable", default=0)),
-        ("Node Selector", 0, lambda obj: format_selector(get_map(obj, "spec", "template", "spec", "nodeSelector"))),
+        ("Desired", ALWAYS, _make_field_cell("status", "desiredNumberScheduled", default=0)),
+        ("Current", ALWAYS, _make_field_cell("status", "currentNumberScheduled", default=0)),
+        ("Ready", ALWAYS, _make_field_cell("status", "numberReady", default=0)),
+        ("Up-to-date", ALWAYS, _make_field_cell("status", "updatedNumberScheduled", default=0)),
+        ("Available", ALWAYS, _make_field_cell("status", "numberAvailable", default=0)),
+        (
+            "Node Selector",
+            ALWAYS,
+            lambda obj: format_selector(get_map(obj, "spec", "template", "spec", "nodeSelector")),
+        ),
         AGE_COLUMN,
         *WORKLOAD_COLUMNS,
         SELECTOR_COLUMN,
     ],
     "controllerrevisions.apps": [
         NAME_COLUMN,
-        ("Controller", 0, _format_controller),
-        ("Revision", 0, _make_field_cell("revision", default=0)),
+        ("Controller", ALWAYS, _format_controller),
+        ("Revision", ALWAYS, _make_field_cell("revision", default=0)),
         AGE_COLUMN,
     ],
     "poddisruptionbudgets.policy": [
         NAME_COLUMN,
-        ("Min Available", 0, _make_pdb_limit_cell("minAvailable")),
-        ("Max Unavailable", 0, _make_pdb_limit_cell("maxUnavailable")),
-        ("Allowed Disruptions", 0, _make_field_cell("status", "disruptionsAllowed", default=0)),
+        ("Min Available", ALWAYS, _make_pdb_limit_cell("minAvailable")),
+        ("Max Unavailable", ALWAYS, _make_pdb_limit_cell("maxUnavailable")),
+        ("Allowed Disruptions", ALWAYS, _make_field_cell("status", "disruptionsAllowed", default=0)),
         AGE_COLUMN,
     ],
-    "leases.coordination.k8s.io": [NAME_COLUMN, ("Holder", 0, _make_field_cell("spec", "holderIdentity")), AGE_COLUMN],
+    "leases.coordination.k8s.io": [
+        NAME_COLUMN,
+        ("Holder", ALWAYS, _make_field_cell("spec", "holderIdentity")),
+        AGE_COLUMN,
+    ],
     "endpointslices.discovery.k8s.io": [
         NAME_COLUMN,
-        ("AddressType", 0, _make_field_cell("addressType")),
-        ("Ports", 0, _format_slice_ports),
-        ("Endpoints", 0, _format_slice_addresses),
+        ("AddressType", ALWAYS, _make_field_cell("addressType")),
+        ("Ports", ALWAYS, _format_slice_ports),
+        ("Endpoints", ALWAYS, _format_slice_addresses),
         AGE_COLUMN,
     ],
     "storageclasses.storage.k8s.io": [
         NAME_COLUMN,
-        ("Provisioner", 0, _make_field_cell("provisioner")),
-        ("ReclaimPolicy", 0, _make_field_cell("reclaimPolicy", default="Delete")),
-        ("VolumeBindingMode", 0, _make_field_cell("volumeBindingMode", default="Immediate")),
-        ("AllowVolumeExpansion", 0, lambda obj: bool(obj.get("allowVolumeExpansion"))),
+        ("Provisioner", ALWAYS, _make_field_cell("provisioner")),
+        ("ReclaimPolicy", ALWAYS, _make_field_cell("reclaimPolicy", default="Delete")),
+        ("VolumeBindingMode", ALWAYS, _make_field_cell("volumeBindingMode", default="Immediate")),
+        ("AllowVolumeExpansion", ALWAYS, lambda obj: bool(obj.get("allowVolumeExpansion"))),
         AGE_COLUMN,
     ],
 }

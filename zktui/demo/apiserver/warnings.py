@@ -44,6 +44,7 @@ def _get_pod_spec_warnings(spec: JsonObject, path: str) -> list[str]:
         for old, new in DEPRECATED_NODE_LABELS.items()
         if old in get_map(spec, "nodeSelector")
     ]
+
     for container_index, container in enumerate(get_list(spec, "containers")):
         seen: set[str] = set()
         for env_index, variable in enumerate(get_list(container, "env")):

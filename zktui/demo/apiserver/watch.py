@@ -50,32 +50,40 @@ class WatchServer:
     async def serve(self, request: web.Request) -> web.StreamResponse:
         """Send events until the client disconnects, `timeoutSeconds` elapses, or the version expires."""
         timeout = self._info.get_int_param("timeoutSeconds") or random.randint(1800, 3600)  # noqa: S311 - only jitter
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + timeout
+        deadline = asyncio.get_running_loop().time() + timeout
         initial_events = self._build_initial_events()
         warning_header = warnings.build_warning_header(warnings.get_resource_warnings(self._info.resource))
         response = web.StreamResponse(headers={"Content-Type": "application/json", **warning_header})
         await response.prepare(request)
         await self._send(response, initial_events)
+
         try:
-            start_version = self._version
-            bookmark_at = self._compute_bookmark_time(loop.time(), deadline)
-            while (remaining := deadline - loop.time()) > 0:
-                wait_seconds = max(min(remaining, bookmark_at - loop.time()), 0)
-                changes = await self._store.history.wait_for_changes(self._version, wait_seconds)
-                events = [event for change in changes if (event := self._convert_change(change)) is not None]
-                if changes:
-                    self._version = changes[-1].version
-                if loop.time() >= bookmark_at:
-                    # Send no bookmark if the store has not changed since the watch began.
-                    events += [self._build_bookmark()] if self._version > start_version else []
-                    bookmark_at = self._compute_bookmark_time(loop.time(), deadline)
-                await self._send(response, events)
+            await self._stream_changes(response, deadline)
         except ApiError as exc:
             await self._send(response, [("ERROR", exc.to_status())])
         except ConnectionResetError:
             pass  # the client disconnected between events, which is how most watches end
         return response
+
+    async def _stream_changes(self, response: web.StreamResponse, deadline: float) -> None:
+        """Send the store's changes and the bookmarks until the deadline. Raise a 410 if the version expires."""
+        loop = asyncio.get_running_loop()
+        start_version = self._version
+        bookmark_at = self._compute_bookmark_time(loop.time(), deadline)
+        while (remaining := deadline - loop.time()) > 0:
+            wait_seconds = max(min(remaining, bookmark_at - loop.time()), 0)
+            events: list[WatchEvent] = []
+            for change in await self._store.history.wait_for_changes(self._version, wait_seconds):
+                if (event := self._convert_change(change)) is not None:
+                    events.append(event)
+                self._version = change.version
+
+            if loop.time() >= bookmark_at:
+                has_store_changed = self._version > start_version
+                if has_store_changed:
+                    events.append(self._build_bookmark())
+                bookmark_at = self._compute_bookmark_time(loop.time(), deadline)
+            await self._send(response, events)
 
     def _compute_bookmark_time(self, now: float, deadline: float) -> float:
         """Return when the next bookmark is due: after the interval or, as in Kubernetes, just before the deadline."""
@@ -106,6 +114,7 @@ class WatchServer:
         """Convert a change to an event under this watch's selectors, or return None if the change is filtered out."""
         if change.resource != self._info.resource.key:
             return None
+
         matched_before = change.previous is not None and self._matches(change.previous)
         matches_now = change.type != "DELETED" and self._matches(change.obj)
         if matches_now:
@@ -114,6 +123,8 @@ class WatchServer:
             return None
         if change.type == "DELETED" or change.previous is None:
             return "DELETED", change.obj
+
+        # The object still exists, but no longer matches the selectors.
         last_matching = {**change.previous, "metadata": {**get_meta(change.previous)}}
         get_meta(last_matching)["resourceVersion"] = str(change.version)
         return "DELETED", last_matching

@@ -43,7 +43,7 @@ def parse_field_validation(info: RequestInfo) -> str:
         options_kind = {"create": "CreateOptions", "update": "UpdateOptions"}.get(info.verb, "PatchOptions")
         message = f'Unsupported value: "{directive}": supported values: "Ignore", "Strict", "Warn"'
         raise errors.new_invalid(
-            f"{options_kind}.meta.k8s.io", "", [("fieldValidation", "FieldValueNotSupported", message)]
+            f"{options_kind}.meta.k8s.io", name="", causes=[("fieldValidation", "FieldValueNotSupported", message)]
         )
     return directive
 
@@ -57,7 +57,7 @@ class ResourceWriter:
     def create(self, info: RequestInfo, body: Any) -> WriteResult:
         decoded, warnings = _decode_body(info, body)
         if get_meta(decoded).get("resourceVersion"):
-            raise errors.ApiError(500, "", "resourceVersion should not be set on objects to be created")
+            raise errors.ApiError(500, reason="", message="resourceVersion should not be set on objects to be created")
         if info.resource.has_status:
             decoded.pop("status", None)
         get_meta(decoded).pop("managedFields", None)
@@ -80,7 +80,8 @@ class ResourceWriter:
             return self._apply(info, body)
         if "force" in info.query:
             message = "Forbidden: may not be specified for non-apply patch"
-            raise errors.new_invalid(PATCH_OPTIONS_KIND, "", [("force", "FieldValueForbidden", message)])
+            raise errors.new_invalid(PATCH_OPTIONS_KIND, name="", causes=[("force", "FieldValueForbidden", message)])
+
         warnings: list[str] = []
         stored = self._store.patch(
             info.resource.key,
@@ -98,7 +99,10 @@ class ResourceWriter:
     def _apply(self, info: RequestInfo, body: Any) -> WriteResult:
         if not info.query.get("fieldManager"):
             message = "Required value: is required for apply patch"
-            raise errors.new_invalid(PATCH_OPTIONS_KIND, "", [("fieldManager", "FieldValueRequired", message)])
+            raise errors.new_invalid(
+                PATCH_OPTIONS_KIND, name="", causes=[("fieldManager", "FieldValueRequired", message)]
+            )
+
         config = _parse_apply_config(info, body)
         decoded, unknown_fields = _decode_with_schema(info, config)
         if unknown_fields:
@@ -107,6 +111,7 @@ class ResourceWriter:
             decoded = {key: part for key, part in decoded.items() if key != "spec"}
         elif info.resource.has_status:
             decoded.pop("status", None)
+
         obj, created = self._store.apply(
             info.resource.key,
             decoded,
@@ -114,7 +119,7 @@ class ResourceWriter:
             force=info.get_bool_param("force"),
             dry_run=info.dry_run,
         )
-        return WriteResult(201 if created else 200, obj, [])
+        return WriteResult(201 if created else 200, obj, warnings=[])
 
     def scale(self, info: RequestInfo, body: Any, content_type: str) -> JsonObject:
         """Set the replicas from a Scale or a patch of a Scale, and return the scaled workload."""
@@ -124,10 +129,13 @@ class ResourceWriter:
             resource = next(candidate for candidate in RESOURCES_BY_KIND.values() if candidate.key == info.resource.key)
             body = apply_patch(resource, current_scale, content_type, body)
         body = decode_as(body, "Scale")
-        replicas, version = get_map(body, "spec").get("replicas") or 0, get_map(body, "metadata").get("resourceVersion")
+        replicas = get_map(body, "spec").get("replicas") or 0
+        version = get_map(body, "metadata").get("resourceVersion")
+
         if replicas < 0:
             message = f"Invalid value: {replicas}: must be greater than or equal to 0"
             raise errors.new_invalid("Scale.autoscaling", info.name, [("spec.replicas", "FieldValueInvalid", message)])
+
         updated = deep_copy(current)
         updated["spec"]["replicas"] = replicas
         if version:
@@ -159,7 +167,9 @@ def _parse_apply_config(info: RequestInfo, body: Any) -> JsonObject:
     if not isinstance(body, dict):
         raise errors.new_bad_request("error decoding YAML: the configuration is not an object")
     config: JsonObject = drop_nulls(cast("JsonObject", body))
-    kind, version = config.get("kind"), config.get("apiVersion")
+
+    kind = config.get("kind")
+    version = config.get("apiVersion")
     if not kind or not version:
         missing = "kind" if not kind else "apiVersion"
         raise errors.new_bad_request(f"Object '{missing.title()}' is missing in '{json.dumps(config)}'")
@@ -169,6 +179,7 @@ def _parse_apply_config(info: RequestInfo, body: Any) -> JsonObject:
             f"Incorrect version specified in apply patch. Specified patch version: {version}, expected: {expected}"
         )
         raise errors.new_bad_request(message)
+
     metadata = config["metadata"] = {**get_map(config, "metadata")}
     if "managedFields" in metadata:
         raise errors.new_bad_request("metadata.managedFields must be nil")
@@ -214,11 +225,15 @@ def _decode_patched(info: RequestInfo, patched: JsonObject, warnings: list[str])
     directive = parse_field_validation(info)
     if messages and directive == "Strict":
         raise _build_invalid_patch_error(patched, f"strict decoding error: {', '.join(messages)}")
-    warnings += messages if directive == "Warn" else []
+    if directive == "Warn":
+        warnings.extend(messages)
     return drop_nulls(decoded)
 
 
 def _build_invalid_patch_error(patched: JsonObject, reason: str) -> errors.ApiError:
-    stripped = {**patched, "metadata": {k: v for k, v in get_map(patched, "metadata").items() if k != "managedFields"}}
+    metadata = {key: value for key, value in get_map(patched, "metadata").items() if key != "managedFields"}
+    stripped = {**patched, "metadata": metadata}
     dump = json.dumps(json.dumps(stripped, separators=(",", ":")))
-    return errors.new_invalid("", "", [("patch", "FieldValueInvalid", f"Invalid value: {dump}: {reason}")])
+    return errors.new_invalid(
+        kind="", name="", causes=[("patch", "FieldValueInvalid", f"Invalid value: {dump}: {reason}")]
+    )
