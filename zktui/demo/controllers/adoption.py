@@ -20,6 +20,7 @@ from zktui.demo.storage.unstructured import (
     get_meta,
     get_name,
     get_namespace,
+    is_terminating,
 )
 
 
@@ -27,7 +28,11 @@ def adopt_for_statefulset(store: ObjectStore, stateful_set: JsonObject, owner_re
     """Adopt a StatefulSet's orphaned revisions, and the orphaned pods that have its pod names."""
     adopt_orphans(store, CONTROLLER_REVISIONS, stateful_set, owner_ref)
     adopt_orphans(
-        store, "pods", stateful_set, owner_ref, lambda pod: parse_ordinal(get_name(stateful_set), get_name(pod)) >= 0
+        store,
+        "pods",
+        stateful_set,
+        owner_ref,
+        predicate=lambda pod: parse_ordinal(get_name(stateful_set), get_name(pod)) >= 0,
     )
 
 
@@ -39,12 +44,13 @@ def adopt_orphans(
     predicate: Callable[[JsonObject], bool] = lambda _: True,
 ) -> None:
     """Make `owner_ref` the controller of the matching orphans of a resource, keeping their other owner references."""
-    namespace, selector = get_namespace(workload), get_map(workload, "spec").get("selector")
+    namespace = get_namespace(workload)
+    selector = get_map(workload, "spec").get("selector")
 
     def add_owner_ref(obj: JsonObject) -> None:
         get_meta(obj)["ownerReferences"] = [*(get_meta(obj).get("ownerReferences") or []), owner_ref]
 
     for obj in store.list(resource, namespace)[0]:
-        orphaned = get_controller_ref(obj) is None and not get_meta(obj).get("deletionTimestamp")
+        orphaned = get_controller_ref(obj) is None and not is_terminating(obj)
         if orphaned and predicate(obj) and matches_selector(selector, get_labels(obj)):
             store.modify(resource, namespace, get_name(obj), add_owner_ref)

@@ -12,7 +12,15 @@ from zktui.demo.controllers.base import Controller
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.store import ObjectStore, deep_copy
-from zktui.demo.storage.unstructured import JsonObject, get_controller_ref, get_map, get_meta, get_name, get_namespace
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_controller_ref,
+    get_meta,
+    get_name,
+    get_namespace,
+    is_finished,
+    is_terminating,
+)
 
 PRESERVED_METADATA_FIELDS = (
     "name",
@@ -41,12 +49,12 @@ class CustomSetController(Controller):
                 self._tracked_pods.pop((namespace, name), None)
                 continue
             self._tracked_pods[namespace, name] = pod
-            finished = get_map(pod, "status").get("phase") in ("Succeeded", "Failed")
-            if finished and not get_meta(pod).get("deletionTimestamp"):
+            if is_finished(pod) and not is_terminating(pod):
                 self.store.delete("pods", namespace, name, preconditions={"uid": get_meta(pod)["uid"]})
+
         for namespace, name in self._tracked_pods.keys() - existing.keys():
             namespace_obj = self.store.find("namespaces", "", namespace)
-            if namespace_obj is None or get_meta(namespace_obj).get("deletionTimestamp"):
+            if namespace_obj is None or is_terminating(namespace_obj):
                 del self._tracked_pods[namespace, name]
             else:
                 replacement = _build_replacement(self._tracked_pods[namespace, name])

@@ -19,14 +19,17 @@ from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,
-    get_controller_ref,
+    get_controller_uid,
     get_map,
     get_meta,
     get_name,
     get_namespace,
+    is_finished,
+    is_terminating,
 )
 
-DEPLOYMENTS, REPLICA_SETS = "deployments.apps", "replicasets.apps"
+DEPLOYMENTS = "deployments.apps"
+REPLICA_SETS = "replicasets.apps"
 COMPONENT = "deployment-controller"
 TEMPLATE_HASH_LABEL = "pod-template-hash"
 REVISION_ANNOTATION = "deployment.kubernetes.io/revision"
@@ -39,7 +42,7 @@ class DeploymentController(Controller):
 
     def reconcile(self) -> float | None:
         for deployment in self.store.list(DEPLOYMENTS)[0]:
-            if not get_meta(deployment).get("deletionTimestamp"):
+            if not is_terminating(deployment):
                 self._sync_deployment(deployment)
         return None
 
@@ -64,17 +67,22 @@ class DeploymentController(Controller):
         """Return the Deployment's ReplicaSets, oldest revision first."""
         uid = get_meta(deployment)["uid"]
         candidates = self.store.list(REPLICA_SETS, get_namespace(deployment))[0]
-        return sorted((rs for rs in candidates if (get_controller_ref(rs) or {}).get("uid") == uid), key=_get_revision)
+        return sorted((rs for rs in candidates if get_controller_uid(rs) == uid), key=_get_revision)
+
+    def _list_old_replica_sets(self, deployment: JsonObject, new_rs: JsonObject) -> list[JsonObject]:
+        return [rs for rs in self._list_replica_sets(deployment) if get_name(rs) != get_name(new_rs)]
 
     # -- the new ReplicaSet ----------------------------------------------------------------------------
 
     def _ensure_new_replica_set(self, deployment: JsonObject) -> JsonObject:
         """Return the ReplicaSet of the current template, creating it if needed and giving it the highest revision."""
-        replica_sets, template = self._list_replica_sets(deployment), get_map(deployment, "spec", "template")
+        replica_sets = self._list_replica_sets(deployment)
+        template = get_map(deployment, "spec", "template")
         revision = max(map(_get_revision, replica_sets), default=0)
         desired = _normalize_template(template)
         matching = (rs for rs in replica_sets if _normalize_template(get_map(rs, "spec", "template")) == desired)
         new_rs = next(matching, None)
+
         if new_rs is None:
             revision += 1
             new_rs = self.store.create(REPLICA_SETS, _build_replica_set(deployment, revision))
@@ -94,13 +102,8 @@ class DeploymentController(Controller):
 
     def _truncate_history(self, deployment: JsonObject, new_rs: JsonObject) -> None:
         """Delete the oldest empty ReplicaSets beyond revisionHistoryLimit."""
-        idle = [
-            rs
-            for rs in self._list_replica_sets(deployment)
-            if get_name(rs) != get_name(new_rs)
-            and not _get_desired_replicas(rs)
-            and not _get_status_count(rs, "replicas")
-        ]
+        old_sets = self._list_old_replica_sets(deployment, new_rs)
+        idle = [rs for rs in old_sets if not _get_desired_replicas(rs) and not _get_status_count(rs, "replicas")]
         limit = int(get_map(deployment, "spec")["revisionHistoryLimit"])
         for rs in idle[: max(len(idle) - limit, 0)]:
             self.store.delete(REPLICA_SETS, get_namespace(rs), get_name(rs))
@@ -109,39 +112,39 @@ class DeploymentController(Controller):
 
     def _rollout_recreate(self, deployment: JsonObject, new_rs: JsonObject) -> None:
         """Scale the old ReplicaSets to zero, and scale up the new one only after all old pods have stopped."""
-        old_sets = [rs for rs in self._list_replica_sets(deployment) if get_name(rs) != get_name(new_rs)]
+        old_sets = self._list_old_replica_sets(deployment, new_rs)
         for rs in old_sets:
             self._scale(deployment, rs, 0)
+
         owners = {get_meta(rs)["uid"] for rs in old_sets}
-        old_pods = [
-            pod
-            for pod in self.store.list("pods", get_namespace(deployment))[0]
-            if (get_controller_ref(pod) or {}).get("uid") in owners
-            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
-        ]
+        pods, _ = self.store.list("pods", get_namespace(deployment))
+        old_pods = [pod for pod in pods if get_controller_uid(pod) in owners and not is_finished(pod)]
         if not old_pods:
             self._scale(deployment, new_rs, int(get_map(deployment, "spec")["replicas"]))
 
     def _rollout_rolling(self, deployment: JsonObject, new_rs: JsonObject) -> None:
         """Scale up the new ReplicaSet within maxSurge, and scale down the old ones within maxUnavailable."""
         spec = get_map(deployment, "spec")
-        replicas, rolling = int(spec["replicas"]), get_map(spec, "strategy", "rollingUpdate")
+        replicas = int(spec["replicas"])
+        rolling = get_map(spec, "strategy", "rollingUpdate")
         max_surge = resolve_percentage(rolling.get("maxSurge") or 0, replicas, math.ceil)
         max_unavailable = resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
-        max_unavailable = max_unavailable or (0 if max_surge else 1)
+        if not max_surge and not max_unavailable:
+            max_unavailable = 1  # otherwise no pod could ever be replaced
+
         scale_up_count = replicas + max_surge - sum(map(_get_desired_replicas, self._list_replica_sets(deployment)))
         if _get_desired_replicas(new_rs) > replicas:
             new_rs = self._scale(deployment, new_rs, replicas)
         elif scale_up_count > 0:
             new_rs = self._scale(deployment, new_rs, min(_get_desired_replicas(new_rs) + scale_up_count, replicas))
-        old_sets = [
-            rs
-            for rs in self._list_replica_sets(deployment)
-            if get_name(rs) != get_name(new_rs) and _get_desired_replicas(rs)
-        ]
+        self._scale_down_old_sets(deployment, new_rs, min_available=replicas - max_unavailable)
+
+    def _scale_down_old_sets(self, deployment: JsonObject, new_rs: JsonObject, min_available: int) -> None:
+        old_sets = [rs for rs in self._list_old_replica_sets(deployment, new_rs) if _get_desired_replicas(rs)]
         new_unavailable = _get_desired_replicas(new_rs) - _get_status_count(new_rs, "availableReplicas")
         total_desired = sum(map(_get_desired_replicas, [*old_sets, new_rs]))
-        max_scale_down = total_desired - (replicas - max_unavailable) - new_unavailable
+        max_scale_down = total_desired - min_available - new_unavailable
+
         # Scale down unavailable replicas first, because that does not reduce availability.
         for healthy in (False, True):
             for old_rs in old_sets:
@@ -168,16 +171,15 @@ class DeploymentController(Controller):
 
     def _sync_status(self, deployment: JsonObject) -> None:
         deployment = self.store.get(DEPLOYMENTS, get_namespace(deployment), get_name(deployment))
-        spec, replica_sets = get_map(deployment, "spec"), self._list_replica_sets(deployment)
+        spec = get_map(deployment, "spec")
+        replica_sets = self._list_replica_sets(deployment)
         template = _normalize_template(get_map(spec, "template"))
         new_sets = [rs for rs in replica_sets if _normalize_template(get_map(rs, "spec", "template")) == template]
-        total, available = (
-            sum(_get_status_count(rs, key) for rs in replica_sets) for key in ("replicas", "availableReplicas")
-        )
-        replicas, updated = int(spec["replicas"]), sum(_get_status_count(rs, "replicas") for rs in new_sets)
-        rolling = get_map(spec, "strategy", "rollingUpdate")
-        min_available = replicas - resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
-        is_available, complete = available >= min_available, updated == replicas == total == available
+
+        replicas = int(spec["replicas"])
+        total = sum(_get_status_count(rs, "replicas") for rs in replica_sets)
+        available = sum(_get_status_count(rs, "availableReplicas") for rs in replica_sets)
+        updated = sum(_get_status_count(rs, "replicas") for rs in new_sets)
         counts = {
             "observedGeneration": get_meta(deployment)["generation"],
             "replicas": total,
@@ -186,23 +188,14 @@ class DeploymentController(Controller):
             "availableReplicas": available,
             "unavailableReplicas": max(replicas - available, 0),
         }
+
+        rolling = get_map(spec, "strategy", "rollingUpdate")
+        min_available = replicas - resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
         new_rs_name = get_name(new_sets[-1]) if new_sets else ""
-        progress = "has successfully progressed" if complete else "is progressing"
-        verb = "has" if is_available else "does not have"
         conditions = [
-            _build_condition(
-                deployment,
-                "Available",
-                is_available,
-                f"MinimumReplicas{'Available' if is_available else 'Unavailable'}",
-                f"Deployment {verb} minimum availability.",
-            ),
-            _build_condition(
-                deployment,
-                "Progressing",
-                True,
-                "NewReplicaSetAvailable" if complete else "ReplicaSetUpdated",
-                f'ReplicaSet "{new_rs_name}" {progress}.',
+            _build_available_condition(deployment, is_available=available >= min_available),
+            _build_progressing_condition(
+                deployment, new_rs_name, is_complete=updated == replicas == total == available
             ),
         ]
         status = {key: count for key, count in counts.items() if count}
@@ -240,9 +233,12 @@ def _build_replica_set(deployment: JsonObject, revision: int) -> JsonObject:
     spec = copy.deepcopy(get_map(deployment, "spec"))
     digest = hashlib.sha256(json.dumps(_normalize_template(spec["template"]), sort_keys=True).encode()).digest()
     hash_label = {TEMPLATE_HASH_LABEL: "".join(NAME_ALPHABET[byte % len(NAME_ALPHABET)] for byte in digest[:10])}
-    template, selector = spec["template"], spec["selector"]
+
+    template = spec["template"]
+    selector = spec["selector"]
     labels = {**get_map(template, "metadata", "labels"), **hash_label}
     template["metadata"] = {**get_map(template, "metadata"), "labels": labels}
+
     metadata = {
         "name": f"{get_name(deployment)}-{hash_label[TEMPLATE_HASH_LABEL]}",
         "namespace": get_namespace(deployment),
@@ -254,9 +250,30 @@ def _build_replica_set(deployment: JsonObject, revision: int) -> JsonObject:
         "replicas": 0,
         "selector": {**selector, "matchLabels": {**get_map(selector, "matchLabels"), **hash_label}},
         "template": template,
-        **({"minReadySeconds": spec["minReadySeconds"]} if spec.get("minReadySeconds") else {}),
     }
+    if spec.get("minReadySeconds"):
+        rs_spec["minReadySeconds"] = spec["minReadySeconds"]
     return {"metadata": metadata, "spec": rs_spec}
+
+
+def _build_available_condition(deployment: JsonObject, *, is_available: bool) -> JsonObject:
+    if is_available:
+        reason = "MinimumReplicasAvailable"
+        message = "Deployment has minimum availability."
+    else:
+        reason = "MinimumReplicasUnavailable"
+        message = "Deployment does not have minimum availability."
+    return _build_condition(deployment, "Available", status=is_available, reason=reason, message=message)
+
+
+def _build_progressing_condition(deployment: JsonObject, new_rs_name: str, *, is_complete: bool) -> JsonObject:
+    if is_complete:
+        reason = "NewReplicaSetAvailable"
+        message = f'ReplicaSet "{new_rs_name}" has successfully progressed.'
+    else:
+        reason = "ReplicaSetUpdated"
+        message = f'ReplicaSet "{new_rs_name}" is progressing.'
+    return _build_condition(deployment, "Progressing", status=True, reason=reason, message=message)
 
 
 def _build_condition(
@@ -264,7 +281,8 @@ def _build_condition(
 ) -> JsonObject:
     """Build a condition, keeping its previous timestamps where nothing has changed."""
     desired: JsonObject = {"type": condition_type, "status": str(status), "reason": reason, "message": message}
-    previous, timestamp = find_condition(deployment, condition_type) or {}, format_now()
+    previous = find_condition(deployment, condition_type) or {}
+    timestamp = format_now()
     transition_time = previous["lastTransitionTime"] if previous.get("status") == desired["status"] else timestamp
     unchanged = previous.get("reason") == reason and previous.get("status") == desired["status"]
     update_time = previous["lastUpdateTime"] if unchanged else timestamp

@@ -58,11 +58,13 @@ class DisruptionController(Controller):
         except ControllerNotFoundError as exc:
             self._fail_safe(budget, str(exc))
             return None
+
         disrupted_pods, requeue_after = self._build_disrupted_pods(budget, pods)
         healthy = sum(
             1 for pod in pods if is_ready(pod) and not is_terminating(pod) and get_name(pod) not in disrupted_pods
         )
         allowed = max(healthy - desired, 0) if expected > 0 else 0
+
         generation = int(get_meta(budget).get("generation", 1))
         reason = "SufficientPods" if allowed else "InsufficientPods"
         status: JsonObject = {
@@ -71,7 +73,7 @@ class DisruptionController(Controller):
             "desiredHealthy": desired,
             "expectedPods": expected,
             "disruptionsAllowed": allowed,
-            "conditions": [_build_condition(budget, reason, "", generation)],
+            "conditions": [_build_condition(budget, reason, message="", generation=generation)],
         }
         if disrupted_pods:
             status["disruptedPods"] = disrupted_pods
@@ -92,7 +94,8 @@ class DisruptionController(Controller):
 
         Both depend on the scale of the pods' controllers, unless minAvailable is an integer.
         """
-        min_available, max_unavailable = spec.get("minAvailable"), spec.get("maxUnavailable")
+        min_available = spec.get("minAvailable")
+        max_unavailable = spec.get("maxUnavailable")
         if max_unavailable is not None:
             expected = self._get_expected_scale(pods)
             return expected, max(expected - resolve_percentage(max_unavailable, expected), 0)
@@ -107,12 +110,14 @@ class DisruptionController(Controller):
         A ReplicaSet that belongs to a Deployment counts as that Deployment, which has two ReplicaSets during a rollout.
         Raise `ControllerNotFoundError` for a controller that is deleted or has no scale.
         """
-        total, visited = 0, set[str]()
+        total = 0
+        visited = set[str]()
         for pod in pods:
             owner = get_controller_ref(pod)
             if owner is None or owner["uid"] in visited:
                 continue
             visited.add(owner["uid"])
+
             workload = self._find_scalable_owner(owner, get_namespace(pod))
             parent_ref = get_controller_ref(workload) if workload is not None else None
             if parent_ref is not None and parent_ref["kind"] == "Deployment":
@@ -120,6 +125,7 @@ class DisruptionController(Controller):
                     continue
                 visited.add(parent_ref["uid"])
                 workload = self._find_scalable_owner(parent_ref, get_namespace(pod))
+
             if workload is None:
                 raise ControllerNotFoundError(f'found no controllers for pod "{get_name(pod)}"')
             total += int(get_map(workload, "spec").get("replicas", 1))

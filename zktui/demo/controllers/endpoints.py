@@ -15,7 +15,9 @@ from zktui.demo.storage.unstructured import (
     get_meta,
     get_name,
     get_namespace,
+    is_finished,
     is_ready,
+    is_terminating,
 )
 
 ENDPOINT_SLICES = "endpointslices.discovery.k8s.io"
@@ -41,7 +43,7 @@ class EndpointsController(Controller):
             for pod in self.store.list("pods", namespace)[0]
             if selector.items() <= get_labels(pod).items()
             and get_map(pod, "status").get("podIP")
-            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
+            and not is_finished(pod)
         ]
         endpoints = [_build_endpoint(service, pod) for pod in pods]
         ports = _resolve_ports(service, pods)
@@ -49,12 +51,14 @@ class EndpointsController(Controller):
         self._sync_endpoints(service, endpoints, ports)
 
     def _sync_slice(self, service: JsonObject, content: JsonObject) -> None:
-        name, namespace = get_name(service), get_namespace(service)
+        name = get_name(service)
+        namespace = get_namespace(service)
         slices = self.store.list(ENDPOINT_SLICES, namespace, f"{SERVICE_NAME_LABEL}={name}")[0]
         if slices:
             if any(slices[0].get(key) != value for key, value in content.items()):
                 self.store.update(ENDPOINT_SLICES, {**deep_copy(slices[0]), **content})
             return
+
         labels = {
             **get_labels(service),
             SERVICE_NAME_LABEL: name,
@@ -64,15 +68,17 @@ class EndpointsController(Controller):
         self.store.create(ENDPOINT_SLICES, {"metadata": {**metadata, **_build_owner_metadata(service)}, **content})
 
     def _sync_endpoints(self, service: JsonObject, endpoints: list[JsonObject], ports: list[Any]) -> None:
-        name, namespace = get_name(service), get_namespace(service)
-        subsets: list[JsonObject] = []
-        groups = {
-            key: [entry for entry in endpoints if entry["conditions"]["ready"] == ready]
-            for key, ready in ADDRESS_FIELDS
-        }
-        addresses = {key: [_to_endpoint_address(entry) for entry in group] for key, group in groups.items() if group}
-        if addresses:
-            subsets = [{**addresses, "ports": ports}]
+        name = get_name(service)
+        namespace = get_namespace(service)
+        ready = [_to_endpoint_address(entry) for entry in endpoints if entry["conditions"]["ready"]]
+        not_ready = [_to_endpoint_address(entry) for entry in endpoints if not entry["conditions"]["ready"]]
+        addresses: JsonObject = {}
+        if ready:
+            addresses["addresses"] = ready
+        if not_ready:
+            addresses["notReadyAddresses"] = not_ready
+        subsets: list[JsonObject] = [{**addresses, "ports": ports}] if addresses else []
+
         existing = self.store.find("endpoints", namespace, name)
         if existing is None:
             metadata = {"name": name, "namespace": namespace, "labels": get_labels(service)}
@@ -83,9 +89,6 @@ class EndpointsController(Controller):
             self.store.update("endpoints", {**deep_copy(existing), "subsets": subsets})
 
 
-ADDRESS_FIELDS = (("addresses", True), ("notReadyAddresses", False))
-
-
 def _build_owner_metadata(service: JsonObject) -> JsonObject:
     owner = {"apiVersion": "v1", "kind": "Service", "name": get_name(service), "uid": get_meta(service)["uid"]}
     return {"ownerReferences": [{**owner, "controller": True, "blockOwnerDeletion": True}]}
@@ -93,7 +96,8 @@ def _build_owner_metadata(service: JsonObject) -> JsonObject:
 
 def _build_endpoint(service: JsonObject, pod: JsonObject) -> JsonObject:
     """Build a pod's endpoint. `ready` controls DNS, and is always true under publishNotReadyAddresses."""
-    serving, terminating = is_ready(pod), bool(get_meta(pod).get("deletionTimestamp"))
+    serving = is_ready(pod)
+    terminating = is_terminating(pod)
     publish_not_ready = bool(get_map(service, "spec").get("publishNotReadyAddresses"))
     endpoint: JsonObject = {
         "addresses": [get_map(pod, "status")["podIP"]],
@@ -123,15 +127,16 @@ def _to_endpoint_address(endpoint: JsonObject) -> JsonObject:
 
 def _resolve_ports(service: JsonObject, pods: list[JsonObject]) -> list[Any]:
     """Return the Service's ports with resolved targets. Named targets use the first pod, as all pods are alike."""
-    named_ports = {
-        port.get("name"): port["containerPort"]
-        for pod in pods[:1]
-        for container in get_list(pod, "spec", "containers")
-        for port in get_list(container, "ports")
-    }
-    targets = [(port, port.get("targetPort", port["port"])) for port in get_list(service, "spec", "ports")]
-    return [
-        {"name": port.get("name", ""), "port": named_ports.get(target, target), "protocol": port["protocol"]}
-        for port, target in targets
-        if isinstance(target, int) or target in named_ports
-    ]
+    containers = get_list(pods[0], "spec", "containers") if pods else []
+    named_ports: dict[Any, int] = {}
+    for container in containers:
+        for port in get_list(container, "ports"):
+            named_ports[port.get("name")] = port["containerPort"]
+
+    resolved: list[JsonObject] = []
+    for port in get_list(service, "spec", "ports"):
+        target = port.get("targetPort", port["port"])
+        if isinstance(target, int) or target in named_ports:
+            number = named_ports.get(target, target)
+            resolved.append({"name": port.get("name", ""), "port": number, "protocol": port["protocol"]})
+    return resolved

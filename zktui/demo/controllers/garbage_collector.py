@@ -6,7 +6,15 @@ from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.storage.resources import RESOURCES_BY_KEY, RESOURCES_BY_KIND
-from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+    is_terminating,
+)
 
 
 class GarbageCollector(Controller):
@@ -19,22 +27,28 @@ class GarbageCollector(Controller):
 
     def reconcile(self) -> float | None:
         namespaces = {get_name(namespace): namespace for namespace in self.store.list("namespaces")[0]}
-        active = {name for name, namespace in namespaces.items() if not get_meta(namespace).get("deletionTimestamp")}
-        non_empty: set[str] = set()
-        for resource, resource_info in RESOURCES_BY_KEY.items():
-            for obj in self.store.list(resource)[0]:
-                non_empty.add(get_namespace(obj))
-                namespace_gone = resource_info.namespaced and get_namespace(obj) not in active
-                is_garbage = namespace_gone or self._has_only_deleted_owners(obj)
-                if is_garbage and not get_meta(obj).get("deletionTimestamp"):
-                    self.store.delete(resource, get_namespace(obj), get_name(obj))
+        active = {name for name, namespace in namespaces.items() if not is_terminating(namespace)}
+        non_empty = self._delete_garbage(active)
         self._delete_orphaned_pods()
+
         for namespace in namespaces.keys() - active - non_empty:
             self.store.modify("namespaces", "", namespace, lambda latest: latest["spec"].update(finalizers=[]))
         for namespace in active:
             if self.store.find("serviceaccounts", namespace, "default") is None:
                 self.store.create("serviceaccounts", {"metadata": {"name": "default", "namespace": namespace}})
         return None
+
+    def _delete_garbage(self, active_namespaces: set[str]) -> set[str]:
+        """Delete the objects without a live owner or namespace. Return the namespaces that had any object."""
+        non_empty: set[str] = set()
+        for resource, resource_info in RESOURCES_BY_KEY.items():
+            for obj in self.store.list(resource)[0]:
+                non_empty.add(get_namespace(obj))
+                namespace_gone = resource_info.namespaced and get_namespace(obj) not in active_namespaces
+                is_garbage = namespace_gone or self._has_only_deleted_owners(obj)
+                if is_garbage and not is_terminating(obj):
+                    self.store.delete(resource, get_namespace(obj), get_name(obj))
+        return non_empty
 
     def _on_store_change(self, event_type: str, resource: str, obj: JsonObject) -> None:
         """Wake only for changes that can create garbage, because a full scan is slow with thousands of pods."""

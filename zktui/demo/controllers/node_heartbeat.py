@@ -27,7 +27,8 @@ from zktui.demo.storage.unstructured import (
 
 LEASES = "leases.coordination.k8s.io"
 LEASE_NAMESPACE = "kube-node-lease"
-LEASE_RENEW_INTERVAL, STATUS_REPORT_INTERVAL = 10.0, 300.0
+LEASE_RENEW_INTERVAL = 10.0
+STATUS_REPORT_INTERVAL = 300.0
 """The kubelet's intervals, in seconds, for renewing the node's Lease and for reporting its conditions."""
 INITIAL_KERNEL_VERSION = "6.12.40-demo"
 UNSCHEDULABLE_TAINT = "node.kubernetes.io/unschedulable"
@@ -66,6 +67,7 @@ def register_node(
     }
     if replaces is not None:
         labels = {**get_labels(replaces), "kubernetes.io/hostname": name}
+
     timestamp = format_now()
     capacity = {"cpu": "4", "memory": "4Gi", "pods": "110", "ephemeral-storage": "100Gi"}
     status: JsonObject = {
@@ -99,6 +101,7 @@ def register_node(
             "systemUUID": name,
         },
     }
+
     cidr = network.get_node_cidr(number)
     spec: JsonObject = {"podCIDR": cidr, "podCIDRs": [cidr], "providerID": f"zktui-demo:///i-{uuid.uuid4().hex[:17]}"}
     if number > MAX_ADDRESSABLE_NODES:
@@ -108,7 +111,8 @@ def register_node(
 
 def report_boot(store: ObjectStore, events: EventRecorder, node: JsonObject) -> None:
     """Do what a kubelet does when its node has booted again: renew the Lease, and post the new boot ID and kernel."""
-    name, boot_id = get_name(node), str(uuid.uuid4())
+    name = get_name(node)
+    boot_id = str(uuid.uuid4())
     renew_lease(store, node)
     status = deep_copy(get_map(node, "status"))
     status["nodeInfo"] = {
@@ -175,6 +179,7 @@ class NodeHeartbeatController(Controller):
         taints: list[Any] = get_list(node, "spec", "taints")
         if cordoned == any(taint["key"] == UNSCHEDULABLE_TAINT for taint in taints):
             return
+
         new_taints = [taint for taint in taints if taint["key"] != UNSCHEDULABLE_TAINT]
         if cordoned:
             new_taints.append({"key": UNSCHEDULABLE_TAINT, "effect": "NoSchedule", "timeAdded": format_now()})
@@ -183,8 +188,9 @@ class NodeHeartbeatController(Controller):
         if not new_taints:
             del updated["spec"]["taints"]
         self.store.update("nodes", updated)
-        message = f"Node {get_name(node)} status is now: Node{'Not' if cordoned else ''}Schedulable"
-        reason = f"Node{'Not' if cordoned else ''}Schedulable"
+
+        reason = "NodeNotSchedulable" if cordoned else "NodeSchedulable"
+        message = f"Node {get_name(node)} status is now: {reason}"
         self.events.record(node, "Normal", reason, message, component="kubelet", host=get_name(node))
 
     def _report_status(self, node: JsonObject) -> None:

@@ -26,6 +26,8 @@ NODE_MONITOR_PERIOD = 5.0
 UNREACHABLE_TAINT = "node.kubernetes.io/unreachable"
 OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service"
 STATUS_UNKNOWN_MESSAGE = "Kubelet stopped posting node status."
+_FOREVER = 1e9
+"""The seconds for which a pod tolerates a taint that never evicts it."""
 
 
 class NodeLifecycleController(Controller):
@@ -37,11 +39,13 @@ class NodeLifecycleController(Controller):
         requeue_after = NODE_MONITOR_PERIOD
         for node in self.store.list("nodes")[0]:
             heartbeat_age = self._get_heartbeat_age(node)
-            unknown = _is_unknown(node)
-            if heartbeat_age is not None and heartbeat_age >= NODE_MONITOR_GRACE_PERIOD and not unknown:
-                self._mark_unreachable(node)
-            elif heartbeat_age is not None and heartbeat_age < NODE_MONITOR_GRACE_PERIOD and unknown:
-                self._mark_reachable(node)
+            if heartbeat_age is not None:
+                is_silent = heartbeat_age >= NODE_MONITOR_GRACE_PERIOD
+                if is_silent and not _is_unknown(node):
+                    self._mark_unreachable(node)
+                elif not is_silent and _is_unknown(node):
+                    self._mark_reachable(node)
+
             if any(taint["effect"] == "NoExecute" for taint in get_list(node, "spec", "taints")):
                 latest = self.store.get("nodes", "", get_name(node))
                 requeue_after = min(requeue_after, self._evict_tainted_pods(latest))
@@ -72,30 +76,25 @@ class NodeLifecycleController(Controller):
         self.store.modify("nodes", "", get_name(node), add_taints)
         message = f"Node {get_name(node)} status is now: NodeNotReady"
         self.events.record(node, "Normal", "NodeNotReady", message, component="node-controller")
+
         for pod in self._list_pods(node):
             if is_ready(pod):
-                conditions = [
-                    {**entry, "status": "False", "lastTransitionTime": format_now()}
-                    if entry["type"] == "Ready"
-                    else entry
-                    for entry in get_list(pod, "status", "conditions")
-                ]
-                self.set_status("pods", pod, {**get_map(pod, "status"), "conditions": conditions})
+                self._mark_pod_unready(pod)
+
+    def _mark_pod_unready(self, pod: JsonObject) -> None:
+        status = deep_copy(get_map(pod, "status"))
+        for entry in get_list(status, "conditions"):
+            if entry["type"] == "Ready":
+                entry.update(status="False", lastTransitionTime=format_now())
+        self.set_status("pods", pod, status)
 
     def _mark_reachable(self, node: JsonObject) -> None:
         """Restore the node's conditions and remove its unreachable taints after its kubelet has recovered."""
         status = deep_copy(get_map(node, "status"))
         for entry in get_list(status, "conditions"):
-            is_ready_condition = entry["type"] == "Ready"
-            ready_fields = (
-                {"reason": "KubeletReady", "message": "kubelet is posting ready status"} if is_ready_condition else {}
-            )
-            entry.update(
-                status="True" if is_ready_condition else "False",
-                lastHeartbeatTime=format_now(),
-                lastTransitionTime=format_now(),
-                **ready_fields,
-            )
+            entry.update(status="False", lastHeartbeatTime=format_now(), lastTransitionTime=format_now())
+            if entry["type"] == "Ready":
+                entry.update(status="True", reason="KubeletReady", message="kubelet is posting ready status")
         self.set_status("nodes", node, status)
 
         def remove_taints(latest: JsonObject) -> None:
@@ -108,11 +107,11 @@ class NodeLifecycleController(Controller):
     def _evict_tainted_pods(self, node: JsonObject) -> float:
         """Delete the pods that no longer tolerate the node's taints. Return the seconds until the next check."""
         requeue_after = NODE_MONITOR_PERIOD
-        out_of_service = any(taint["key"] == OUT_OF_SERVICE_TAINT for taint in get_list(node, "spec", "taints"))
+        taints = get_list(node, "spec", "taints")
+        out_of_service = any(taint["key"] == OUT_OF_SERVICE_TAINT for taint in taints)
+
         for pod in self._list_pods(node):
-            remaining = min(
-                (_get_remaining_toleration(pod, taint) for taint in get_list(node, "spec", "taints")), default=1e9
-            )
+            remaining = min((_get_remaining_toleration(pod, taint) for taint in taints), default=_FOREVER)
             if get_meta(pod).get("deletionTimestamp") is None and remaining <= 0:
                 message = f"Marking for deletion Pod {get_namespace(pod)}/{get_name(pod)}"
                 self.events.record(
@@ -125,7 +124,7 @@ class NodeLifecycleController(Controller):
         return requeue_after
 
     def _list_pods(self, node: JsonObject) -> list[JsonObject]:
-        return self.store.list("pods", None, "", f"spec.nodeName={get_name(node)}")[0]
+        return self.store.list("pods", field_selector=f"spec.nodeName={get_name(node)}")[0]
 
 
 def _get_other_taints(node: JsonObject) -> list[Any]:
@@ -140,12 +139,21 @@ def _is_unknown(node: JsonObject) -> bool:
 def _get_remaining_toleration(pod: JsonObject, taint: JsonObject) -> float:
     """Return the seconds for which the pod still tolerates the taint."""
     if taint["effect"] != "NoExecute":
-        return 1e9
+        return _FOREVER
     tolerated_seconds = 0.0
     for toleration in get_list(pod, "spec", "tolerations"):
-        key = toleration.get("key")
-        value_matches = toleration.get("operator") == "Exists" or toleration.get("value", "") == taint.get("value", "")
-        if toleration.get("effect") in (None, "", "NoExecute") and (not key or (key == taint["key"] and value_matches)):
+        if _matches_no_execute_taint(toleration, taint):
             seconds = toleration.get("tolerationSeconds")
-            tolerated_seconds = 1e9 if seconds is None else max(tolerated_seconds, float(seconds))
-    return tolerated_seconds - (measure_age(taint["timeAdded"]) if taint.get("timeAdded") else 0.0)
+            tolerated_seconds = _FOREVER if seconds is None else max(tolerated_seconds, float(seconds))
+
+    taint_age = measure_age(taint["timeAdded"]) if taint.get("timeAdded") else 0.0
+    return tolerated_seconds - taint_age
+
+
+def _matches_no_execute_taint(toleration: JsonObject, taint: JsonObject) -> bool:
+    if toleration.get("effect") not in (None, "", "NoExecute"):
+        return False
+    if not toleration.get("key"):
+        return True
+    value_matches = toleration.get("operator") == "Exists" or toleration.get("value", "") == taint.get("value", "")
+    return toleration["key"] == taint["key"] and value_matches

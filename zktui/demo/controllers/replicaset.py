@@ -13,13 +13,15 @@ from zktui.demo.storage.times import parse_time
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,
-    get_controller_ref,
+    get_controller_uid,
     get_labels,
     get_map,
     get_meta,
     get_name,
     get_namespace,
+    is_finished,
     is_ready,
+    is_terminating,
 )
 
 REPLICA_SETS = "replicasets.apps"
@@ -35,25 +37,30 @@ class ReplicaSetController(Controller):
         replica_sets = [
             rs
             for rs in self.store.list(REPLICA_SETS)[0]
-            if not get_meta(rs).get("deletionTimestamp") and get_namespace(rs) != fake_pods.FAKE_POD_NAMESPACE
+            if not is_terminating(rs) and get_namespace(rs) != fake_pods.FAKE_POD_NAMESPACE
         ]
-        return min(filter(None, [self._sync_replica_set(rs) for rs in replica_sets]), default=None)
+        delays = [self._sync_replica_set(rs) for rs in replica_sets]
+        return min(filter(None, delays), default=None)
 
     def _sync_replica_set(self, replica_set: JsonObject) -> float | None:
         """Reconcile the pods and write the status.
 
         Return the seconds until the next Ready pod becomes available, or None if no pod is waiting for that.
         """
-        namespace, spec = get_namespace(replica_set), get_map(replica_set, "spec")
+        namespace = get_namespace(replica_set)
+        spec = get_map(replica_set, "spec")
         owner_ref = build_controller_ref("ReplicaSet", replica_set)
         adopt_orphans(self.store, "pods", replica_set, owner_ref)
+
         active = self._list_active_pods(replica_set)
         for _ in range(int(spec["replicas"]) - len(active)):
             pod = self.store.create("pods", _build_pod(replica_set, owner_ref))
             self._record_event(replica_set, "SuccessfulCreate", f"Created pod: {get_name(pod)}")
-        for pod in sorted(active, key=_rank_for_deletion)[: max(len(active) - int(spec["replicas"]), 0)]:
+        surplus = max(len(active) - int(spec["replicas"]), 0)
+        for pod in sorted(active, key=_rank_for_deletion)[:surplus]:
             self.store.delete("pods", namespace, get_name(pod), preconditions={"uid": get_meta(pod)["uid"]})
             self._record_event(replica_set, "SuccessfulDelete", f"Deleted pod: {get_name(pod)}")
+
         pods = self._list_active_pods(replica_set)
         waits = [_get_availability_delay(pod, spec) for pod in pods if is_ready(pod)]
         template_labels = get_map(spec, "template", "metadata", "labels").items()
@@ -70,13 +77,9 @@ class ReplicaSetController(Controller):
 
     def _list_active_pods(self, replica_set: JsonObject) -> list[JsonObject]:
         """Return the ReplicaSet's pods, except finished and terminating ones, which are replaced without waiting."""
-        return [
-            pod
-            for pod in self.store.list("pods", get_namespace(replica_set))[0]
-            if (get_controller_ref(pod) or {}).get("uid") == get_meta(replica_set)["uid"]
-            and not get_meta(pod).get("deletionTimestamp")
-            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
-        ]
+        pods, _ = self.store.list("pods", get_namespace(replica_set))
+        owned = [pod for pod in pods if get_controller_uid(pod) == get_meta(replica_set)["uid"]]
+        return [pod for pod in owned if not is_terminating(pod) and not is_finished(pod)]
 
     def _record_event(self, replica_set: JsonObject, reason: str, message: str) -> None:
         self.events.record(replica_set, "Normal", reason, message, component=COMPONENT)

@@ -28,7 +28,8 @@ def get_revision_template(revision: JsonObject) -> JsonObject:
 
 def _build_revision_name(stateful_set: JsonObject, data: JsonObject) -> str:
     digest = hashlib.sha256(json.dumps(data, sort_keys=True).encode()).digest()
-    return f"{get_name(stateful_set)}-{''.join(NAME_ALPHABET[byte % len(NAME_ALPHABET)] for byte in digest[:10])}"
+    suffix = "".join(NAME_ALPHABET[byte % len(NAME_ALPHABET)] for byte in digest[:10])
+    return f"{get_name(stateful_set)}-{suffix}"
 
 
 def sync_revisions(
@@ -38,12 +39,14 @@ def sync_revisions(
 
     A template that was used before gets its old revision back with a new number, as after `kubectl rollout undo`.
     """
-    namespace, uid = get_namespace(stateful_set), get_meta(stateful_set)["uid"]
+    namespace = get_namespace(stateful_set)
+    uid = get_meta(stateful_set)["uid"]
     revisions = [revision for revision in store.list(CONTROLLER_REVISIONS, namespace)[0] if _is_owned_by(revision, uid)]
     revisions.sort(key=lambda revision: revision["revision"])
     data = build_revision_patch(stateful_set)
     latest = revisions[-1]["revision"] if revisions else 0
     equal_revision = next((revision for revision in revisions if revision["data"] == data), None)
+
     if equal_revision is None:
         labels = dict(get_map(get_map(stateful_set, "spec", "template"), "metadata").get("labels") or {})
         name = _build_revision_name(stateful_set, data)
@@ -54,6 +57,7 @@ def sync_revisions(
         update = store.update(CONTROLLER_REVISIONS, {**deep_copy(equal_revision), "revision": latest + 1})
     else:
         update = equal_revision
+
     current_name = get_map(stateful_set, "status").get("currentRevision")
     current = next((revision for revision in revisions if get_name(revision) == current_name), update)
     return current, update

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from decimal import Decimal
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.pv_binder import STORAGE_CLASS
@@ -22,14 +22,22 @@ from zktui.demo.storage.unstructured import (
     find_condition,
     get_list,
     get_map,
-    get_meta,
     get_name,
     get_namespace,
+    is_finished,
+    is_terminating,
 )
 
 SCHEDULER_NAME = "default-scheduler"
 PREEMPTION_NOT_HELPFUL_MESSAGE = "Preemption is not helpful for scheduling"
 NO_VICTIMS_MESSAGE = "No preemption victims found for incoming pod"
+
+
+class _UnusableClaim(NamedTuple):
+    """A PVC that prevents its pod from being scheduled."""
+
+    reason: str
+    will_be_bound: bool = False
 
 
 class Scheduler(Controller):
@@ -41,7 +49,7 @@ class Scheduler(Controller):
 
     def reconcile(self) -> float | None:
         for pod in self.store.list("pods", field_selector="spec.nodeName=")[0]:
-            pending = get_map(pod, "status").get("phase") == "Pending" and not get_meta(pod).get("deletionTimestamp")
+            pending = get_map(pod, "status").get("phase") == "Pending" and not is_terminating(pod)
             if (
                 pending
                 and get_map(pod, "spec").get("schedulerName") == SCHEDULER_NAME
@@ -52,41 +60,45 @@ class Scheduler(Controller):
 
     def _schedule_one(self, pod: JsonObject) -> None:
         nodes = self.store.list("nodes")[0]
-        claim_reason = self._unbound_claim_reason(pod)
-        if claim_reason is not None:
-            if claim_reason:
-                self._mark_unschedulable(pod, f"0/{len(nodes)} nodes are available: {claim_reason}.")
+        if (claim := self._find_unusable_claim(pod)) is not None:
+            if not claim.will_be_bound:
+                self._mark_unschedulable(pod, f"0/{len(nodes)} nodes are available: {claim.reason}.")
             return
-        pods_by_node: dict[str, list[JsonObject]] = {get_name(node): [] for node in nodes}
-        for other in self.store.list("pods")[0]:
-            node = get_map(other, "spec").get("nodeName")
-            if node in pods_by_node and get_map(other, "status").get("phase") not in ("Succeeded", "Failed"):
-                pods_by_node[node].append(other)
-        node_infos = [NodeInfo(node, pods_by_node[get_name(node)]) for node in nodes]
-        volumes, excluded_domains = self._get_volumes(pod), find_anti_affinity_domains(pod, node_infos)
+
+        node_infos = self._build_node_infos(nodes)
+        volumes = self._get_volumes(pod)
+        excluded_domains = find_anti_affinity_domains(pod, node_infos)
         failures: list[FilterFailure] = []
         feasible: list[NodeInfo] = []
         for node_info in node_infos:
-            failure = run_filters(pod, node_info, node_infos, volumes, excluded_domains)
+            failure = run_filters(pod, node_info, node_infos, volumes=volumes, excluded_domains=excluded_domains)
             if failure is None:
                 feasible.append(node_info)
             else:
                 failures.append(failure)
+
         if feasible:
             self._bind(pod, min(feasible, key=_rank_node))
         else:
             self._mark_unschedulable(pod, format_fit_error(len(nodes), failures))
 
-    def _unbound_claim_reason(self, pod: JsonObject) -> str | None:
-        """Return why the pod's PVCs prevent scheduling: None if all are bound, or "" if one will be bound soon."""
+    def _build_node_infos(self, nodes: list[JsonObject]) -> list[NodeInfo]:
+        pods_by_node: dict[str, list[JsonObject]] = {get_name(node): [] for node in nodes}
+        for pod in self.store.list("pods")[0]:
+            node_name = get_map(pod, "spec").get("nodeName")
+            if node_name in pods_by_node and not is_finished(pod):
+                pods_by_node[node_name].append(pod)
+        return [NodeInfo(node, pods_by_node[get_name(node)]) for node in nodes]
+
+    def _find_unusable_claim(self, pod: JsonObject) -> _UnusableClaim | None:
         for name, claim in self._get_claims(pod):
             if claim is None:
-                return f'persistentvolumeclaim "{name}" not found'
-            if get_meta(claim).get("deletionTimestamp"):
-                return f'persistentvolumeclaim "{name}" is being deleted'
+                return _UnusableClaim(f'persistentvolumeclaim "{name}" not found')
+            if is_terminating(claim):
+                return _UnusableClaim(f'persistentvolumeclaim "{name}" is being deleted')
             if get_map(claim, "status").get("phase") != "Bound":
                 provisionable = get_map(claim, "spec").get("storageClassName") in (None, STORAGE_CLASS)
-                return "" if provisionable else "pod has unbound immediate PersistentVolumeClaims"
+                return _UnusableClaim("pod has unbound immediate PersistentVolumeClaims", will_be_bound=provisionable)
         return None
 
     def _get_claims(self, pod: JsonObject) -> list[tuple[str, JsonObject | None]]:

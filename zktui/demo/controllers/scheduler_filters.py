@@ -14,7 +14,8 @@ from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, ge
 def sum_requests(pod: JsonObject, resource: str) -> Decimal:
     """Return the sum of the containers' requests for one resource."""
     containers = get_list(pod, "spec", "containers")
-    return sum((parse_quantity(get_map(c, "resources", "requests").get(resource, 0)) for c in containers), Decimal(0))
+    requests = (get_map(container, "resources", "requests").get(resource, 0) for container in containers)
+    return sum(map(parse_quantity, requests), Decimal(0))
 
 
 @dataclass(frozen=True)
@@ -49,28 +50,34 @@ def run_filters(
     `volumes` are those that the pod's PVCs are bound to, with None for a deleted volume. `excluded_domains` comes from
     `find_anti_affinity_domains`, and is the same for all nodes.
     """
-    spec, node = get_map(pod, "spec"), node_info.node
+    spec = get_map(pod, "spec")
+    node = node_info.node
     tolerations = get_list(spec, "tolerations")
     if get_map(node, "spec").get("unschedulable") and not _tolerates_cordon(tolerations):
         return FilterFailure(("node(s) were unschedulable",), resolvable=False)
     for taint in get_list(node, "spec", "taints"):
         if taint["effect"] in ("NoSchedule", "NoExecute") and not is_tolerated(taint, tolerations):
-            reason = f"node(s) had untolerated taint {{{taint['key']}: {taint.get('value') or ''}}}"
+            value = taint.get("value") or ""
+            reason = f"node(s) had untolerated taint {{{taint['key']}: {value}}}"
             return FilterFailure((reason,), resolvable=False)
+
     if not _matches_node_affinity(spec, node):
         return FilterFailure(("node(s) didn't match Pod's node affinity/selector",), resolvable=False)
     insufficient = _find_insufficient_resources(pod, node_info)
     if insufficient:
         return FilterFailure(tuple(insufficient), resolvable=True)
+    return _check_volumes(volumes, node) or _check_pod_affinity(pod, node_info, node_infos, excluded_domains)
+
+
+def _check_volumes(volumes: Sequence[JsonObject | None], node: JsonObject) -> FilterFailure | None:
     if None in volumes:
         reason = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
         return FilterFailure((reason,), resolvable=False)
-    if not all(
-        _matches_node_selector(get_map(volume or {}, "spec", "nodeAffinity").get("required"), node)
-        for volume in volumes
-    ):
-        return FilterFailure(("node(s) didn't match PersistentVolume's node affinity",), resolvable=False)
-    return _check_pod_affinity(pod, node_info, node_infos, excluded_domains)
+    for volume in volumes:
+        selector = get_map(volume or {}, "spec", "nodeAffinity").get("required")
+        if not _matches_node_selector(selector, node):
+            return FilterFailure(("node(s) didn't match PersistentVolume's node affinity",), resolvable=False)
+    return None
 
 
 def _tolerates_cordon(tolerations: list[JsonObject]) -> bool:
@@ -82,11 +89,11 @@ def is_tolerated(taint: JsonObject, tolerations: list[JsonObject]) -> bool:
     for toleration in tolerations:
         if toleration.get("effect") not in (None, "", taint["effect"]):
             continue
-        if not toleration.get("key") and toleration.get("operator") == "Exists":
+        accepts_any_value = toleration.get("operator") == "Exists"
+        if accepts_any_value and not toleration.get("key"):
             return True
-        if toleration.get("key") == taint["key"] and (
-            toleration.get("operator") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or "")
-        ):
+        has_same_value = (toleration.get("value") or "") == (taint.get("value") or "")
+        if toleration.get("key") == taint["key"] and (accepts_any_value or has_same_value):
             return True
     return False
 
@@ -105,13 +112,17 @@ def _matches_node_selector(selector: JsonObject | None, node: JsonObject) -> boo
     """Return whether a `v1.NodeSelector` matches the node. Terms are ORed, and an empty term matches nothing."""
     if selector is None:
         return True
-    fields = {"metadata.name": get_name(node)}
-    return any(
-        matches_selector({"matchExpressions": get_list(term, "matchExpressions")}, get_labels(node))
-        and matches_selector({"matchExpressions": get_list(term, "matchFields")}, fields)
-        for term in get_list(selector, "nodeSelectorTerms")
-        if term.get("matchExpressions") or term.get("matchFields")
-    )
+    return any(_matches_node_selector_term(term, node) for term in get_list(selector, "nodeSelectorTerms"))
+
+
+def _matches_node_selector_term(term: JsonObject, node: JsonObject) -> bool:
+    on_labels = get_list(term, "matchExpressions")
+    on_fields = get_list(term, "matchFields")
+    if not on_labels and not on_fields:
+        return False
+    if not matches_selector({"matchExpressions": on_labels}, get_labels(node)):
+        return False
+    return matches_selector({"matchExpressions": on_fields}, {"metadata.name": get_name(node)})
 
 
 def _find_insufficient_resources(pod: JsonObject, node_info: NodeInfo) -> list[str]:
@@ -139,15 +150,15 @@ def _matches_term(term: JsonObject, owner: JsonObject, other: JsonObject) -> boo
 
 def find_anti_affinity_domains(pod: JsonObject, node_infos: list[NodeInfo]) -> set[TopologyPair]:
     """Return the topology domains from which the anti-affinity of existing pods excludes this pod."""
-    return {
-        (term["topologyKey"], get_labels(node_info.node)[term["topologyKey"]])
-        for node_info in node_infos
-        for other in node_info.pods
-        for term in _get_required_terms(other, "podAntiAffinity")
-        if term["topologyKey"] in get_labels(node_info.node)
-        and get_meta(other)["uid"] != get_meta(pod)["uid"]
-        and _matches_term(term, other, pod)
-    }
+    domains: set[TopologyPair] = set()
+    for node_info in node_infos:
+        labels = get_labels(node_info.node)
+        for other in node_info.pods:
+            for term in _get_required_terms(other, "podAntiAffinity"):
+                key = term["topologyKey"]
+                if key in labels and get_meta(other)["uid"] != get_meta(pod)["uid"] and _matches_term(term, other, pod):
+                    domains.add((key, labels[key]))
+    return domains
 
 
 def _check_pod_affinity(
@@ -170,6 +181,7 @@ def _check_pod_affinity(
         first_of_group = matches_itself and not any(_matches_term(term, pod, other) for other in all_pods)
         if not first_of_group and not any(_matches_term(term, pod, other) for other in domain_pods):
             return FilterFailure(("node(s) didn't match pod affinity rules",), resolvable=False)
+
     for term in _get_required_terms(pod, "podAntiAffinity"):
         if any(_matches_term(term, pod, other) for other in list_domain_pods(term["topologyKey"])):
             return FilterFailure(("node(s) didn't match pod anti-affinity rules",), resolvable=True)

@@ -40,6 +40,7 @@ from zktui.demo.storage.unstructured import (
     get_meta,
     get_name,
     get_namespace,
+    is_finished,
     is_ready,
     is_terminating,
 )
@@ -63,9 +64,10 @@ def sync_claim_owners(
         owner_ref = set_ref if policy.get("whenDeleted") == "Delete" else None
         if policy.get("whenScaled") == "Delete" and ordinal not in desired_ordinals:
             owner_ref = pod_ref
+
         for template in get_list(stateful_set, "spec", "volumeClaimTemplates"):
             claim = store.find(CLAIMS, get_namespace(pod), f"{template['metadata']['name']}-{get_name(pod)}")
-            if claim is not None and not get_meta(claim).get("deletionTimestamp"):
+            if claim is not None and not is_terminating(claim):
                 _set_claim_owner(store, claim, (set_ref, pod_ref), owner_ref)
 
 
@@ -76,13 +78,18 @@ def _set_claim_owner(
 
     A PVC that belongs to an earlier object with a candidate's name is left alone, because it will be collected.
     """
-    current_refs, candidate_uids = get_list(get_meta(claim), "ownerReferences"), {ref["uid"] for ref in candidates}
+    current_refs = get_list(get_meta(claim), "ownerReferences")
+    candidate_uids = {ref["uid"] for ref in candidates}
     names = {(ref["kind"], ref["name"]) for ref in candidates}
     if any((ref["kind"], ref["name"]) in names and ref["uid"] not in candidate_uids for ref in current_refs):
         return
-    new_refs = [*(ref for ref in current_refs if ref["uid"] not in candidate_uids), *filter(None, [owner_ref])]
+
+    new_refs = [ref for ref in current_refs if ref["uid"] not in candidate_uids]
+    if owner_ref is not None:
+        new_refs.append(owner_ref)
     if current_refs != new_refs:
-        namespace, name = get_namespace(claim), get_name(claim)
+        namespace = get_namespace(claim)
+        name = get_name(claim)
         store.modify(CLAIMS, namespace, name, lambda obj: get_meta(obj).update(ownerReferences=new_refs))
 
 
@@ -92,16 +99,20 @@ class StatefulSetController(Controller):
     watched_resources: ClassVar[frozenset[str]] = frozenset({STATEFUL_SETS, "pods", CONTROLLER_REVISIONS})
 
     def reconcile(self) -> float | None:
-        stateful_sets = [sts for sts in self.store.list(STATEFUL_SETS)[0] if not get_meta(sts).get("deletionTimestamp")]
-        return min(filter(None, [_StatefulSetSync(self, sts).run() for sts in stateful_sets]), default=None)
+        stateful_sets = [sts for sts in self.store.list(STATEFUL_SETS)[0] if not is_terminating(sts)]
+        delays = [_StatefulSetSync(self, sts).run() for sts in stateful_sets]
+        return min(filter(None, delays), default=None)
 
 
 class _StatefulSetSync:
     """One reconciliation of one StatefulSet."""
 
     def __init__(self, controller: Controller, stateful_set: JsonObject) -> None:
-        self._store, self._controller, self._set = controller.store, controller, stateful_set
-        self._spec, self._name = get_map(stateful_set, "spec"), get_name(stateful_set)
+        self._store = controller.store
+        self._controller = controller
+        self._set = stateful_set
+        self._spec = get_map(stateful_set, "spec")
+        self._name = get_name(stateful_set)
         self._namespace = get_namespace(stateful_set)
         self._ordered = self._spec.get("podManagementPolicy") != "Parallel"
         self._start_ordinal = int(get_map(self._spec, "ordinals").get("start") or 0)
@@ -112,7 +123,13 @@ class _StatefulSetSync:
 
     def run(self) -> float | None:
         """Reconcile the pods and write the status. Return the seconds until the next run is needed, or None."""
-        sync_claim_owners(self._store, self._set, self._owner_ref, self._list_pods(), self._get_desired_ordinals())
+        sync_claim_owners(
+            self._store,
+            self._set,
+            set_ref=self._owner_ref,
+            pods=self._list_pods(),
+            desired_ordinals=self._get_desired_ordinals(),
+        )
         if self._process_replicas() and self._process_condemned():
             self._run_rolling_update()
         self._update_status()
@@ -147,14 +164,11 @@ class _StatefulSetSync:
 
     def _process_replicas(self) -> bool:
         """Create missing pods and replace finished ones. Return False if the later steps must wait."""
-        pods, can_continue = self._list_pods(), True
+        pods = self._list_pods()
+        can_continue = True
         for ordinal in self._get_desired_ordinals():
             pod = pods.get(ordinal)
-            if (
-                pod is not None
-                and not is_terminating(pod)
-                and get_map(pod, "status").get("phase") in ("Failed", "Succeeded")
-            ):
+            if pod is not None and is_finished(pod) and not is_terminating(pod):
                 self._delete_pod(pod)
                 pod = None
             if pod is None:
@@ -184,20 +198,26 @@ class _StatefulSetSync:
         """Build a pod from the current revision if it is below the partition, or else from the update revision."""
         partition = int(get_map(self._spec, "updateStrategy", "rollingUpdate").get("partition") or 0)
         revision = self._current_revision if ordinal < self._start_ordinal + partition else self._update_revision
-        template, name = get_revision_template(revision), f"{self._name}-{ordinal}"
-        metadata, spec = get_map(template, "metadata"), copy.deepcopy(template["spec"])
+        template = get_revision_template(revision)
+        name = f"{self._name}-{ordinal}"
+        metadata = get_map(template, "metadata")
+        spec = copy.deepcopy(template["spec"])
+
         labels = {
             **get_map(metadata, "labels"),
             "apps.kubernetes.io/pod-index": str(ordinal),
             REVISION_HASH_LABEL: get_name(revision),
             "statefulset.kubernetes.io/pod-name": name,
         }
-        spec["hostname"], spec["subdomain"] = name, self._spec.get("serviceName", "")
+
+        spec["hostname"] = name
+        spec["subdomain"] = self._spec.get("serviceName", "")
         claims = {entry["metadata"]["name"] for entry in get_list(self._spec, "volumeClaimTemplates")}
         volumes = [
             {"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}} for claim in sorted(claims)
         ]
         spec["volumes"] = volumes + [entry for entry in get_list(spec, "volumes") if entry["name"] not in claims]
+
         pod_metadata: JsonObject = {
             "name": name,
             "namespace": self._namespace,
@@ -251,6 +271,7 @@ class _StatefulSetSync:
         strategy = get_map(self._spec, "updateStrategy")
         if strategy.get("type") == "OnDelete":
             return
+
         rolling = get_map(strategy, "rollingUpdate")
         pods = [
             pod
@@ -260,18 +281,21 @@ class _StatefulSetSync:
         update_min = self._start_ordinal + int(rolling.get("partition") or 0)
         outdated = [pod for pod in pods if self._is_outdated(pod) and not is_terminating(pod)]
         targets = [pod for pod in outdated if parse_ordinal(self._name, get_name(pod)) >= update_min]
+
         unavailable = len(self._get_desired_ordinals()) - sum(1 for pod in pods if self._is_available(pod))
         allowance = _get_max_unavailable(rolling, len(self._get_desired_ordinals())) - unavailable
         if self._ordered:
             for pod in targets[: max(allowance, 0)]:
                 self._delete_pod(pod)
             return
+
         if allowance <= 0 and all(self._is_available(pod) for pod in outdated):
             return
         for pod in targets:
             if not self._is_available(pod):
                 self._delete_pod(pod)
-        for pod in [pod for pod in targets if self._is_available(pod)][: max(allowance, 0)]:
+        available_targets = [pod for pod in targets if self._is_available(pod)]
+        for pod in available_targets[: max(allowance, 0)]:
             self._delete_pod(pod)
 
     def _is_outdated(self, pod: JsonObject) -> bool:
@@ -290,13 +314,16 @@ class _StatefulSetSync:
         pods = list(self._list_pods().values())
         alive = [pod for pod in pods if not is_terminating(pod)]
         ready = sum(1 for pod in pods if is_ready(pod))
-        current_name, update_name = get_name(self._current_revision), get_name(self._update_revision)
+        current_name = get_name(self._current_revision)
+        update_name = get_name(self._update_revision)
         updated = sum(1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == update_name)
         current = sum(1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == current_name)
         replicas = int(self._spec.get("replicas", 1))
         complete = updated == len(pods) == ready == replicas
         if complete and get_map(self._spec, "updateStrategy").get("type") == "RollingUpdate":
-            current_name, current = update_name, updated
+            current_name = update_name
+            current = updated
+
         status: JsonObject = {
             "observedGeneration": get_meta(self._set)["generation"],
             "replicas": len(pods),
