@@ -27,7 +27,9 @@ class ContainerLog:
     """The log of one run of a container. Timestamps increase strictly, even if the clock is set back."""
 
     def __init__(self, path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
-        self._path, self._rotated_path, self._max_bytes = path, path.with_suffix(".older"), max_bytes
+        self._path = path
+        self._rotated_path = path.with_suffix(".older")
+        self._max_bytes = max_bytes
         path.parent.mkdir(parents=True, exist_ok=True)
         self._file = path.open("ab", buffering=0)
         self._size = self._file.tell()
@@ -50,7 +52,8 @@ class ContainerLog:
         """Start a new file. Only readers that already follow the log get the rest of the old one."""
         self._file.close()
         self._path.replace(self._rotated_path)
-        self._file, self._size = self._path.open("wb", buffering=0), 0
+        self._file = self._path.open("wb", buffering=0)
+        self._size = 0
         self._rotations += 1
 
     def exists(self) -> bool:
@@ -93,21 +96,27 @@ class ContainerLog:
                 return
 
     async def _select_entries(self, options: PodLogOptions) -> AsyncIterator[bytes]:
-        rotations, offset = self._rotations, self._size
+        rotations = self._rotations
+        offset = self._size
         entries = self._read_entries()
         if options.since is not None:
             earliest = format_rfc3339_nano(int(options.since * 1e9)).encode()
             entries = (entry for entry in entries if entry[: len(earliest)] >= earliest)
-        for entry in entries if options.tail is None else deque(entries, maxlen=options.tail):
+        selected = entries if options.tail is None else deque(entries, maxlen=options.tail)
+        for entry in selected:
             yield entry
+
         while options.follow:
             if self._rotations != rotations:
                 # Read the unread rest of the rotated file, or all of it if more than one rotation has happened.
-                rest = self._rotated_path.read_bytes()[offset if self._rotations == rotations + 1 else 0 :]
-                rotations, offset = self._rotations, 0
+                start = offset if self._rotations == rotations + 1 else 0
+                rest = self._rotated_path.read_bytes()[start:]
+                rotations = self._rotations
+                offset = 0
                 for entry in io.BytesIO(rest):
                     yield entry
                 continue
+
             updated = self._updated
             if offset < self._size:
                 with self._path.open("rb") as file:

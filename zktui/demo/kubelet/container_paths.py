@@ -25,8 +25,10 @@ class _TranslatingReader(asyncio.StreamReader):
     def feed_data(self, data: Iterable[SupportsIndex]) -> None:
         chunk = bytes(data)
         if b"/version-2" in chunk:
-            spec, files = self._container.spec, self._container.files
-            for mount in ("/", *(entry["mountPath"] for entry in get_list(spec, "volumeMounts"))):
+            spec = self._container.spec
+            files = self._container.files
+            mounts = [entry["mountPath"] for entry in get_list(spec, "volumeMounts")]
+            for mount in ("/", *mounts):
                 chunk = _replace_prefix(chunk, bytes(files.to_host_path(spec, mount)), mount.rstrip("/").encode())
         super().feed_data(chunk)
 
@@ -38,6 +40,7 @@ def _replace_prefix(chunk: bytes, on_host: bytes, in_container: bytes) -> bytes:
 
 async def open_connection(container: RunningContainer, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Connect to a port of the container, as `asyncio.open_connection` does. Raises OSError."""
-    loop, reader = asyncio.get_running_loop(), _TranslatingReader(container)
+    loop = asyncio.get_running_loop()
+    reader = _TranslatingReader(container)
     transport, protocol = await loop.create_connection(lambda: asyncio.StreamReaderProtocol(reader), container.ip, port)
     return reader, asyncio.StreamWriter(transport, protocol, reader, loop)

@@ -45,7 +45,9 @@ from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_map, get_meta, get_name, get_namespace
 
 log = logging.getLogger(__name__)
-INITIAL_BACKOFF, MAX_BACKOFF, BACKOFF_RESET_AFTER = 10.0, 300.0, 600.0
+INITIAL_BACKOFF = 10.0
+MAX_BACKOFF = 300.0
+BACKOFF_RESET_AFTER = 600.0
 """The kubelet's first and longest restart delay, and the run time that resets the back-off, in seconds."""
 
 
@@ -67,7 +69,8 @@ class KubeletDeps:
         return CertificateAuthority()
 
 
-SLEEP_SCRIPT, PAUSE_SCRIPT = """trap '' TERM; exec "$0" "$1\"""", """trap 'kill $!; exit 0' TERM; "$0" "$1" & wait $!"""
+SLEEP_SCRIPT = """trap '' TERM; exec "$0" "$1\""""
+PAUSE_SCRIPT = """trap 'kill $!; exit 0' TERM; "$0" "$1" & wait $!"""
 """A container's PID 1 has no default signal handlers, so `sleep` ends only on SIGKILL. `pause` handles SIGTERM."""
 
 
@@ -93,8 +96,13 @@ class ContainerRunner:
         hosts_file: Path,
         on_status_change: Callable[[], None],
     ) -> None:
-        self._deps, self._pod, self.spec, self._files = deps, pod, spec, files
-        self._ip, self._hosts_file, self._on_status_change = ip, hosts_file, on_status_change
+        self._deps = deps
+        self._pod = pod
+        self.spec = spec
+        self._files = files
+        self._ip = ip
+        self._hosts_file = hosts_file
+        self._on_status_change = on_status_change
         self._state: JsonObject = {"waiting": {"reason": "ContainerCreating"}}
         self._last_state: JsonObject = {}
         self._restart_count = 0
@@ -140,7 +148,8 @@ class ContainerRunner:
 
     async def run(self) -> None:
         """Run and restart the container until it is stopped, or exits and the pod's restartPolicy forbids a restart."""
-        backoff, restart_policy = 0.0, get_map(self._pod, "spec").get("restartPolicy", "Always")
+        backoff = 0.0
+        restart_policy = get_map(self._pod, "spec").get("restartPolicy", "Always")
         while not self._stopping.is_set():
             if backoff:
                 await self._back_off(backoff)
@@ -148,6 +157,7 @@ class ContainerRunner:
                     break
             if not self._powered.is_set() and not await self._wait_for_power():
                 break
+
             started_at = time.monotonic()
             exit_code = await self._run_once()
             if not self._powered.is_set():
@@ -157,11 +167,14 @@ class ContainerRunner:
                 break
             if restart_policy == "Never" or (restart_policy == "OnFailure" and exit_code == 0):
                 break
+
             # The first restart is immediate, and a long run resets the back-off.
             long_run = time.monotonic() - started_at > BACKOFF_RESET_AFTER
-            backoff = (
-                0.0 if self._restart_count == 0 or long_run else min(max(backoff * 2, INITIAL_BACKOFF), MAX_BACKOFF)
-            )
+            if self._restart_count == 0 or long_run:
+                backoff = 0.0
+            else:
+                backoff = min(max(backoff * 2, INITIAL_BACKOFF), MAX_BACKOFF)
+
         self.done = True
         self._on_status_change()
 
@@ -200,12 +213,15 @@ class ContainerRunner:
         process = await self._start_with_retry()
         if process is None:
             return None
-        started_at, self._killed_by_probe = format_now(), False
+
+        started_at = format_now()
+        self._killed_by_probe = False
         self._state = {"running": {"startedAt": started_at}}
         self._started = not self.spec.get("startupProbe")
         self._ready = self._started and not self.spec.get("readinessProbe")
         self._record_event("Started", "Container started")
         self._on_status_change()
+
         exit_code = await self._supervise(process)
         self._ready = self._started = False
         reason = "Completed" if exit_code == 0 else "Error"
@@ -225,7 +241,8 @@ class ContainerRunner:
     def _move_to_last_state(self) -> None:
         """Make a terminated container the previous one."""
         if "terminated" in self._state:
-            self._last_state, self.previous_log = self._state, self.log
+            self._last_state = self._state
+            self.previous_log = self.log
 
     async def _start_with_retry(self) -> ChildProcess | None:
         """Start the process, retrying on failure. Return None if the container is stopped first."""
@@ -267,8 +284,10 @@ class ContainerRunner:
         stopping = asyncio.ensure_future(self._stopping.wait())
         await asyncio.wait({exited, stopping}, return_when=asyncio.FIRST_COMPLETED)
         stopping.cancel()
+        if exited.done():
+            return exited.result()
         # A later stop() may shorten the grace period during this wait.
-        return await (exited if exited.done() else process.stop_by(lambda: self._kill_deadline))
+        return await process.stop_by(lambda: self._kill_deadline)
 
     async def _copy_output(self, process: ChildProcess, log: ContainerLog) -> None:
         async for line in process.iter_lines():
@@ -291,6 +310,7 @@ class ContainerRunner:
             command, server = self._resolve_command()
         except InvalidCommandError as exc:
             command = ["sh", "-c", 'echo "$0" >&2; exit 2', str(exc)]
+
         self._record_event("Pulled", f'Container image "{self.spec.get("image")}" already present on machine')
         self._open_new_log()
         process = await self._start_process(command, server)
@@ -315,17 +335,22 @@ class ContainerRunner:
         """Start the process, in its own namespaces if available. There, a wrapping shell is kept as PID 1."""
         shell = server.get_shell_command(self.spec) if server is not None else []
         linger = server.linger if server is not None else 0
-        sandbox, cwd = self._deps.sandbox, self._files.pod_dir
+        sandbox = self._deps.sandbox
+        cwd = self._files.pod_dir
         if sandbox is None:
             return await self._deps.supervisor.spawn(
                 command, cwd=cwd, ignores_sigterm=bool(shell) and not linger, linger=linger
             )
+
         uid, gid = get_run_as_ids(self._pod, self.spec)
         if server is None:
             wrapped = sandbox.wrap_command(command, uid, gid)
         else:
-            private_dir, title = self._files.get_private_dir(self.spec), server.format_command_line(self.spec)
-            wrapped = sandbox.wrap_server(command, title, shell, private_dir, uid, gid, linger)
+            private_dir = self._files.get_private_dir(self.spec)
+            title = server.format_command_line(self.spec)
+            wrapped = sandbox.wrap_server(
+                command, title=title, shell=shell, private_dir=private_dir, uid=uid, gid=gid, linger=linger
+            )
         return await self._deps.supervisor.spawn(wrapped, cwd=cwd, sandboxed=True)
 
     def _resolve_command(self) -> tuple[list[str], ServerConfig | None]:
@@ -335,19 +360,20 @@ class ContainerRunner:
             if not is_server_container(self._pod, self.spec):
                 return _build_idle_command(PAUSE_SCRIPT), None
             custom_launcher = CustomLauncher(
-                self._pod, self.spec, self._files, self._ip, self._hosts_file, self._deps.certificate_authority
+                pod=self._pod,
+                container=self.spec,
+                files=self._files,
+                ip=self._ip,
+                hosts_file=self._hosts_file,
+                authority=self._deps.certificate_authority,
             )
             return custom_launcher.prepare(self._deps.distribution)
+
         argv = get_container_argv(self.spec)
         program = PurePosixPath(argv[0]).name if argv else ""
         image = PurePosixPath(str(self.spec.get("image", ""))).name
         if is_start_command(argv):
-            config = parse_start_command(self._pod, argv)
-            if not keeps_shell(self.spec):
-                config = replace(config, linger=get_script_linger(self.spec, self._files, argv[0]))
-            launcher = StartScriptLauncher(config, self._pod, self.spec, self._files, self._ip, self._hosts_file)
-            launcher.write_files()
-            return launcher.build_command(self._deps.distribution), config
+            return self._prepare_start_script(argv)
         if program == "sleep" and len(argv) == 2:
             return _build_idle_command(SLEEP_SCRIPT, argv[1]), None
         if not argv and image.startswith("pause"):
@@ -356,6 +382,17 @@ class ContainerRunner:
             "the demo cluster runs only start-zookeeper, sleep and pause. "
             f"To run a ZooKeeper server with any other image, set the annotation {ZOO_CFG_ANNOTATION}"
         )
+
+    def _prepare_start_script(self, argv: list[str]) -> tuple[list[str], ServerConfig]:
+        """Write the files of a `start-zookeeper` server, and return its JVM command and its configuration."""
+        config = parse_start_command(self._pod, argv)
+        if not keeps_shell(self.spec):
+            config = replace(config, linger=get_script_linger(self.spec, self._files, argv[0]))
+        launcher = StartScriptLauncher(
+            config, pod=self._pod, container=self.spec, files=self._files, ip=self._ip, hosts_file=self._hosts_file
+        )
+        launcher.write_files()
+        return launcher.build_command(self._deps.distribution), config
 
     def _open_new_log(self) -> None:
         """Start a new log, and delete the log of an attempt that failed to start."""
@@ -380,6 +417,7 @@ class ContainerRunner:
             self._started = True
             self._ready = not self.spec.get("readinessProbe")
             self._on_status_change()
+
         async with asyncio.TaskGroup() as group:
             if self.spec.get("readinessProbe"):
                 group.create_task(run_probe_loop(self.spec["readinessProbe"], container, self._on_readiness_result))

@@ -27,7 +27,7 @@ from zktui.demo.kubelet.network import get_pod_fqdn
 from zktui.demo.kubelet.process import ChildProcess
 from zktui.demo.kubelet.runtime import ExecProcess, ExecStartError
 from zktui.demo.kubelet.sandbox import CONTAINER_ENV, REAL_PROGRAMS
-from zktui.demo.kubelet.zk_start_script import InvalidCommandError, unwrap_shell
+from zktui.demo.kubelet.zk_start_script import InvalidCommandError, is_shell_script, unwrap_shell
 
 CLI_JVM_FLAGS = ("-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
 CLI_LOGBACK_CONFIG = (
@@ -47,38 +47,51 @@ async def start_command(
         return FinishedProcess(await exec_netcat.run_pipeline(container, pipeline))
     if (result := await _run_script(container, argv)) is not None:
         return FinishedProcess(_decode(result))
+
     try:
         unwrapped = unwrap_shell(argv)
     except InvalidCommandError as exc:
         return FinishedProcess(CommandResult(stderr=f"{exc}\n", exit_code=2))
-    program = unwrapped[0] if unwrapped else ""
+    return await _start_program(container, unwrapped, stdin, through_shell=unwrapped != argv)
+
+
+async def _start_program(
+    container: RunningContainer, argv: list[str], stdin: AsyncIterator[bytes] | None, *, through_shell: bool
+) -> ExecProcess:
+    """Start one real or emulated program. A missing one raises `ExecStartError`, unless a shell reports it."""
+    program = argv[0] if argv else ""
+    args = argv[1:]
     name = PurePosixPath(program).name
-    if (result := exec_file_filters.run_filter(container, [name, *unwrapped[1:]], "")) is not None:
+    if (result := exec_file_filters.run_filter(container, [name, *args], stdin="")) is not None:
         return FinishedProcess(_decode(result))
+
     if name == "zkCli.sh":
-        return await _start_zk_cli(container, unwrapped[1:], stdin)
-    handler = EMULATED_COMMANDS.get(name) if _is_installed(container, unwrapped) else None
+        return await _start_zk_cli(container, args, stdin)
     if container.sandbox is not None and name in REAL_PROGRAMS and shutil.which(name):
-        process = await container.spawn([name, *unwrapped[1:]], stdin=stdin is not None, env=CONTAINER_ENV)
+        process = await container.spawn([name, *args], stdin=stdin is not None, env=CONTAINER_ENV)
         return SpawnedProcess(process, stdin)
+
     if name in ("sh", "bash"):
         message = f"{name}: the demo cluster's shell only runs {name} -c COMMAND\n"
         return FinishedProcess(CommandResult(stderr=message, exit_code=2))
-    if handler is None and argv == unwrapped:
-        raise ExecStartError(_describe_missing_program(program))
-    if handler is None:
+    if name in EMULATED_COMMANDS and _is_installed(container, argv):
+        return FinishedProcess(await EMULATED_COMMANDS[name](container, args))
+
+    if through_shell:
         return FinishedProcess(CommandResult(stderr=f"sh: 1: {program}: not found\n", exit_code=127))
-    return FinishedProcess(await handler(container, unwrapped[1:]))
+    raise ExecStartError(_describe_missing_program(program))
 
 
 async def _run_script(container: RunningContainer, argv: list[str]) -> CommandResult | None:
     """Run `sh -c SCRIPT`. Return None for anything else, for unsupported syntax, and for a single program."""
-    if len(argv) < 3 or PurePosixPath(argv[0]).name not in ("sh", "bash") or argv[1] != "-c":
+    if not is_shell_script(argv):
         return None
     shell = exec_shell.Shell(partial(_run_program, container), partial(exec_file_filters.expand_glob, container))
     try:
         script = exec_shell.parse_script(argv[2])
-        return None if exec_shell.is_single_command(script) else await shell.run(script, argv[3:] or argv[:1])
+        if exec_shell.is_single_command(script):
+            return None
+        return await shell.run(script, parameters=argv[3:] or argv[:1])
     except exec_shell.UnsupportedScriptError:
         return None
 
@@ -105,10 +118,11 @@ async def _run_program(container: RunningContainer, argv: list[str], stdin: str)
 
 def _decode(result: CommandResult) -> CommandResult:
     """Convert output with one character for each byte to text."""
-    stdout, stderr = (
-        s.encode(BYTE_ENCODING, "replace").decode(errors="replace") for s in (result.stdout, result.stderr)
-    )
-    return CommandResult(stdout, stderr, result.exit_code)
+
+    def to_text(output: str) -> str:
+        return output.encode(BYTE_ENCODING, "replace").decode(errors="replace")
+
+    return CommandResult(to_text(result.stdout), to_text(result.stderr), result.exit_code)
 
 
 def _is_installed(container: RunningContainer, argv: list[str]) -> bool:
@@ -185,6 +199,7 @@ async def _start_zk_cli(
     logback = container.files.pod_dir / "zkcli-logback.xml"
     if not logback.exists():
         logback.write_text(CLI_LOGBACK_CONFIG)
+
     server = f"{container.ip}:{container.client_port}"
     if "-server" in args[:-1]:
         index = args.index("-server") + 1
@@ -192,6 +207,7 @@ async def _start_zk_cli(
         args = [*args[:index], address, *args[index + 1 :]]
     else:
         args = ["-server", server, *args]
+
     process = await container.spawn(
         [
             str(container.distribution.java),
@@ -248,14 +264,15 @@ async def _run_stat(container: RunningContainer, args: list[str]) -> CommandResu
     """Emulate `stat -L -c %Y FILE...`, which prints each file's modification time."""
     if args[:3] != ["-L", "-c", "%Y"]:
         return CommandResult(stderr="stat: the demo cluster supports only stat -L -c %Y FILE\n", exit_code=1)
-    out, err = "", ""
+    out = ""
+    err = ""
     for name in args[3:]:
         path = container.files.to_host_path(container.spec, name)
         if path.exists():
             out += f"{int(path.stat().st_mtime)}\n"
         else:
             err += f"stat: cannot statx '{name}': No such file or directory\n"
-    return CommandResult(out, err, 1 if err else 0)
+    return CommandResult(out, err, exit_code=1 if err else 0)
 
 
 async def _run_ls(container: RunningContainer, args: list[str]) -> CommandResult:
@@ -263,21 +280,28 @@ async def _run_ls(container: RunningContainer, args: list[str]) -> CommandResult
     names = [arg for arg in args if not arg.startswith("-")] or ["/"]
     if "t" in options:
         names.sort(key=lambda name: -_get_mtime(container.files.to_host_path(container.spec, name)))
-    out, err = "", ""
+
+    out = ""
+    err = ""
     for name in names:
         path = container.files.to_host_path(container.spec, name)
         if not path.exists():
             err += f"ls: cannot access '{name}': No such file or directory\n"
-            continue
-        entries = [path] if "d" in options or path.is_file() else sorted(path.iterdir())
-        labeled = [(entry, name if entry is path else entry.name) for entry in entries]
-        if len(names) > 1 and path.is_dir() and "d" not in options:
-            out += f"{name}:\n"
-        for entry, label in labeled:
-            if entry is path or "a" in options or not label.startswith("."):
-                out += f"{entry.stat().st_blocks // 2} " if "s" in options else ""
-                out += (_format_long_entry(entry, label) if "l" in options else label) + "\n"
-    return CommandResult(out, err, 2 if err else 0)
+        elif "d" in options or path.is_file():
+            out += _format_ls_line(path, name, options)
+        else:
+            if len(names) > 1:
+                out += f"{name}:\n"
+            for entry in sorted(path.iterdir()):
+                if "a" in options or not entry.name.startswith("."):
+                    out += _format_ls_line(entry, entry.name, options)
+    return CommandResult(out, err, exit_code=2 if err else 0)
+
+
+def _format_ls_line(path: Path, label: str, options: str) -> str:
+    size = f"{path.stat().st_blocks // 2} " if "s" in options else ""
+    text = _format_long_entry(path, label) if "l" in options else label
+    return f"{size}{text}\n"
 
 
 def _get_mtime(path: Path) -> float:
@@ -327,10 +351,12 @@ async def _run_rm(container: RunningContainer, args: list[str]) -> CommandResult
     """Emulate `rm [-f] FILE...`, without support for directories."""
     forced = "-f" in args
     err = ""
-    for name in [arg for arg in args if not arg.startswith("-")]:
+    names = [arg for arg in args if not arg.startswith("-")]
+    for name in names:
         path = container.files.to_host_path(container.spec, name)
         if not path.exists():
-            err += "" if forced else f"rm: cannot remove '{name}': No such file or directory\n"
+            if not forced:
+                err += f"rm: cannot remove '{name}': No such file or directory\n"
         elif container.files.is_read_only(container.spec, name):
             err += f"rm: cannot remove '{name}': Read-only file system\n"
         elif path.is_dir():
@@ -352,7 +378,9 @@ async def _run_pkill(container: RunningContainer, args: list[str]) -> CommandRes
         matches = [sig for sig in signal.Signals if name in (sig.name.removeprefix("SIG"), str(sig.value))]
         if not matches:
             return CommandResult(stderr=f"pkill: invalid option -- '{name}'\n", exit_code=2)
-        signum, args = matches[0], args[1:]
+        signum = matches[0]
+        args = args[1:]
+
     if args != ["java"] or container.server is None or not container.main_process.is_running:
         return CommandResult(exit_code=1)
     if signum in (signal.SIGKILL, signal.SIGSTOP) and exec_coreutils.list_processes(container)[1] == "java":
@@ -365,13 +393,15 @@ async def _run_kill(container: RunningContainer, args: list[str]) -> CommandResu
     """Emulate `kill PID` for a process that `ps` shows."""
     if len(args) != 1 or not args[0].isdigit():
         return CommandResult(stderr="kill: the demo cluster supports only one PID\n", exit_code=1)
+
+    pid = int(args[0])
     processes = exec_coreutils.list_processes(container)
-    if int(args[0]) not in processes:
+    if pid not in processes:
         return CommandResult(stderr=f"kill: ({args[0]}): No such process\n", exit_code=1)
     # PID 1 has no default signal handlers, so a shell there survives SIGTERM unless it has a trap for it.
-    if container.main_process.is_running and processes[int(args[0])] == "java":
+    if container.main_process.is_running and processes[pid] == "java":
         container.main_process.send_signal(signal.SIGTERM)
-    elif int(args[0]) == 1 and container.server is not None and container.server.linger:
+    elif pid == 1 and container.server is not None and container.server.linger:
         container.main_process.terminate()
     return CommandResult()
 
@@ -384,6 +414,7 @@ async def _run_zookeeper_ready(container: RunningContainer, args: list[str]) -> 
     """
     if not args or not args[0].isdigit() or len(args) > 2:
         return CommandResult(stderr="zookeeper-ready: usage: zookeeper-ready PORT [serving]\n", exit_code=2)
+
     serving = args[1:] == ["serving"]
     command = "srvr" if serving else "ruok"
     try:
@@ -400,9 +431,11 @@ async def _run_zk_server(container: RunningContainer, args: list[str]) -> Comman
     """Emulate `zkServer.sh [--config DIR] status`."""
     path = container.server.config_path if container.server is not None else ""
     if args[:1] == ["--config"]:
-        path, args = "".join(args[1:2]) + "/zoo.cfg", args[2:]
+        path = "".join(args[1:2]) + "/zoo.cfg"
+        args = args[2:]
     if args[:1] != ["status"] or container.server is None:
         return CommandResult(stderr="zkServer.sh: the demo cluster supports only status\n", exit_code=1)
+
     config_line = f"Using config: {path}\n"
     if not container.files.to_host_path(container.spec, path).is_file():
         return CommandResult(stderr=f"{config_line}grep: {path}: No such file or directory\n", exit_code=1)

@@ -9,6 +9,7 @@ import os
 import shutil
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 from zktui.demo.kubelet.container import CommandResult, RunningContainer
 from zktui.demo.kubelet.network import get_pod_fqdn
@@ -21,11 +22,19 @@ PROCESS_SIZE_PAGES = 1127
 DF_COLUMNS = ("Filesystem", "1024-blocks", "Used", "Available", "Capacity", "Mounted on")
 
 
+class _ProcessRow(NamedTuple):
+    pid: int
+    parent: int
+    start_time: str
+    command: str
+
+
 async def run_df(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `df -Pk PATH...`. It reports the host's disk, which holds all PVCs, as with any local volume."""
     rows: list[tuple[str, ...]] = [DF_COLUMNS]
     err = ""
-    for name in [arg for arg in args if not arg.startswith("-")]:
+    names = [arg for arg in args if not arg.startswith("-")]
+    for name in names:
         path = container.files.to_host_path(container.spec, name)
         if not path.exists():
             err += f"df: {name}: No such file or directory\n"
@@ -35,30 +44,33 @@ async def run_df(container: RunningContainer, args: list[str]) -> CommandResult:
         mount_point = container.files.find_mount_point(container.spec, name)
         device = "overlay" if mount_point == "/" else "/dev/rehearsal"
         rows.append((device, str(total), str(used), str(free), f"{used_percent}%", mount_point))
-    return CommandResult(_format_df_table(rows) if len(rows) > 1 else "", err, 1 if err else 0)
+
+    out = _format_df_table(rows) if len(rows) > 1 else ""
+    return CommandResult(out, err, exit_code=1 if err else 0)
 
 
 def _format_df_table(rows: list[tuple[str, ...]]) -> str:
     """Format rows as `df` does: the first column at least 14 wide, the last unpadded, and the rest right-aligned."""
-    widths = [max(len(row[n]) for row in rows) for n in range(len(DF_COLUMNS))]
-    first_width = max(14, widths[0])
-    lines = [
-        " ".join([row[0].ljust(first_width), *(row[n].rjust(widths[n]) for n in range(1, len(row) - 1)), row[-1]])
-        for row in rows
-    ]
+    device_width, *number_widths, _ = (max(map(len, cells)) for cells in zip(*rows, strict=True))
+    lines: list[str] = []
+    for device, *numbers, mount_point in rows:
+        aligned = [number.rjust(width) for number, width in zip(numbers, number_widths, strict=True)]
+        lines.append(" ".join([device.ljust(max(14, device_width)), *aligned, mount_point]))
     return "\n".join(lines) + "\n"
 
 
 async def run_du(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `du -sk PATH...`, which prints the disk usage of each tree in KiB."""
-    out, err = "", ""
-    for name in [arg for arg in args if not arg.startswith("-")]:
+    out = ""
+    err = ""
+    names = [arg for arg in args if not arg.startswith("-")]
+    for name in names:
         path = container.files.to_host_path(container.spec, name)
         if path.exists():
             out += f"{_count_blocks(path) // 2}\t{name}\n"
         else:
             err += f"du: cannot access '{name}': No such file or directory\n"
-    return CommandResult(out, err, 1 if err else 0)
+    return CommandResult(out, err, exit_code=1 if err else 0)
 
 
 def _count_blocks(path: Path) -> int:
@@ -79,6 +91,7 @@ async def run_getent(container: RunningContainer, args: list[str]) -> CommandRes
         return CommandResult(
             stderr=f"Unknown database: {args[0]}\n" if args else "getent: wrong number of arguments\n", exit_code=1
         )
+
     fqdn = get_pod_fqdn(container.pod)
     out = ""
     for line in container.hosts_file.read_text().splitlines():
@@ -92,7 +105,8 @@ async def run_getent(container: RunningContainer, args: list[str]) -> CommandRes
 
 async def run_id(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `id`, `id -u` and `id -g`."""
-    uid, gid = container.uid, container.gid
+    uid = container.uid
+    gid = container.gid
     fs_group = int(get_map(container.pod, "spec", "securityContext").get("fsGroup", gid))
     groups = [gid] if fs_group == gid else [gid, fs_group]
     match args:
@@ -122,15 +136,10 @@ def list_processes(container: RunningContainer) -> dict[int, str]:
 
 async def run_ps(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `ps`, showing the container's processes with the command lines that they would have in a real pod."""
-    started, now = (time.strftime("%H:%M", time.gmtime(at)) for at in (container.started_at, time.time()))
-    commands = {"sleep": "sleep"}
-    if container.server is not None:
-        shell = " ".join(container.server.get_shell_command(container.spec))
-        commands |= {"java": container.server.format_command_line(container.spec), "sh": shell}
-    rows = [(pid, 0 if pid == 1 else 1, started, commands[name]) for pid, name in list_processes(container).items()]
-    rows.append((42, 0, now, " ".join(["ps", *args])))
+    rows = _list_process_rows(container, args)
     name = USER_NAMES.get(container.uid, str(container.uid))
     user = name if len(name) <= 8 else f"{name[:7]}+"
+
     if any("l" in arg for arg in args):
         lines = [f"F S {'UID':<8} {'PID':>7} {'PPID':>7}  C PRI  NI ADDR SZ WCHAN  STIME TTY          TIME CMD"]
         lines += [
@@ -139,9 +148,27 @@ async def run_ps(container: RunningContainer, args: list[str]) -> CommandResult:
             for pid, parent, start_time, command in rows
         ]
         return CommandResult("\n".join(lines) + "\n")
+
     lines = [f"{'UID':<8} {'PID':>7} {'PPID':>7}  C STIME TTY          TIME CMD"]
     lines += [
         f"{user:<8} {pid:>7} {parent:>7}  0 {start_time} ?        00:00:00 {command}"
         for pid, parent, start_time, command in rows
     ]
     return CommandResult("\n".join(lines) + "\n")
+
+
+def _list_process_rows(container: RunningContainer, ps_args: list[str]) -> list[_ProcessRow]:
+    """Return a row for each of the container's processes, and one for `ps` itself."""
+    commands = {"sleep": "sleep"}
+    if container.server is not None:
+        commands["sh"] = " ".join(container.server.get_shell_command(container.spec))
+        commands["java"] = container.server.format_command_line(container.spec)
+
+    started = time.strftime("%H:%M", time.gmtime(container.started_at))
+    rows = [
+        _ProcessRow(pid, parent=0 if pid == 1 else 1, start_time=started, command=commands[name])
+        for pid, name in list_processes(container).items()
+    ]
+    now = time.strftime("%H:%M", time.gmtime(time.time()))
+    rows.append(_ProcessRow(pid=42, parent=0, start_time=now, command=" ".join(["ps", *ps_args])))
+    return rows

@@ -99,13 +99,14 @@ def _compile_pattern(pattern: str, options: Sequence[tuple[str, str]], flags: in
 
 
 def _run_cat(container: RunningContainer, args: list[str], stdin: str) -> CommandResult:
-    out, err = "" if args else stdin, ""
+    out = "" if args else stdin
+    err = ""
     for name in args:
         try:
             out += _read_file(container, name)
         except _ProgramError as exc:
             err += f"cat: {exc}\n"
-    return CommandResult(out, err, 1 if err else 0)
+    return CommandResult(out, err, exit_code=1 if err else 0)
 
 
 def _run_printf(_container: RunningContainer, args: list[str], _stdin: str) -> CommandResult:
@@ -126,8 +127,9 @@ def _run_grep(container: RunningContainer, args: list[str], stdin: str) -> Comma
     options, operands = getopt.getopt(args, "aoEe:")
     source, *files = [value for option, value in options if option == "-e"] + operands
     pattern = _compile_pattern(source, options)
-    lines = _split_lines("".join(_read_file(container, name, 2) for name in files) if files else stdin)
-    matches = [line for line in lines if pattern.search(line)]
+    text = "".join(_read_file(container, name, code=2) for name in files) if files else stdin
+
+    matches = [line for line in _split_lines(text) if pattern.search(line)]
     if ("-o", "") in options:
         matches = [match[0] for line in matches for match in pattern.finditer(line)]
     return CommandResult(_join_lines(matches), exit_code=0 if matches else 1)
@@ -139,14 +141,19 @@ def _run_sed(_container: RunningContainer, args: list[str], stdin: str) -> Comma
     scripts = [_SUBSTITUTION_PATTERN.fullmatch(value) for option, value in options if option == "-e"]
     if operands or not all(scripts):
         raise _ProgramError("the demo cluster supports only -e s/PATTERN/TEXT/ in a pipeline")
+    substitutions = [script.groups() for script in scripts if script]
+    is_quiet = ("-n", "") in options
+
     printed: list[str] = []
     for line in _split_lines(stdin):
         text = line
-        for pattern, replacement, flags in (script.groups() for script in scripts if script):
+        for pattern, replacement, flags in substitutions:
             compiled = _compile_pattern(pattern, options, re.IGNORECASE if "I" in flags else re.NOFLAG)
             text, replaced = compiled.subn(replacement.replace("\\/", "/"), text, count=0 if "g" in flags else 1)
-            printed += [text] if replaced and "p" in flags else []
-        printed += [] if ("-n", "") in options else [text]
+            if replaced and "p" in flags:
+                printed.append(text)
+        if not is_quiet:
+            printed.append(text)
     return CommandResult(_join_lines(printed))
 
 
@@ -154,7 +161,10 @@ def _run_head(_container: RunningContainer, args: list[str], stdin: str) -> Comm
     if len(args) != 2 or args[0] not in ("-n", "-c"):
         raise _ProgramError("the demo cluster supports only -n LINES and -c BYTES in a pipeline")
     count = int(args[1])
-    return CommandResult(stdin[:count] if args[0] == "-c" else "".join(re.findall(r".*\n|.+", stdin)[:count]))
+    if args[0] == "-c":
+        return CommandResult(stdin[:count])
+    lines = re.findall(r".*\n|.+", stdin)
+    return CommandResult("".join(lines[:count]))
 
 
 def _run_tail(_container: RunningContainer, args: list[str], stdin: str) -> CommandResult:
@@ -167,10 +177,17 @@ def _run_tail(_container: RunningContainer, args: list[str], stdin: str) -> Comm
 def _run_openssl(container: RunningContainer, args: list[str], stdin: str) -> CommandResult:
     if args[:2] != ["pkcs12", "-in"] or args[3:4] != ["-passin"] or args[5:] != ["-nokeys"]:
         raise _ProgramError("the demo cluster supports only pkcs12 -in FILE -passin SOURCE -nokeys")
+
     kind, _, value = args[4].partition(":")
-    passwords = [value] if kind == "pass" else _split_lines(_read_file(container, value) if kind == "file" else stdin)
+    if kind == "pass":
+        passwords = [value]
+    elif kind == "file":
+        passwords = _split_lines(_read_file(container, value))
+    else:
+        passwords = _split_lines(stdin)
     if not passwords:
         raise _ProgramError("Error reading password from BIO")
+
     key_store = _read_file(container, args[2]).encode(BYTE_ENCODING)
     return CommandResult(read_pkcs12_certificates(key_store, passwords[0].encode(BYTE_ENCODING)))
 

@@ -9,20 +9,21 @@ import asyncio
 import re
 import shlex
 from collections.abc import Sequence
-from pathlib import PurePosixPath
 
 from zktui.demo.kubelet import four_letter
 from zktui.demo.kubelet.container import CommandResult, RunningContainer
 from zktui.demo.kubelet.zk_custom_config import refuses_localhost
+from zktui.demo.kubelet.zk_start_script import is_shell_script
 
 LOCAL_HOSTS = ("localhost", "127.0.0.1", "0.0.0.0", "::1")  # noqa: S104  # nothing binds to these
 _NC_OPTIONS_WITH_VALUE = "wqi"
 _SOCKET_SCRIPT = 'exec 3<>"/dev/$0/$1/$2"'
+_SHELL_SYNTAX = frozenset("();<>&|$`")
 
 
 def parse_pipeline(argv: Sequence[str]) -> list[list[str]]:
     """Return the commands of an `echo | nc | grep` pipeline, or an empty list if `argv` is anything else."""
-    if len(argv) < 3 or PurePosixPath(argv[0]).name not in ("sh", "bash") or argv[1] != "-c":
+    if not is_shell_script(argv):
         return []
     lexer = shlex.shlex(argv[2], posix=True, punctuation_chars="|();<>&")
     lexer.whitespace_split = True
@@ -30,20 +31,26 @@ def parse_pipeline(argv: Sequence[str]) -> list[list[str]]:
         words = list(lexer)
     except ValueError:
         return []
+
     commands: list[list[str]] = [[]]
     for word in words:
         if word == "|":
             commands.append([])
         else:
             commands[-1].append(word)
-    programs = [command[0] if command else "" for command in commands]
-    plain = not any(set(word) & set("();<>&|$`") for command in commands if command[:1] != ["grep"] for word in command)
-    supported = (
-        programs[0] in ("echo", "printf")
-        and programs[1:2] == ["nc"]
-        and all(program == "grep" for program in programs[2:])
-    )
-    return commands if supported and plain else []
+    return commands if _is_supported(commands) else []
+
+
+def _is_supported(commands: list[list[str]]) -> bool:
+    """Return whether the commands are an echo and an nc without further shell syntax, and any number of greps."""
+    if len(commands) < 2 or not all(commands):
+        return False
+    echo_argv, nc_argv, *filters = commands
+    if echo_argv[0] not in ("echo", "printf") or nc_argv[0] != "nc":
+        return False
+    if any(_SHELL_SYNTAX.intersection(word) for word in (*echo_argv, *nc_argv)):
+        return False
+    return all(command[0] == "grep" for command in filters)
 
 
 async def run_pipeline(container: RunningContainer, commands: Sequence[Sequence[str]]) -> CommandResult:
@@ -58,8 +65,9 @@ async def run_pipeline(container: RunningContainer, commands: Sequence[Sequence[
             timeout = int(value) or None
     if len(args) != 2 or not args[1].isdigit():
         return CommandResult(stderr="nc: missing port number\n", exit_code=1)
+
     text = " ".join(word for word in echo_argv[1:] if word != "-n")
-    result = await _run_nc(container, args[0], int(args[1]), text, timeout)
+    result = await _run_nc(container, host=args[0], port=int(args[1]), text=text, timeout=timeout)
     for grep_argv in filters:
         result = _run_grep(result.stdout, grep_argv[1:])
     return result
@@ -87,6 +95,7 @@ async def run_socket_test(container: RunningContainer, args: list[str]) -> Comma
             pass
         case _:
             return CommandResult(stderr="timeout: the demo cluster supports only bash's /dev/tcp\n", exit_code=125)
+
     records = (line.split() for line in container.hosts_file.read_text().splitlines())
     subnet = container.ip.rsplit(".", 2)[0]
     is_literal = re.fullmatch(rf"{re.escape(subnet)}\.\d+\.\d+", host) is not None
@@ -96,6 +105,7 @@ async def run_socket_test(container: RunningContainer, args: list[str]) -> Comma
         return CommandResult(
             stderr=f"{protocol}: {host}: Name or service not known\n{path}: Invalid argument\n", exit_code=1
         )
+
     try:
         if protocol == "tcp":
             _, writer = await asyncio.wait_for(asyncio.open_connection(address, int(port)), int(seconds))
@@ -114,9 +124,11 @@ def _run_grep(text: str, args: Sequence[str]) -> CommandResult:
     patterns = [arg for arg in args if not arg.startswith("-")]
     if len(patterns) != 1:
         return CommandResult(stderr="grep: the demo cluster supports only one pattern\n", exit_code=2)
+
     pattern = patterns[0] if "E" in options else re.escape(patterns[0]).replace(r"\^", "^").replace(r"\$", "$")
     flags = re.IGNORECASE if "i" in options else re.NOFLAG
-    matches = [line for line in text.splitlines() if bool(re.search(pattern, line, flags)) is ("v" not in options)]
+    is_inverted = "v" in options
+    matches = [line for line in text.splitlines() if bool(re.search(pattern, line, flags)) != is_inverted]
     if not matches:
         return CommandResult(exit_code=1)
     return CommandResult("" if "q" in options else "\n".join(matches) + "\n")

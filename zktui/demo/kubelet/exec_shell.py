@@ -21,6 +21,7 @@ _TOKEN_PATTERN = re.compile(
 )
 _REDIRECTIONS = (">&2", "2>&1", "2>/dev/null")
 _SEPARATORS = (";", "\n", "&", "&&", "||")
+_QUOTES = ("'", '"')
 MAX_CALL_DEPTH = 20
 
 
@@ -45,12 +46,15 @@ Script = list[tuple[str, list[_Command]]]
 
 def parse_script(text: str) -> Script:
     """Parse a script. Raise `UnsupportedScriptError` if this shell cannot run it."""
-    tokens, position, text = list[str](), 0, text.rstrip()
+    tokens = list[str]()
+    position = 0
+    text = text.rstrip()
     while match := _TOKEN_PATTERN.match(text, position):
         tokens.append(match[1])
         position = match.end()
+
     tokens.reverse()
-    script = _parse_list(tokens, 0)
+    script = _parse_list(tokens, depth=0)
     if tokens or position < len(text):
         raise UnsupportedScriptError
     return script
@@ -61,8 +65,17 @@ def is_single_command(script: Script) -> bool:
     commands = [command for _, pipeline in script for command in pipeline]
     if len(commands) != 1 or commands[0].body is not None or commands[0].redirections:
         return False
-    parts = (part for word in commands[0].words for part in _PART_PATTERN.findall(word))
-    return not any("$" in part if part[0] == '"' else part[0] != "'" and "*" in part for part in parts)
+    return all(_is_literal(word) for word in commands[0].words)
+
+
+def _is_literal(word: str) -> bool:
+    """Return whether the word has no parameter in double quotes, and no unquoted `*`."""
+    for part in _PART_PATTERN.findall(word):
+        if part.startswith('"') and "$" in part:
+            return False
+        if not part.startswith(_QUOTES) and "*" in part:
+            return False
+    return True
 
 
 def _parse_list(tokens: list[str], depth: int) -> Script:
@@ -85,14 +98,17 @@ def _parse_list(tokens: list[str], depth: int) -> Script:
 def _parse_command(tokens: list[str], depth: int) -> _Command:
     if tokens and tokens[-1].endswith("=$(") and depth < MAX_CALL_DEPTH:
         variable = tokens.pop().removesuffix("=$(")
-        return _Command([], _parse_body(tokens, depth, ")"), [], variable)
+        return _Command(words=[], body=_parse_body(tokens, depth, ")"), redirections=[], variable=variable)
+
     words: list[str] = []
     while tokens and tokens[-1] not in _REDIRECTIONS and _PART_PATTERN.match(tokens[-1]):
         if tokens[-1].endswith("=$("):
             raise UnsupportedScriptError
         words.append(tokens.pop())
+
     body = None
-    if len(words) == 1 and tokens[-2:] == ["{", "()"]:
+    is_function_definition = len(words) == 1 and tokens[-2:] == ["{", "()"]
+    if is_function_definition:
         tokens.pop()
     elif words and tokens[-1:] == ["{"]:
         raise UnsupportedScriptError
@@ -101,6 +117,7 @@ def _parse_command(tokens: list[str], depth: int) -> _Command:
         body = _parse_body(tokens, depth, "}")
     if not words and not body:
         raise UnsupportedScriptError
+
     redirections: list[str] = []
     while tokens and tokens[-1] in _REDIRECTIONS:
         redirections.append(tokens.pop())
@@ -129,28 +146,36 @@ class Shell:
         """Run a script whose `parameters` start with `$0`."""
         stdout = stderr = ""
         for separator, pipeline in script:
-            if separator == ("&&" if self._exit_code else "||"):
+            has_failed = self._exit_code != 0
+            if (separator == "&&" and has_failed) or (separator == "||" and not has_failed):
                 continue
+
             result = CommandResult(stdin)
             for command in pipeline:
                 result = _redirect(await self._run_command(command, parameters, result.stdout), command.redirections)
                 stderr += result.stderr
-            stdout, self._exit_code = stdout + result.stdout, result.exit_code
+            stdout += result.stdout
+            self._exit_code = result.exit_code
         return CommandResult(stdout, stderr, self._exit_code)
 
     async def _run_command(self, command: _Command, parameters: Sequence[str], stdin: str) -> CommandResult:
         if command.body is not None and command.words:
             self._functions[command.words[0]] = command.body
             return CommandResult()
+
         if command.body is not None:
             result = await self.run(command.body, parameters, stdin)
             if not command.variable:
                 return result
             self._variables[command.variable] = result.stdout.rstrip("\n")
-            return CommandResult("", result.stderr, result.exit_code)
+            return CommandResult(stderr=result.stderr, exit_code=result.exit_code)
+
         argv = [argument for word in command.words for argument in self._expand_word(word, parameters)]
-        if not argv or argv[0] not in self._functions:
-            return await self.run_program(argv, stdin) if argv else CommandResult()
+        if not argv:
+            return CommandResult()
+        if argv[0] not in self._functions:
+            return await self.run_program(argv, stdin)
+
         if self._depth >= MAX_CALL_DEPTH:
             raise UnsupportedScriptError
         self._depth += 1
@@ -163,24 +188,35 @@ class Shell:
             return list(parameters[1:])
         values = {
             **self._variables,
-            **{str(n): v for n, v in enumerate(parameters)},
+            **{str(position): value for position, value in enumerate(parameters)},
             "?": str(self._exit_code),
             "@": " ".join(parameters[1:]),
         }
+
         text = pattern = ""
         for part in _PART_PATTERN.findall(word):
-            value = part[1:-1] if part[0] in "'\"" else part
+            is_quoted = part.startswith(_QUOTES)
+            value = part[1:-1] if is_quoted else part
             if part[0] == '"':
                 value = re.sub(_PARAMETER, lambda match: values.get(match[0][1:], ""), value)
-            text, pattern = text + value, pattern + (glob.escape(value) if part[0] in "'\"" else value)
-        return (self.expand(pattern) if pattern != glob.escape(text) else []) or [text]
+            text += value
+            pattern += glob.escape(value) if is_quoted else value
+
+        has_wildcards = pattern != glob.escape(text)
+        paths = self.expand(pattern) if has_wildcards else []
+        return paths or [text]
 
 
 def _redirect(result: CommandResult, redirections: Sequence[str]) -> CommandResult:
-    stdout, stderr = result.stdout, result.stderr
+    stdout = result.stdout
+    stderr = result.stderr
     for redirection in redirections:
         if redirection == ">&2":
-            stdout, stderr = "", stderr + stdout
+            stderr += stdout
+            stdout = ""
+        elif redirection == "2>&1":
+            stdout += stderr
+            stderr = ""
         else:
-            stdout, stderr = stdout + (stderr if redirection == "2>&1" else ""), ""
+            stderr = ""
     return CommandResult(stdout, stderr, result.exit_code)

@@ -36,6 +36,7 @@ def create_fake_pods(store: ObjectStore, node_count: int, count: int, names: Nam
     spec = {"replicas": count, "selector": {"matchLabels": FAKE_POD_LABELS}, "template": template}
     body = {"metadata": {"name": REPLICA_SET_NAME, "namespace": FAKE_POD_NAMESPACE}, "spec": spec}
     replica_set = store.create("replicasets.apps", {**body, "status": {"replicas": count, "readyReplicas": count}})
+
     owner_ref = {
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
@@ -45,6 +46,7 @@ def create_fake_pods(store: ObjectStore, node_count: int, count: int, names: Nam
         "blockOwnerDeletion": True,
     }
     prototype = _build_prototype(template["spec"], owner_ref)
+
     first_node = MAX_ADDRESSABLE_NODES + 1 if node_count > MAX_ADDRESSABLE_NODES else 1
     for index in range(count):
         node = names.format_node_name(first_node + index % (node_count - first_node + 1))

@@ -16,7 +16,17 @@ from zktui.demo.kubelet.runtime import ExecProcess, PodLogOptions
 from zktui.demo.kubelet.zk_custom_config import get_server_container_name
 from zktui.demo.storage import errors
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta, get_name, get_namespace
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_labels,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+    is_finished,
+    is_terminating,
+)
 
 NODE_NUMBER_LABEL = "zktui.demo/node-number"
 """The label that holds a node's number, which determines the addresses of its pods."""
@@ -103,14 +113,11 @@ class Kubelet:
         for uid, pod in pods.items():
             if get_map(pod, "spec")["nodeName"] in self.stopped_nodes:
                 continue
-            if (
-                uid not in self._workers
-                and not is_fake_pod(pod)
-                and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
-            ):
+            if uid not in self._workers and not is_fake_pod(pod) and not is_finished(pod):
                 self._start_worker(uid, pod)
-            if get_meta(pod).get("deletionTimestamp"):
+            if is_terminating(pod):
                 self._terminate_pod(uid, pod)
+
         for uid in self._workers.keys() - pods.keys():
             self._workers[uid].kill()
 
@@ -121,7 +128,8 @@ class Kubelet:
         worker = PodWorker(self._deps, pod, get_node_number(node))
         key = (get_namespace(pod), get_name(pod))
         predecessor = self._tasks.get(self._latest_uids.get(key, ""))
-        self._workers[uid], self._latest_uids[key] = worker, uid
+        self._workers[uid] = worker
+        self._latest_uids[key] = uid
         task = asyncio.ensure_future(worker.run(predecessor))
         self._tasks[uid] = task
         task.add_done_callback(lambda done: self._on_worker_done(uid, done))
@@ -142,7 +150,10 @@ class Kubelet:
 
     def set_node_power(self, node: str, *, on: bool) -> None:
         """Power a node off or on, including its kubelet and every container on it."""
-        (self.stopped_nodes.discard if on else self.stopped_nodes.add)(node)
+        if on:
+            self.stopped_nodes.discard(node)
+        else:
+            self.stopped_nodes.add(node)
         for worker in self._workers.values():
             if worker.node_name == node:
                 worker.set_power(on=on)
@@ -156,7 +167,8 @@ class Kubelet:
         name = container or get_list(pod_obj, "spec", "containers")[0]["name"]
         worker = self._workers.get(get_meta(pod_obj)["uid"])
         if get_map(pod_obj, "spec").get("nodeName") in self.stopped_nodes:
-            host, port = get_map(pod_obj, "status").get("hostIP", ""), KUBELET_PORT
+            host = get_map(pod_obj, "status").get("hostIP", "")
+            port = KUBELET_PORT
             raise errors.new_internal_error(
                 f'Get "https://{host}:{port}/": dial tcp {host}:{port}: connect: no route to host'
             )
@@ -171,6 +183,7 @@ class Kubelet:
             if options.previous and exc.code == 400:
                 raise errors.new_bad_request(_describe_missing_previous(options.container, pod)) from exc
             raise
+
         log = runner.previous_log if options.previous else runner.log
         if log is None and options.previous:
             raise errors.new_bad_request(_describe_missing_previous(runner.name, pod))
@@ -211,7 +224,7 @@ class Kubelet:
 
     async def dial(self, namespace: str, pod: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         try:
-            running = self._get_running_container(namespace, pod, "")
+            running = self._get_running_container(namespace, pod, container="")
         except ApiError as exc:
             raise ConnectionRefusedError(exc.message) from exc
         return await container_paths.open_connection(running, port)
@@ -223,8 +236,10 @@ class Kubelet:
 
     def set_dns_isolated(self, pod: JsonObject, *, isolated: bool) -> None:
         """Isolate a pod in DNS, so that no name resolves to it or from it, or undo that isolation."""
-        names = self._deps.network.isolated
-        (names.add if isolated else names.discard)(get_pod_fqdn(pod))
+        if isolated:
+            self._deps.network.isolated.add(get_pod_fqdn(pod))
+        else:
+            self._deps.network.isolated.discard(get_pod_fqdn(pod))
         self._dns_changed.set()
 
     def runs_zookeeper(self, namespace: str, pod: JsonObject) -> bool:

@@ -36,7 +36,8 @@ def build_parent_script(command: str, seconds: int) -> str:
 
 
 def _get_seconds(container: JsonObject) -> int:
-    value = {v.get("name"): str(v.get("value") or "") for v in get_list(container, "env")}.get(LINGER_VARIABLE, "")
+    env = {variable.get("name"): variable.get("value") for variable in get_list(container, "env")}
+    value = str(env.get(LINGER_VARIABLE) or "")
     return int(value) if re.fullmatch(r"[1-9][0-9]{0,3}", value) else 0
 
 

@@ -20,7 +20,7 @@ CLUSTER_DOMAIN = "cluster.local"
 ZOOKEEPER_PORTS = (2181, 2888, 3888)
 MAX_RESERVE_ATTEMPTS = 50
 MAX_ADDRESSABLE_NODES = 250
-"""Only this many nodes, the first ones, get loopback addresses for themselves and their pods."""
+"""The number of nodes, counted from the first, that get loopback addresses for themselves and their pods."""
 
 
 class NoAddressError(Exception):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import errno
 import os
 import socket
 import sys
@@ -63,7 +64,7 @@ def _duplicate_socket(pidfd: int, fd: int) -> socket.socket | None:
     local_fd = _libc.syscall(SYS_PIDFD_GETFD, pidfd, fd, 0)
     if local_fd < 0:
         code = ctypes.get_errno()
-        if code in (1, 38):  # EPERM, ENOSYS
+        if code in (errno.EPERM, errno.ENOSYS):
             raise OSError(code, os.strerror(code))
         return None  # closed in the meantime
     return socket.socket(fileno=local_fd)

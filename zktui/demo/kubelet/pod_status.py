@@ -18,6 +18,7 @@ def build_pod_status(
     not_ready = [entry["name"] for entry in container_statuses if not entry["ready"]]
     finished = phase in ("Succeeded", "Failed")
     ready = not not_ready and not finished
+
     reason_fields: JsonObject = {}
     if finished:
         reason_fields = {"reason": "PodCompleted" if phase == "Succeeded" else "PodFailed"}
@@ -31,6 +32,7 @@ def build_pod_status(
         {"type": "ContainersReady", "status": _to_condition_status(ready), **reason_fields},
         {"type": "PodScheduled", "status": "True"},
     ]
+
     managed = {entry["type"] for entry in conditions}
     others = [entry for entry in get_list(old_status, "conditions") if entry["type"] not in managed]
     status: JsonObject = {

@@ -18,10 +18,15 @@ class PodWorker:
     """Runs one pod's containers and maintains its status. `run` returns once the pod has been cleaned up."""
 
     def __init__(self, deps: KubeletDeps, pod: JsonObject, node_number: int) -> None:
-        self._deps, self._pod, self._node_number = deps, pod, node_number
-        self._namespace, self._name, self.uid = get_namespace(pod), get_name(pod), get_meta(pod)["uid"]
+        self._deps = deps
+        self._pod = pod
+        self._node_number = node_number
+        self._namespace = get_namespace(pod)
+        self._name = get_name(pod)
+        self.uid = get_meta(pod)["uid"]
         self._start_time = format_now()
-        self._ip, self._hosts_file = "", Path()
+        self._ip = ""
+        self._hosts_file = Path()
         self._terminating = asyncio.Event()
         self._grace = float("inf")
         self._deleted = False
@@ -62,7 +67,8 @@ class PodWorker:
             try:
                 self.files.mount_volumes(self._deps.store)
                 self._ip = self._ip or self._deps.network.allocate_pod_ip(self._node_number)
-                fqdn, namespace = get_pod_fqdn(self._pod), get_namespace(self._pod)
+                fqdn = get_pod_fqdn(self._pod)
+                namespace = get_namespace(self._pod)
                 self._hosts_file = self._deps.network.register_hosts_file(self.uid, fqdn, self._ip, namespace)
                 self._deps.network.write_hosts_files(self._deps.store)
             except (MountError, OSError) as exc:
@@ -78,7 +84,13 @@ class PodWorker:
     async def _run_containers(self) -> None:
         for spec in get_list(self._pod, "spec", "containers"):
             self.containers[spec["name"]] = ContainerRunner(
-                self._deps, self._pod, spec, self.files, self._ip, self._hosts_file, self._on_container_change
+                self._deps,
+                pod=self._pod,
+                spec=spec,
+                files=self.files,
+                ip=self._ip,
+                hosts_file=self._hosts_file,
+                on_status_change=self._on_container_change,
             )
         self._on_container_change()
         if self._terminating.is_set():
@@ -113,9 +125,11 @@ class PodWorker:
         current = self._deps.store.find("pods", self._namespace, self._name)
         if self._deleted or self._powered_off or current is None or get_meta(current)["uid"] != self.uid:
             return
-        statuses = [runner.build_status() for runner in self.containers.values()] or [
-            _build_creating_status(spec) for spec in get_list(self._pod, "spec", "containers")
-        ]
+
+        if self.containers:
+            statuses = [runner.build_status() for runner in self.containers.values()]
+        else:
+            statuses = [_build_creating_status(spec) for spec in get_list(self._pod, "spec", "containers")]
         host_ip = self._deps.network.get_node_ip(self._node_number)
         status = build_pod_status(current, statuses, host_ip=host_ip, ip=self._ip, start_time=self._start_time)
         if status != get_map(current, "status"):

@@ -19,8 +19,11 @@ async def run_probe_loop(spec: JsonObject, container: RunningContainer, on_resul
     """Probe forever, every `periodSeconds` after `initialDelaySeconds`. A slow attempt delays the next one."""
     await asyncio.sleep(float(spec.get("initialDelaySeconds") or 0))
     thresholds = {True: int(spec.get("successThreshold") or 1), False: int(spec.get("failureThreshold") or 3)}
+    period = float(spec.get("periodSeconds") or 10)
     clock = asyncio.get_running_loop().time
-    last_result, streak = None, 0
+
+    last_result = None
+    streak = 0
     while True:
         started_at = clock()
         try:
@@ -28,12 +31,11 @@ async def run_probe_loop(spec: JsonObject, container: RunningContainer, on_resul
         except ExecStartError as exc:
             # A probe that could not be run reveals nothing about the container, and does not count.
             on_result(False, False, f"rpc error: code = Unknown desc = {exc}")
-            await asyncio.sleep(max(0.0, started_at + float(spec.get("periodSeconds") or 10) - clock()))
-            continue
-        streak = streak + 1 if ok == last_result else 1
-        last_result = ok
-        on_result(ok, streak >= thresholds[ok], output)
-        await asyncio.sleep(max(0.0, started_at + float(spec.get("periodSeconds") or 10) - clock()))
+        else:
+            streak = streak + 1 if ok == last_result else 1
+            last_result = ok
+            on_result(ok, streak >= thresholds[ok], output)
+        await asyncio.sleep(max(0.0, started_at + period - clock()))
 
 
 async def run_probe(spec: JsonObject, container: RunningContainer) -> tuple[bool, str]:
@@ -79,7 +81,8 @@ def _resolve_port(port: Any, container: RunningContainer) -> int:
 
 
 async def _probe_http(action: JsonObject, container: RunningContainer) -> tuple[bool, str]:
-    port, path = _resolve_port(action.get("port"), container), action.get("path") or "/"
+    port = _resolve_port(action.get("port"), container)
+    path = action.get("path") or "/"
     reader, writer = await asyncio.open_connection(container.ip, port)
     try:
         request = f"GET {path} HTTP/1.1\r\nHost: {container.ip}:{port}\r\nConnection: close\r\n\r\n"

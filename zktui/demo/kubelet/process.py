@@ -96,7 +96,9 @@ class ProcessSupervisor:
             preexec_fn=(lambda: _die_with_parent(parent_pid)) if IS_LINUX else None,
             limit=MAX_LINE_BYTES,
         )
-        child = ChildProcess(process, self._on_child_exit, ignores_sigterm, sandboxed, linger)
+        child = ChildProcess(
+            process, self._on_child_exit, ignores_sigterm=ignores_sigterm, sandboxed=sandboxed, linger=linger
+        )
         self._children.add(child)
         self._notify_watchdog("+", child)
         return child
@@ -138,9 +140,12 @@ class ChildProcess:
         linger: float,
     ) -> None:
         self._process = process
-        self._ignores_sigterm, self._sandboxed = ignores_sigterm, sandboxed
+        self._ignores_sigterm = ignores_sigterm
+        self._sandboxed = sandboxed
         self._on_exit = on_exit
-        self._linger, self._terminated, self._killed = linger, False, asyncio.Event()
+        self._linger = linger
+        self._terminated = False
+        self._killed = asyncio.Event()
         self._waiter = asyncio.ensure_future(self._reap())
 
     async def _reap(self) -> int:
@@ -185,11 +190,12 @@ class ChildProcess:
 
     def send_signal(self, signum: int) -> None:
         """Send a signal to the process that does the work. Do nothing if it has exited."""
-        if signum == signal.SIGKILL:
-            self._killed.set()
         if signum != signal.SIGKILL:
             self._send_if_running(os.kill, self.pid, signum)
-        elif self._sandboxed and (init_pid := self.init_pid) is not None:
+            return
+
+        self._killed.set()
+        if self._sandboxed and (init_pid := self.init_pid) is not None:
             # The kernel kills the rest of the namespace, and the waiting shell reaps PID 1.
             self._send_if_running(os.kill, init_pid, signum)
         else:

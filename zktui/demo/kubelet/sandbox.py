@@ -109,10 +109,13 @@ async def detect_sandbox(
     unshare, nsenter, ps = (shutil.which(name) for name in ("unshare", "nsenter", "ps"))
     if not IS_LINUX or unshare is None or nsenter is None or ps is None:
         return "Linux, util-linux and procps are required"
+
     passwd = state_dir / "run" / "passwd"
     passwd.parent.mkdir(exist_ok=True)
     passwd.write_text("".join(f"{name}:x:{number}:{number}::/:/bin/sh\n" for number, name in USER_NAMES.items()))
-    sandbox, uid = NamespaceSandbox(unshare, nsenter, passwd), 1000
+    sandbox = NamespaceSandbox(unshare, nsenter, passwd)
+
+    uid = 1000
     command = sandbox.wrap_command(["sh", "-c", SELF_TEST_SCRIPT, str(state_dir), *map(str, required_paths)], uid, uid)
     process = await supervisor.spawn(command, sandboxed=True)
     try:
@@ -140,7 +143,9 @@ async def _find_isolation_error(supervisor: ProcessSupervisor, sandbox: Namespac
         return "cannot find the container's PID 1, because /proc does not list child processes"
     ps_process = await supervisor.spawn(sandbox.wrap_exec(process.init_pid, ["ps", "-ef"]), env=CONTAINER_ENV)
     lines = [line.decode(errors="replace") async for line in ps_process.iter_lines()]
-    rows = [line.split() for line in lines]
-    if [row[:3] for row in rows[:2]] == [["UID", "PID", "PPID"], ["zookeep+", "1", "0"]] and len(rows) == 3:
+
+    rows = [line.split()[:3] for line in lines]
+    # The rows are the header, PID 1 and ps itself.
+    if len(rows) == 3 and rows[0] == ["UID", "PID", "PPID"] and rows[1] == ["zookeep+", "1", "0"]:
         return ""
     return lines[-1] if await ps_process.wait() and lines else "ps shows processes from outside the container"

@@ -7,7 +7,15 @@ import shutil
 from pathlib import Path, PurePosixPath
 
 from zktui.demo.storage.store import ObjectStore
-from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+    is_finished,
+)
 
 
 class MountError(Exception):
@@ -31,7 +39,8 @@ class PodFileSystem:
     """The file systems of one pod's containers: mounted volumes, and a scratch directory for all other paths."""
 
     def __init__(self, root: Path, pod: JsonObject) -> None:
-        self._root, self._pod = root, pod
+        self._root = root
+        self._pod = pod
         self.pod_dir = root / "pods" / get_meta(pod)["uid"]
         self._volumes: dict[str, Path] = {}
 
@@ -45,7 +54,8 @@ class PodFileSystem:
             self._volumes[volume["name"]] = self._mount_volume(store, volume)
 
     def _mount_volume(self, store: ObjectStore, volume: JsonObject) -> Path:
-        namespace, volume_dir = get_namespace(self._pod), self.pod_dir / "volumes" / volume["name"]
+        namespace = get_namespace(self._pod)
+        volume_dir = self.pod_dir / "volumes" / volume["name"]
         if source := volume.get("persistentVolumeClaim"):
             claim = store.find("persistentvolumeclaims", namespace, source["claimName"])
             if claim is None or get_map(claim, "status").get("phase") != "Bound":
@@ -70,19 +80,17 @@ class PodFileSystem:
         """Raise `AttachError` if a pod on another node is using this ReadWriteOnce PVC."""
         if "ReadWriteOnce" not in get_list(claim, "spec", "accessModes"):
             return
-        holders = [
-            get_name(pod)
+
+        own_node = get_map(self._pod, "spec").get("nodeName")
+        pods_elsewhere = [
+            pod
             for pod in store.list("pods", get_namespace(claim))[0]
-            if get_map(pod, "status").get("podIP")
-            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
-            and get_map(pod, "spec").get("nodeName") != get_map(self._pod, "spec").get("nodeName")
-            and any(
-                get_map(volume, "persistentVolumeClaim").get("claimName") == get_name(claim)
-                for volume in get_list(pod, "spec", "volumes")
-            )
+            if get_map(pod, "spec").get("nodeName") != own_node
         ]
+        holders = [get_name(pod) for pod in pods_elsewhere if _holds_claim(pod, get_name(claim))]
         if holders:
-            volume, pods = get_map(claim, "spec").get("volumeName"), ", ".join(holders)
+            volume = get_map(claim, "spec").get("volumeName")
+            pods = ", ".join(holders)
             message = f'Multi-Attach error for volume "{volume}" Volume is already used by pod(s) {pods}'
             raise AttachError(message)
 
@@ -127,15 +135,23 @@ class PodFileSystem:
         shutil.rmtree(self.pod_dir, ignore_errors=True)
 
 
+def _holds_claim(pod: JsonObject, claim_name: str) -> bool:
+    """Return whether the pod has started, has not finished, and mounts the PVC."""
+    if not get_map(pod, "status").get("podIP") or is_finished(pod):
+        return False
+    volumes = get_list(pod, "spec", "volumes")
+    return any(get_map(volume, "persistentVolumeClaim").get("claimName") == claim_name for volume in volumes)
+
+
 def _find_volume_mount(container: JsonObject, normalized: PurePosixPath) -> JsonObject | None:
     """Return the deepest volumeMount that contains an absolute path, or None."""
-    mounts = [(_normalize_path(entry["mountPath"]), entry) for entry in get_list(container, "volumeMounts")]
-    matches = [
-        (len(mount_path.parts), entry)
-        for mount_path, entry in mounts
-        if mount_path == normalized or mount_path in normalized.parents
-    ]
-    return max(matches, key=lambda pair: pair[0])[1] if matches else None
+
+    def get_mount_path(mount: JsonObject) -> PurePosixPath:
+        return _normalize_path(mount["mountPath"])
+
+    mounts = get_list(container, "volumeMounts")
+    containing = [mount for mount in mounts if normalized.is_relative_to(get_mount_path(mount))]
+    return max(containing, key=lambda mount: len(get_mount_path(mount).parts), default=None)
 
 
 def _normalize_path(container_path: str) -> PurePosixPath:

@@ -96,11 +96,14 @@ class CustomConfig:
     title: str
 
     @property
+    def own_client_address(self) -> str:
+        """The `[HOST:]PORT` after the semicolon of the server's own `server.N` line, or "" if there is none."""
+        own_line = dict(self.settings).get(f"server.{self.myid}", "")
+        return own_line.partition(";")[2]
+
+    @property
     def client_port(self) -> int:
-        settings = dict(self.settings)
-        port = (
-            settings.get("clientPort") or settings.get(f"server.{self.myid}", "").partition(";")[2].rpartition(":")[2]
-        )
+        port = dict(self.settings).get("clientPort") or self.own_client_address.rpartition(":")[2]
         return int(port) if port.isdigit() else 0
 
     def format_command_line(self, _container: JsonObject) -> str:
@@ -125,16 +128,22 @@ def parse_custom_config(pod: JsonObject, ip: str) -> CustomConfig:
     if not first_id.isdigit():
         raise InvalidCommandError(f"the annotation {ANNOTATION_PREFIXES[0]}first-id takes a number, not {first_id}")
     ordinal = _parse_pod_ordinal(pod)
-    myid, text = int(first_id) + ordinal, _get_annotation(pod, "zoo.cfg") or ""
+    myid = int(first_id) + ordinal
+
+    text = _get_annotation(pod, "zoo.cfg") or ""
     for name, value in {"ip": ip, "n": ordinal, "id": myid, "pod": get_name(pod), "ns": get_namespace(pod)}.items():
         text = text.replace(f"{{{name}}}", str(value))
+
     settings: list[tuple[str, str]] = []
     for line in text.splitlines():
         key, _, value = (part.strip() for part in line.partition("="))
         if key and not key.startswith("#"):
             settings.append((key, _override_own_host(pod, value) if key == f"server.{myid}" else value))
     return CustomConfig(
-        tuple(settings), myid, _get_annotation(pod, "conf") or "/conf/zoo.cfg", _get_annotation(pod, "title") or ""
+        settings=tuple(settings),
+        myid=myid,
+        config_path=_get_annotation(pod, "conf") or "/conf/zoo.cfg",
+        title=_get_annotation(pod, "title") or "",
     )
 
 
@@ -144,11 +153,15 @@ def refuses_localhost(pod: JsonObject, port: int) -> bool:
         config = parse_custom_config(pod, str(get_map(pod, "status").get("podIP") or ""))
     except InvalidCommandError:
         return False
+
+    host, _, own_port = config.own_client_address.rpartition(":")
+    if host and own_port == str(port):
+        return host not in LOCAL_HOSTS
+
     settings = dict(config.settings)
     addresses = {settings.get(key): settings.get(name, "") for key, name in ADDRESS_KEY_BY_PORT_KEY.items()}
     addresses[settings.get("admin.serverPort", "8080")] = settings.get(ADMIN_ADDRESS_KEY, "")
-    host, _, own_port = settings.get(f"server.{config.myid}", "").partition(";")[2].rpartition(":")
-    return (host if host and own_port == str(port) else addresses.get(str(port), "")) not in LOCAL_HOSTS
+    return addresses.get(str(port), "") not in LOCAL_HOSTS
 
 
 def _parse_pod_ordinal(pod: JsonObject) -> int:
@@ -176,21 +189,27 @@ class CustomLauncher:
 
     def prepare(self, distribution: ZooKeeperDistribution) -> tuple[list[str], CustomConfig]:
         """Write the container's zoo.cfg and myid and the JVM's private files. Return the command and the config."""
-        config, private_dir = parse_custom_config(self.pod, self.ip), self.files.get_private_dir(self.container)
+        config = parse_custom_config(self.pod, self.ip)
+        private_dir = self.files.get_private_dir(self.container)
         visible_cfg = self._to_host_path(config.config_path)
         for directory in (visible_cfg.parent, private_dir):
             directory.mkdir(parents=True, exist_ok=True)
         visible_cfg.write_text(config.render_zoo_cfg())
+
         settings = self._build_host_settings(config)
         if data_dir := dict(settings).get("dataDir"):  # without it, the server itself reports the error
             Path(data_dir, "myid").write_text(f"{config.myid}\n")
         (private_dir / "zoo.cfg").write_text("".join(f"{key}={value}\n" for key, value in settings))
         logback = private_dir / "logback.xml"
         logback.write_text(LOGBACK_TEMPLATE.format(level="INFO"))
+
         extra_flags = [*shlex.split(_get_annotation(self.pod, "jvm") or ""), *self._write_jaas_config(private_dir)]
         stub_dir = zk_tls.write_epoll_stub(private_dir)
         patched = replace(distribution, classpath=f"{distribution.classpath}{os.pathsep}{stub_dir}")
-        return build_jvm_command(patched, self.container, self.files, self.hosts_file, logback, extra_flags), config
+        command = build_jvm_command(
+            patched, self.container, self.files, hosts_file=self.hosts_file, logback=logback, extra_flags=extra_flags
+        )
+        return command, config
 
     def _write_jaas_config(self, private_dir: Path) -> list[str]:
         """Write the JAAS file if the pod has one, and return the system property that names it."""
@@ -206,18 +225,23 @@ class CustomLauncher:
     def _build_host_settings(self, config: CustomConfig) -> list[tuple[str, str]]:
         """Return the settings with host paths, and with listeners bound only to the pod's address."""
         host = dict(config.settings).get(f"server.{config.myid}", "").partition(":")[0]
-        hostnames = [self.ip, get_pod_fqdn(self.pod), *([host] if host not in LOCAL_HOSTS else []), "localhost"]
+        hostnames = [self.ip, get_pod_fqdn(self.pod)]
+        if host not in LOCAL_HOSTS:
+            hostnames.append(host)
+        hostnames.append("localhost")
         tls_settings = zk_tls.provision_certificates(config.settings, self._to_host_path, self.authority, hostnames)
+
         address_keys = {ADMIN_ADDRESS_KEY, *ADDRESS_KEY_BY_PORT_KEY.values()}
         settings = [
             (key, self._translate_value(config, key, value)) for key, value in tls_settings if key not in address_keys
         ]
-        by_key = dict(settings)
-        return [
-            *settings,
-            *((key, self.ip) for port_key, key in ADDRESS_KEY_BY_PORT_KEY.items() if port_key in by_key),
-            (ADMIN_ADDRESS_KEY, self.ip),
-        ]
+
+        present = {key for key, _ in settings}
+        for port_key, address_key in ADDRESS_KEY_BY_PORT_KEY.items():
+            if port_key in present:
+                settings.append((address_key, self.ip))
+        settings.append((ADMIN_ADDRESS_KEY, self.ip))
+        return settings
 
     def _translate_value(self, config: CustomConfig, key: str, value: str) -> str:
         if key in DATA_DIR_KEYS:
@@ -237,7 +261,8 @@ class CustomLauncher:
         """
         quorum_part, _, client_part = value.partition(";")
         host, _, port = client_part.rpartition(":")
-        peer_host, is_own_line = quorum_part.partition(":")[0], key == f"server.{config.myid}"
+        peer_host = quorum_part.partition(":")[0]
+        is_own_line = key == f"server.{config.myid}"
         if host not in LOCAL_HOSTS:
             return value
         if dict(config.settings).get("reconfigEnabled") == "true" and peer_host not in LOCAL_HOSTS:

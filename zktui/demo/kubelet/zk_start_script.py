@@ -150,8 +150,8 @@ class StartScriptConfig:
 
     def format_command_line(self, container: JsonObject) -> str:
         """Return the JVM command line that zkServer.sh builds from the flags. It does not include JAVA_TOOL_OPTIONS."""
-        env = {str(v.get("name")): str(v.get("value") or "") for v in get_list(container, "env")}
-        options = [arg for name in JVM_FLAG_ENV_VARS[:2] for arg in env.get(name, "").split()]
+        env = {str(variable.get("name")): str(variable.get("value") or "") for variable in get_list(container, "env")}
+        options = [*env.get("JVMFLAGS", "").split(), *env.get("SERVER_JVMFLAGS", "").split()]
         heap = f"-Xmx{_to_mebibytes(self.flags['heap'])}m"
         return format_image_command(self.config_path, heap, *options, "-Dzookeeper.log.dir=/logs")
 
@@ -187,7 +187,8 @@ def format_image_command(config_path: str, *options: str) -> str:
 
 def _to_mebibytes(heap: str) -> str:
     """Convert `512M` or `2G` to MiB, as the start script does with numfmt. Return any other text unchanged."""
-    number, unit = heap[:-1], heap[-1:].upper()
+    number = heap[:-1]
+    unit = heap[-1:].upper()
     if unit in ("M", "G") and number.isdigit():
         return str(int(number) * (1024 if unit == "G" else 1))
     return heap
@@ -209,9 +210,14 @@ def keeps_shell(container: JsonObject) -> bool:
     return uses_shell and argv[2].split()[:1] != ["exec"]
 
 
+def is_shell_script(argv: Sequence[str]) -> bool:
+    """Return whether the command is `sh -c SCRIPT` or `bash -c SCRIPT`, possibly with further arguments."""
+    return len(argv) >= 3 and PurePosixPath(argv[0]).name in ("sh", "bash") and argv[1] == "-c"
+
+
 def unwrap_shell(argv: Sequence[str]) -> list[str]:
     """Convert `sh -c "a b"` to `a b`. Raise `InvalidCommandError` if the script is more than a simple command."""
-    if len(argv) < 3 or PurePosixPath(argv[0]).name not in ("sh", "bash") or argv[1] != "-c":
+    if not is_shell_script(argv):
         return list(argv)
     lexer = shlex.shlex(argv[2], posix=True, punctuation_chars=True)
     lexer.whitespace_split = True
@@ -219,6 +225,7 @@ def unwrap_shell(argv: Sequence[str]) -> list[str]:
         tokens = list(lexer)
     except ValueError as exc:
         raise InvalidCommandError(f"sh: 1: Syntax error: {exc}") from exc
+
     if tokens[:1] == ["exec"]:
         tokens = tokens[1:]
     if any(set(arg) & set("();<>|&$`") for arg in tokens):
@@ -233,15 +240,18 @@ def parse_start_command(pod: JsonObject, argv: Sequence[str]) -> StartScriptConf
     flags = dict(DEFAULT_FLAGS)
     arguments = iter(argv[1:])
     for arg in arguments:
-        name, has_value, value = arg.removeprefix("--").partition("=")
-        if not has_value:
-            has_value = value = next(arguments, "")
+        name, equals_sign, value = arg.removeprefix("--").partition("=")
+        if not equals_sign:
+            value = next(arguments, "")
+        has_value = bool(equals_sign or value)
         if not arg.startswith("--") or not has_value or name not in DEFAULT_FLAGS:
             raise InvalidCommandError(f"start-zookeeper: unknown flag {arg}")
         flags[name] = value
+
     for name in ("servers", "client_port", "server_port", "election_port", "tick_time", "init_limit", "sync_limit"):
         if not flags[name].isdigit():
             raise InvalidCommandError(f"start-zookeeper: --{name} takes a number, not {flags[name]}")
+
     host, _, domain = get_pod_fqdn(pod).partition(".")
     set_name, _, ordinal = host.rpartition("-")
     if not set_name or not ordinal.isdigit():
@@ -266,18 +276,25 @@ class StartScriptLauncher:
     def write_files(self) -> None:
         """Write zoo.cfg and myid where the container sees them, and the private zoo.cfg that the JVM really reads."""
         flags = self.config.flags
-        data_dir, data_log_dir = self._to_host_path(flags["data_dir"]), self._to_host_path(flags["data_log_dir"])
-        conf_dir, private_dir = self._to_host_path(flags["conf_dir"]), self.files.get_private_dir(self.container)
+        data_dir = self._to_host_path(flags["data_dir"])
+        data_log_dir = self._to_host_path(flags["data_log_dir"])
+        conf_dir = self._to_host_path(flags["conf_dir"])
+        private_dir = self.files.get_private_dir(self.container)
         for directory in (data_dir, data_log_dir, conf_dir, private_dir):
             directory.mkdir(parents=True, exist_ok=True)
+
         (data_dir / "myid").write_text(f"{self.config.myid}\n")
         (conf_dir / "zoo.cfg").write_text(self.config.render_zoo_cfg())
         (conf_dir / "logback.xml").write_text(LOGBACK_TEMPLATE.format(level=flags["log_level"]))
         (private_dir / "zoo.cfg").write_text(self._render_host_cfg(data_dir, data_log_dir))
-        for name, text in IMAGE_FILES.items() if get_container_argv(self.container)[0] == START_SCRIPT else ():
+        if get_container_argv(self.container)[0] == START_SCRIPT:
+            self._write_image_files(flags["log_level"])
+
+    def _write_image_files(self, log_level: str) -> None:
+        for name, text in IMAGE_FILES.items():
             path = self._to_host_path(name)
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(text.format(level=flags["log_level"]) if text is LOG4J_TEMPLATE else text)
+            path.write_text(text.format(level=log_level) if text is LOG4J_TEMPLATE else text)
 
     def _render_host_cfg(self, data_dir: Path, data_log_dir: Path) -> str:
         """Render zoo.cfg with host paths, and with listeners bound only to the pod's address."""
@@ -292,7 +309,7 @@ class StartScriptLauncher:
     def build_command(self, distribution: ZooKeeperDistribution) -> list[str]:
         """Build the JVM's command line."""
         logback = self._to_host_path(self.config.flags["conf_dir"]) / "logback.xml"
-        return build_jvm_command(distribution, self.container, self.files, self.hosts_file, logback)
+        return build_jvm_command(distribution, self.container, self.files, hosts_file=self.hosts_file, logback=logback)
 
 
 def build_jvm_command(

@@ -12,7 +12,8 @@ from pathlib import Path
 
 from zktui.demo.certificates import CertificateAuthority
 
-KEY_STORE_SUFFIX, TRUST_STORE_SUFFIX = "keyStore.location", "trustStore.location"
+KEY_STORE_SUFFIX = "keyStore.location"
+TRUST_STORE_SUFFIX = "trustStore.location"
 GENERATED_MARKER = "made when the server started\n"
 """The first line of a generated store, which PEM allows. The next start replaces a file that has it."""
 EPOLL_CLASS_NAME = "io/netty/channel/epoll/Epoll"
@@ -41,11 +42,13 @@ def provision_certificates(
         else:
             path.write_text(GENERATED_MARKER + authority.certificate)
         generated[key.removesuffix("location")] = path
-    unchanged = [pair for pair in settings if not any(pair[0].startswith(store) for store in generated)]
-    overrides = [
-        pair for store, path in generated.items() for pair in ((f"{store}location", str(path)), (f"{store}type", "PEM"))
-    ]
-    return [*unchanged, *overrides]
+
+    prefixes = tuple(generated)
+    result = [(key, value) for key, value in settings if not key.startswith(prefixes)]
+    for prefix, path in generated.items():
+        result.append((f"{prefix}location", str(path)))
+        result.append((f"{prefix}type", "PEM"))
+    return result
 
 
 def write_epoll_stub(private_dir: Path) -> Path:
