@@ -62,7 +62,7 @@ class SessionCount(Struct, frozen=True):
     """The sessions that one ensemble expired, for whatever reason, and its ephemeral znodes."""
 
     ensemble: str
-    """As `namespace/name`."""
+    """The ensemble's `namespace/name`."""
     steps: tuple[StepExpiries, ...] = ()
     has_source: bool = False
     is_partial: bool = False
@@ -88,27 +88,41 @@ class SessionCount(Struct, frozen=True):
         """Return the number, the steps with the most expiries, and why the number is a lower bound or unknown."""
         if not self.has_source:
             return f"unknown ({NO_SOURCE_REASON})"
-        steps = [f"{step.count} {step.describe_step()}" for step in sorted(self.steps, key=lambda step: -step.count)]
-        if len(steps) == 1:
-            steps = [self.steps[0].describe_step()]
-        elif steps[MAX_NAMED_STEPS:]:
-            steps[MAX_NAMED_STEPS:] = ["the rest in other steps"]
-        details = [", ".join(steps)] if steps and with_steps else []
+
+        details: list[str] = []
+        if self.steps and with_steps:
+            details.append(self._describe_steps())
         if self.maybe_own:
-            details.append(f"{'it' if self.expired == 1 else self.maybe_own} may be zktui's own")
-        details += ["local sessions are not counted"] * self.has_local_sessions
-        details += ["not counted all the time"] * self.is_partial
-        details += ["more can still expire"] if self.is_pending and self.expired else []
-        return format_expired((self,)) + (f" ({'; '.join(details)})" if details else "")
+            subject = "it" if self.expired == 1 else self.maybe_own
+            details.append(f"{subject} may be zktui's own")
+        if self.has_local_sessions:
+            details.append("local sessions are not counted")
+        if self.is_partial:
+            details.append("not counted all the time")
+        if self.is_pending and self.expired:
+            details.append("more can still expire")
+
+        total = format_expired((self,))
+        return f"{total} ({'; '.join(details)})" if details else total
+
+    def _describe_steps(self) -> str:
+        if len(self.steps) == 1:
+            return self.steps[0].describe_step()
+        worst_first = sorted(self.steps, key=lambda step: -step.count)
+        phrases = [f"{step.count} {step.describe_step()}" for step in worst_first[:MAX_NAMED_STEPS]]
+        if len(self.steps) > MAX_NAMED_STEPS:
+            phrases.append("the rest in other steps")
+        return ", ".join(phrases)
 
     def describe_ephemerals(self) -> str:
         if self.ephemerals_before is None and self.ephemerals_after is None:
             return "unknown"
-        before, after = ("unknown" if n is None else n for n in (self.ephemerals_before, self.ephemerals_after))
+        before = "unknown" if self.ephemerals_before is None else self.ephemerals_before
+        after = "unknown" if self.ephemerals_after is None else self.ephemerals_after
         return f"{before} before, {after} after"
 
     def describe(self, *, with_name: bool = False) -> str:
-        """Return whole sentences."""
+        """Describe the expired sessions and the ephemeral znodes in whole sentences."""
         name = f" in {self.ensemble}" if with_name else ""
         return f"Sessions expired{name}: {self.describe_expired()}. Ephemeral znodes: {self.describe_ephemerals()}."
 
@@ -132,11 +146,19 @@ class SessionCount(Struct, frozen=True):
     @classmethod
     def from_json(cls, document: Document) -> SessionCount:
         """Read what `to_json` wrote. A missing or damaged value becomes unknown."""
-        steps = (
-            StepExpiries(get_string(step, "step"), get_string(step, "subject"), count, get_float(step, "time"))
-            for step in get_objects(document, "steps")
-            if (count := get_int(step, "expired")) is not None
-        )
+        steps: list[StepExpiries] = []
+        for step in get_objects(document, "steps"):
+            count = get_int(step, "expired")
+            if count is None:
+                continue
+            expiries = StepExpiries(
+                step=get_string(step, "step"),
+                subject=get_string(step, "subject"),
+                count=count,
+                timestamp=get_float(step, "time"),
+            )
+            steps.append(expiries)
+
         return cls(
             ensemble=get_string(document, "ensemble"),
             steps=tuple(steps),

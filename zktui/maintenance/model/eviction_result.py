@@ -89,8 +89,10 @@ def classify_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResu
         case Rejection():
             return _classify_rejection(reply, backoff)
         case _:
-            outcome = EvictionOutcome.UNKNOWN if reply.sent else EvictionOutcome.NOT_SENT
-            return EvictionResult(outcome, f"no response ({reply.error})", 2.0 if reply.sent else backoff)
+            message = f"no response ({reply.error})"
+            if reply.sent:
+                return EvictionResult(EvictionOutcome.UNKNOWN, message, retry_delay=2.0)
+            return EvictionResult(EvictionOutcome.NOT_SENT, message, backoff)
 
 
 def classify_ordinary_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResult:
@@ -102,17 +104,17 @@ def classify_ordinary_reply(reply: Reply[EvictionReceipt], attempts: int) -> Evi
 
 
 def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:
-    causes = "; ".join(f"{cause.message or cause.reason}" for cause in reply.causes)
+    causes = "; ".join(cause.message or cause.reason for cause in reply.causes)
     details = f" {causes}" if causes and causes not in reply.message else ""
     message = f"{reply.message}{details} (HTTP {reply.code})"
+
     denial = _ADMISSION_DENIAL_PATTERN.search(reply.message)
     if denial is not None:
+        webhook_or_policy = denial[1] or denial[2]
         retry_after = reply.retry_after if reply.code == 429 else None
-        return EvictionResult(
-            EvictionOutcome.REJECTED,
-            f"denied by {denial[1] or denial[2]}: {message}",
-            retry_after or 3 * SERVER_RETRY_DELAY,
-        )
+        delay = retry_after or 3 * SERVER_RETRY_DELAY
+        return EvictionResult(EvictionOutcome.REJECTED, f"denied by {webhook_or_policy}: {message}", delay)
+
     match reply.code:
         case 401:
             # The transport has tried to renew the credentials, so the next attempt may succeed.
@@ -124,7 +126,7 @@ def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:
                 backoff,
             )
         case 404:
-            return EvictionResult(EvictionOutcome.GONE, message, 2.0)
+            return EvictionResult(EvictionOutcome.GONE, message, retry_delay=2.0)
         case 409:
             return EvictionResult(EvictionOutcome.REPLAN, message, backoff)
         case 429 if reply.has_cause("DisruptionBudget"):

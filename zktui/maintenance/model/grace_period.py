@@ -42,7 +42,7 @@ def refuse_zero_grace(member: PodDrainVerdict, options: Options) -> PodDrainVerd
         FindingLevel.STOP,
         ZERO_GRACE_MESSAGE,
         "omit --grace-period, or set it to 1 or more",
-        "no-grace",
+        code="no-grace",
         remedy_kind=RemedyKind.OPTION,
     )
     return replace(member, action=DrainAction.REFUSE, findings=(stop, *member.findings))

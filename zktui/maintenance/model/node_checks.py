@@ -57,11 +57,12 @@ class CheckResult(Struct, frozen=True):
 
     @property
     def is_moot(self) -> bool:
-        """Whether it passed because there was nothing to check. No text output mentions it then."""
+        """Whether the check passed because there was nothing to check. No text output mentions it then."""
         return self.status is CheckStatus.PASSED and not self.detail
 
     def describe(self) -> str:
-        return f"{self.check} {_STATUS_TEXTS[self.status]}{self.detail and ': '}{self.detail}"
+        text = f"{self.check} {_STATUS_TEXTS[self.status]}"
+        return f"{text}: {self.detail}" if self.detail else text
 
 
 _STATUS_TEXTS = {
@@ -83,7 +84,7 @@ class CheckWait(Struct, frozen=True):
     subject: str
     """What is awaited, such as "agents on node-1"."""
     detail: str
-    """Why it is not ready."""
+    """Why the subject is not ready."""
     since: float
     is_overdue: bool = False
     """Whether the wait has lasted longer than a routine one, so that the user is told how to end it."""
@@ -99,12 +100,13 @@ class Census(Struct, frozen=True, omit_defaults=True):
     cutoff: float = 0.0
     """Every object that was created before this time, on the API server's clock, existed."""
     recent: frozenset[int] = frozenset()
-    """The checksums of the UIDs of the others."""
+    """The checksums of the UIDs of the objects that existed, but were not created before the cutoff."""
 
     @classmethod
     def take(cls, objects: Collection[Node | Pod]) -> Census:
         cutoff = max((item.created_at or 0.0 for item in objects), default=0.0) - CLOCK_MARGIN
-        return cls(cutoff, frozenset(_checksum(item) for item in objects if (item.created_at or 0.0) >= cutoff))
+        recent = frozenset(_checksum(item) for item in objects if (item.created_at or 0.0) >= cutoff)
+        return cls(cutoff, recent)
 
     def is_new(self, item: Node | Pod) -> bool:
         return (item.created_at is None or item.created_at >= self.cutoff) and _checksum(item) not in self.recent
@@ -153,7 +155,7 @@ class Workload(Struct, frozen=True, omit_defaults=True, rename="camel"):
     ready: int | None = None
     """The number of its Ready pods before the drain, or None if they were not counted."""
     pods: Census | None = None
-    """Its pods before the drain, unless it `is_replicated`."""
+    """The workload's pods before the drain, unless it `is_replicated`."""
     error: str = ""
     """Why its pods could not be counted."""
 
@@ -206,7 +208,10 @@ class PoolRecord(Struct, frozen=True, omit_defaults=True):
         return replace(self, accepted=self.accepted.union(map(_checksum, nodes)))
 
     def add_deleted(self, pool: str, taints: frozenset[str] | None) -> PoolRecord:
-        by_pool = {name: keys for name, keys in self.taints.items() if name != pool}
-        if taints is not None and (pool in self.taints or not self.deleted.get(pool)):
-            by_pool[pool] = taints | self.taints.get(pool, taints)
-        return replace(self, deleted={**self.deleted, pool: self.deleted.get(pool, 0) + 1}, taints=by_pool)
+        deleted_before = self.deleted.get(pool, 0)
+        knows_earlier_taints = pool in self.taints or not deleted_before
+
+        taints_by_pool = {name: keys for name, keys in self.taints.items() if name != pool}
+        if taints is not None and knows_earlier_taints:
+            taints_by_pool[pool] = taints | self.taints.get(pool, taints)
+        return replace(self, deleted={**self.deleted, pool: deleted_before + 1}, taints=taints_by_pool)

@@ -74,38 +74,39 @@ class NodeCheck(enum.StrEnum):
 
     def __new__(cls, spec: CheckSpec) -> Self:
         check = str.__new__(cls, spec.name)
-        check._value_, check.spec = spec.name, spec
+        check._value_ = spec.name
+        check.spec = spec
         return check
 
     CONTROL_PLANE = CheckSpec(
-        "control-plane",
-        lambda options: options.has_work,
-        CheckPhase.BEFORE_CORDON,
-        "etcd may lose its quorum, and the Kubernetes API with it.",
+        name="control-plane",
+        applies=lambda options: options.has_work,
+        phase=CheckPhase.BEFORE_CORDON,
+        risk="etcd may lose its quorum, and the Kubernetes API with it.",
     )
     VOLUMES = CheckSpec(
-        "volumes",
-        lambda options: options.exec is not None,
-        CheckPhase.BEFORE_COMMAND,
-        "A pod that needs the volume may wait six minutes for it on its next node.",
+        name="volumes",
+        applies=lambda options: options.exec is not None,
+        phase=CheckPhase.BEFORE_COMMAND,
+        risk="A pod that needs the volume may wait six minutes for it on its next node.",
     )
     AGENTS = CheckSpec(
-        "agents",
-        lambda options: options.has_work or options.hold != NO_HOLD,
-        CheckPhase.BEFORE_UNCORDON,
-        "Pods may be scheduled on a broken node, and the next node may break in the same way.",
+        name="agents",
+        applies=lambda options: options.has_work or options.hold != NO_HOLD,
+        phase=CheckPhase.BEFORE_UNCORDON,
+        risk="Pods may be scheduled on a broken node, and the next node may break in the same way.",
     )
     CAPACITY = CheckSpec(
-        "capacity",
-        lambda options: options.until is Until.REPLACED,
-        CheckPhase.BEFORE_NEXT_NODE,
-        "The next node is deleted although the cluster is already smaller, or its new nodes are broken.",
+        name="capacity",
+        applies=lambda options: options.until is Until.REPLACED,
+        phase=CheckPhase.BEFORE_NEXT_NODE,
+        risk="The next node is deleted although the cluster is already smaller, or its new nodes are broken.",
     )
     WORKLOADS = CheckSpec(
-        "workloads",
-        lambda options: options.has_work,
-        CheckPhase.BEFORE_NEXT_NODE,
-        "The next drain may take down that workload's remaining pods.",
+        name="workloads",
+        applies=lambda options: options.has_work,
+        phase=CheckPhase.BEFORE_NEXT_NODE,
+        risk="The next drain may take down that workload's remaining pods.",
     )
 
 
@@ -196,15 +197,18 @@ class OptionChanges(Struct, frozen=True):
     hold_timeout: float | None = None
     timeout: float | None = None
     no_wait_for: frozenset[NodeCheck] = frozenset()
-    """Turned off in addition to the run's own."""
+    """The node checks to turn off, in addition to the run's own."""
     acknowledged: frozenset[str] = frozenset()
-    """In addition to the run's own."""
+    """The codes to acknowledge, in addition to the run's own."""
 
     def apply(self, options: Options) -> Options:
         """Return the changed options. Adding the first of `exec` and `until` replaces the default hold with none."""
-        changes = {name: value for name in self.__struct_fields__ if (value := getattr(self, name)) is not None}
-        added = {name: getattr(options, name) | getattr(self, name) for name in ("no_wait_for", "acknowledged")}
-        changed = replace(options, **changes | added)
+        values = {name: getattr(self, name) for name in self.__struct_fields__}
+        changes = {name: value for name, value in values.items() if value is not None}
+        changes["no_wait_for"] = options.no_wait_for | self.no_wait_for
+        changes["acknowledged"] = options.acknowledged | self.acknowledged
+        changed = replace(options, **changes)
+
         adds_work = changed.has_work and not options.has_work
         has_default_hold = self.hold is None and options.hold.kind is HoldKind.ASK
         return replace(changed, hold=NO_HOLD) if adds_work and has_default_hold else changed
@@ -267,43 +271,50 @@ OPTION_SPECS = (
         "hold",
         OptionKind.HOLD,
         "how long a drained node stays cordoned",
-        "ask: until you confirm; leave: do not uncordon; default: ask, or 0 with --yes, --exec or --until",
-        "ask|leave|DURATION",
+        details="ask: until you confirm; leave: do not uncordon; default: ask, or 0 with --yes, --exec or --until",
+        metavar="ask|leave|DURATION",
     ),
     OptionSpec(
         "exec",
         OptionKind.COMMAND,
         "shell command to run on this machine for each drained node",
-        "{node} is replaced by the node's name",
-        "COMMAND",
+        details="{node} is replaced by the node's name",
+        metavar="COMMAND",
     ),
     OptionSpec(
-        "until", OptionKind.UNTIL, "wait until each drained node has been rebooted or replaced", "", "rebooted|replaced"
+        "until",
+        OptionKind.UNTIL,
+        "wait until each drained node has been rebooted or replaced",
+        metavar="rebooted|replaced",
     ),
     OptionSpec(
         "hold_timeout",
         OptionKind.DURATION,
         "time limit for --exec with --until, and for each node check",
-        "per node; default: 30m; 0: no limit",
-        "DURATION",
+        details="per node; default: 30m; 0: no limit",
+        metavar="DURATION",
     ),
     OptionSpec(
-        "no_wait_for", OptionKind.CHECKS, "turn off a node check", f"{', '.join(NodeCheck)}; repeatable", "CHECK"
+        "no_wait_for",
+        OptionKind.CHECKS,
+        "turn off a node check",
+        details=f"{', '.join(NodeCheck)}; repeatable",
+        metavar="CHECK",
     ),
     OptionSpec(
         "grace_period",
         OptionKind.SECONDS,
         "seconds for each pod to terminate; at least 1 for members",
-        "-1: pod default",
-        "SECONDS",
+        details="-1: pod default",
+        metavar="SECONDS",
         from_kubectl=True,
     ),
     OptionSpec(
         "timeout",
         OptionKind.DURATION,
         "fail if one eviction or pre-eviction check takes longer",
-        "also limits a pause without a terminal; 0: no limit",
-        "DURATION",
+        details="also limits a pause without a terminal; 0: no limit",
+        metavar="DURATION",
         from_kubectl=True,
     ),
     OptionSpec(
@@ -318,16 +329,15 @@ OPTION_SPECS = (
         "pod_selector",
         OptionKind.LABELS,
         "evict only pods that match this label selector",
-        "",
-        "SELECTOR",
+        metavar="SELECTOR",
         from_kubectl=True,
     ),
     OptionSpec(
         "skip_wait_for_delete_timeout",
         OptionKind.SECONDS,
         "stop waiting for a pod this long after its deletionTimestamp",
-        "0: wait for all",
-        "SECONDS",
+        details="0: wait for all",
+        metavar="SECONDS",
         from_kubectl=True,
     ),
     OptionSpec("probe", OptionKind.SWITCH, "measure client interruptions"),
@@ -337,20 +347,24 @@ OPTION_SPECS = (
         "spare",
         OptionKind.VOTERS,
         "voters that must stay up in addition to the quorum",
-        "default: 1 with 5 or more voters, otherwise 0",
-        "VOTERS",
+        details="default: 1 with 5 or more voters, otherwise 0",
+        metavar="VOTERS",
     ),
     OptionSpec(
         "dwell",
         OptionKind.DURATION,
         "stabilization period between a rejoin and the next eviction",
-        "default: syncLimit x tickTime, and 30s of uptime before the leader",
-        "DURATION",
+        details="default: syncLimit x tickTime, and 30s of uptime before the leader",
+        metavar="DURATION",
     ),
-    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon later nodes early", "a member may then move twice"),
+    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon later nodes early", details="a member may then move twice"),
     OptionSpec("keep_node", OptionKind.SWITCH, "stop autoscalers from deleting a node that this run has cordoned"),
     OptionSpec(
-        "acknowledged", OptionKind.CODES, "accept the risk that the plan reports with this code", "repeatable", "CODE"
+        "acknowledged",
+        OptionKind.CODES,
+        "accept the risk that the plan reports with this code",
+        details="repeatable",
+        metavar="CODE",
     ),
 )
 """All options, in the order of `zktui maintain --help`."""

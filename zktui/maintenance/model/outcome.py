@@ -48,8 +48,11 @@ class UnplannedEvent(Struct, frozen=True, omit_defaults=True):
                 duration = f" for at least {format_duration(int(self.seconds))}" if self.seconds >= 1 else ""
                 return f"Unplanned outage: {self.subject} lost quorum{times}{duration}"
             case UnplannedKind.UPDATE:
-                effects = [f"restarted {names}"] if self.names else []
-                effects += [f"caused {format_count(self.count, 'election')}"] if self.count else []
+                effects: list[str] = []
+                if self.names:
+                    effects.append(f"restarted {names}")
+                if self.count:
+                    effects.append(f"caused {format_count(self.count, 'election')}")
                 clause = f", which {', and '.join(effects)}" if effects else ""
                 return f"Someone else started a rolling update of {self.subject}{clause}"
             case UnplannedKind.SCALE_UP:
@@ -110,13 +113,16 @@ class RunOutcome(Struct, frozen=True):
 
     @property
     def lines(self) -> tuple[str, ...]:
-        unplanned = (f"{event.describe()}." for event in self.unplanned)
-        ensembles = (ensemble.describe() for ensemble in self.ensembles)
-        progress = (self.describe_progress() if self.remaining else "", self.leftovers, *self.not_back)
-        warnings = (f"Warning: {node.describe()}." for node in self.crowded)
-        return tuple(
-            filter(None, (self.headline, *unplanned, *progress, *ensembles, *self.describe_sessions(), *warnings))
-        )
+        lines = [self.headline]
+        lines += [f"{event.describe()}." for event in self.unplanned]
+        if self.remaining:
+            lines.append(self.describe_progress())
+        lines.append(self.leftovers)
+        lines += self.not_back
+        lines += [ensemble.describe() for ensemble in self.ensembles]
+        lines += self.describe_sessions()
+        lines += [f"Warning: {node.describe()}." for node in self.crowded]
+        return tuple(line for line in lines if line)
 
     @property
     def message(self) -> str:

@@ -219,7 +219,9 @@ class PlanStep(Struct, frozen=True):
     @property
     def spare(self) -> int | None:
         """The number of further voters that could be lost after the step. A negative value means no quorum."""
-        return self.serving - self.majority if self.serving is not None and self.majority is not None else None
+        if self.serving is None or self.majority is None:
+            return None
+        return self.serving - self.majority
 
     @property
     def quorum_summary(self) -> str:
@@ -231,7 +233,9 @@ class PlanStep(Struct, frozen=True):
             return up
         if not self.weighted:
             return f"{up} (quorum needs {self.majority})"
-        return f"{up} (tolerates {format_count(self.spare, 'failure')})" if self.spare >= 0 else f"{up} (no quorum)"
+        if self.spare < 0:
+            return f"{up} (no quorum)"
+        return f"{up} (tolerates {format_count(self.spare, 'failure')})"
 
 
 class Plan(Struct, frozen=True):
@@ -261,16 +265,20 @@ class Plan(Struct, frozen=True):
 
     def name_pod(self, pod: PodKey) -> str:
         """Return a member's name, with its namespace if the plan spans several, where names often repeat."""
-        keys = (*self.ensembles, *(member.pod for node in self.nodes for member in node.members))
-        is_qualified = any(key.namespace != pod.namespace for key in keys)
+        member_pods = [member.pod for node in self.nodes for member in node.members]
+        is_qualified = any(key.namespace != pod.namespace for key in (*self.ensembles, *member_pods))
         return f"{pod.namespace}/{pod.name}" if is_qualified else pod.name
 
     @property
     def node_checks(self) -> tuple[NodeCheck, ...]:
         """The node checks that apply to any of these nodes."""
         has_uncordon = self.options.hold.kind is not HoldKind.LEAVE or len(self.nodes) > 1
-        checks = (c for c in self.options.node_checks if has_uncordon or c.spec.phase is not CheckPhase.BEFORE_UNCORDON)
-        return tuple(check for check in checks if self.has_control_plane or check is not NodeCheck.CONTROL_PLANE)
+        checks = self.options.node_checks
+        if not has_uncordon:
+            checks = tuple(check for check in checks if check.spec.phase is not CheckPhase.BEFORE_UNCORDON)
+        if not self.has_control_plane:
+            checks = tuple(check for check in checks if check is not NodeCheck.CONTROL_PLANE)
+        return checks
 
     @property
     def expected_gap(self) -> float:
@@ -291,9 +299,9 @@ class Plan(Struct, frozen=True):
     def unacknowledged(self) -> tuple[Finding, ...]:
         """The findings that must still be acknowledged before a run can start, one for each code."""
         by_code = {
-            f.code: f
-            for f in self.list_findings()
-            if f.needs_acknowledgment and f.code not in self.options.acknowledged
+            finding.code: finding
+            for finding in self.list_findings()
+            if finding.needs_acknowledgment and finding.code not in self.options.acknowledged
         }
         return tuple(by_code.values())
 
@@ -309,7 +317,9 @@ class Plan(Struct, frozen=True):
     @property
     def closed_gate(self) -> Finding | None:
         """The finding that the run could start but would have to wait until something changes, if any."""
-        return next((f for f in self.findings if f.code in (GATE_CLOSED_CODE, CONTROL_PLANE_WAIT_CODE)), None)
+        return next(
+            (finding for finding in self.findings if finding.code in (GATE_CLOSED_CODE, CONTROL_PLANE_WAIT_CODE)), None
+        )
 
     def list_findings(self) -> tuple[Finding, ...]:
         findings = list(self.findings)
@@ -381,7 +391,7 @@ class Gate(Struct, frozen=True):
     def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float) -> Gate:
         """Return a gate that is blocked until the user takes this action."""
         kind = RemedyKind.CONFIRMATION if action.kind is ActionKind.OVERRIDE else RemedyKind.CLUSTER_CHANGE
-        return cls(name, GateStatus.BLOCKED, evidence, at, action.text, action, kind)
+        return cls(name, GateStatus.BLOCKED, evidence, at, remedy=action.text, action=action, remedy_kind=kind)
 
     @property
     def is_open(self) -> bool:

@@ -156,11 +156,11 @@ class PodRun(Struct, frozen=True):
     note: str = ""
     """What the pod is waiting for. Once it is deleted, this is the replacement's state, and can follow "NAME is"."""
     unknown_server: ReplacementTracker | None = None
-    """Set only for a ZooKeeper server that belongs to no known ensemble."""
+    """The replacement's tracker, only for a ZooKeeper server that belongs to no known ensemble."""
     tracker: ReplacementTracker | None = None
     """Identifies the successor. Set for a member that gets a new name, and for a pod that tolerates a cordon."""
     watermark: Watermark | None = None
-    """Set for a member with the only copy of the data, until its replacement has been compared with it."""
+    """The data's watermark for a member with the only copy, until its replacement has been compared with it."""
     cause: str = ""
     """The reason why the replacement does not rejoin, if known. `note` includes it."""
     outage_accepted: bool = False
@@ -202,15 +202,15 @@ class NodeRun(Struct, frozen=True):
     """The seconds spent in each completed step. With `work`, HOLD appears twice: for the work and for the hold."""
     note: str = ""
     health: NodeHealth | None = None
-    """Set once the node is drained."""
+    """The node's state, once it is drained."""
     work: NodeWork | None = None
-    """Set once the node is held, if the run has --exec or --until."""
+    """The progress of the run's --exec or --until, if any, once the node is held."""
     uncordoned: bool = False
     """Whether this process uncordoned the node or found it schedulable after the hold. The Lease does not store it."""
     finished_by: str = ""
     """The id of the run that finished this node while this run was stopped. The node's step is then SKIPPED."""
     baseline: Baseline | None = None
-    """Set from before the cordon until the node's last check is over, if any node check applies."""
+    """What was healthy before the cordon. It is kept until the node's last check is over, if any node check applies."""
     checks: tuple[CheckResult, ...] = ()
     """The latest result of each node check. The Lease does not store them."""
     has_unknown_cordon: bool = False
@@ -285,7 +285,7 @@ class Run(Struct, frozen=True):
     sessions: tuple[SessionCount, ...] = ()
     """The count of each ensemble so far. No decision depends on it, and the Lease does not store it."""
     outcome: RunOutcome | None = None
-    """Set once the run begins to end, or is left unattended."""
+    """The run's outcome, once it begins to end or is left unattended."""
 
     @property
     def node(self) -> NodeRun | None:
@@ -477,7 +477,10 @@ class JournalEvent(Struct, frozen=True):
 
     def is_shown(self, *, verbose: bool) -> bool:
         """Return whether a run's progress lists the event. Polls and checks of nothing are only for programs."""
-        return not self.is_routine or (verbose and self.kind not in _POLL_KINDS and self.data.get("detail") != "")
+        if not self.is_routine:
+            return True
+        has_checked_nothing = self.data.get("detail") == ""
+        return verbose and self.kind not in _POLL_KINDS and not has_checked_nothing
 
     @property
     def is_outcome(self) -> bool:

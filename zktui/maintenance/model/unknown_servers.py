@@ -34,7 +34,10 @@ def format_unknown_server_code(pod: Pod | PodKey) -> str:
 
 def get_confirmation(code: str) -> str:
     """Return the pod name that the user must type to acknowledge this code, or "" if a key press is enough."""
-    return code.rpartition("/")[2] if code.startswith((f"{UNKNOWN_SERVER_CODE}:", f"{DATA_LOSS_CODE}:")) else ""
+    if not code.startswith((f"{UNKNOWN_SERVER_CODE}:", f"{DATA_LOSS_CODE}:")):
+        return ""
+    _, _, pod_name = code.rpartition("/")
+    return pod_name
 
 
 def find_server_evidence(pod: Pod) -> tuple[str, ...]:
@@ -47,7 +50,7 @@ def create_tracker(pod: Pod) -> ReplacementTracker:
     if pod.owner is None:
         return ReplacementTracker()
     kind, name = pod.workload
-    return ReplacementTracker(pod.owner.uid, name if kind != pod.owner.kind else "")
+    return ReplacementTracker(owner_uid=pod.owner.uid, workload_name=name if kind != pod.owner.kind else "")
 
 
 def is_related(original: PodKey, tracker: ReplacementTracker, pod: Pod) -> bool:
@@ -56,8 +59,5 @@ def is_related(original: PodKey, tracker: ReplacementTracker, pod: Pod) -> bool:
         return False
     other = create_tracker(pod)
     same_owner = bool(tracker.owner_uid) and other.owner_uid == tracker.owner_uid
-    return (
-        same_owner
-        or (bool(tracker.workload_name) and other.workload_name == tracker.workload_name)
-        or pod.name == original.name
-    )
+    same_workload = bool(tracker.workload_name) and other.workload_name == tracker.workload_name
+    return same_owner or same_workload or pod.name == original.name
