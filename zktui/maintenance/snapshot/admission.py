@@ -62,7 +62,7 @@ class TemplateChange(Struct, frozen=True):
     template: Document | None = None
     """The whole new template, if it is known."""
     patch: Document | None = None
-    """Otherwise, the strategic merge patch of the StatefulSet."""
+    """The strategic merge patch of the StatefulSet, if the whole template is not known."""
 
 
 NO_CHANGE = TemplateChange()

@@ -20,7 +20,7 @@ from zktui.core.discovery.owner_groups import group_pods_by_owner
 from zktui.core.discovery.remote_voters import find_remote_parts
 from zktui.core.interfaces import KubeClient, MemberClient, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Ensemble, ServerMode
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.snapshot.collect import discover_ensembles, read_ensemble_pods
 
@@ -37,13 +37,16 @@ async def find_ensembles(
     """
     known = tuple(displayed)
     node_pods = [pod for observation in snapshot.pods_by_node.values() for pod in observation.value or ()]
-    joined = await _join_groups(cluster, members, known, await _collect_groups(cluster, snapshot, known, node_pods))
+    groups = await _collect_groups(cluster, snapshot, known, node_pods)
+    joined = await _join_groups(cluster, members, known, groups)
+
     known_keys = {group.key for ensemble in known for group in ensemble.parts}
-    affected = tuple(
-        ensemble
-        for ensemble in joined
-        if any(group.key in known_keys for group in ensemble.parts) or any(ensemble.owns(pod) for pod in node_pods)
-    )
+
+    def is_affected(ensemble: Ensemble) -> bool:
+        is_displayed = any(group.key in known_keys for group in ensemble.parts)
+        return is_displayed or any(ensemble.owns(pod) for pod in node_pods)
+
+    affected = tuple(filter(is_affected, joined))
     return await _join_namespaces(cluster, members, affected)
 
 
@@ -54,26 +57,31 @@ async def _collect_groups(
     groups = {group.key: group for ensemble in known for group in ensemble.parts}
     statefulset_groups = discover_ensembles(snapshot)
     # A StatefulSet with no pod on these nodes may be part of an ensemble that has one there.
-    namespaces = {
-        group.namespace
-        for group in statefulset_groups
-        if group.key not in groups and any(group.owns(pod) for pod in node_pods)
-    }
+    namespaces: set[str] = set()
+    for group in statefulset_groups:
+        if group.key not in groups and any(group.owns(pod) for pod in node_pods):
+            namespaces.add(group.namespace)
     groups.update((group.key, group) for group in statefulset_groups if group.namespace in namespaces)
-    unowned_namespaces = {
-        pod.namespace
-        for _, pods in group_pods_by_owner(node_pods)
-        for pod in pods
-        if not _is_owned(pod, groups.values())
-    }
-    replies = await asyncio.gather(
-        *(cluster.list_pods(namespace, NON_STATEFULSET_SELECTOR) for namespace in sorted(unowned_namespaces))
-    )
-    other_pods = [pod for reply in replies if isinstance(reply, Success) for pod in reply.value]
-    groups.update(
-        (group.key, group) for group, pods in group_pods_by_owner(other_pods) if not _is_owned(pods[0], groups.values())
-    )
+
+    unowned_namespaces: set[str] = set()
+    for _, pods in group_pods_by_owner(node_pods):
+        unowned_namespaces.update(pod.namespace for pod in pods if not _is_owned(pod, groups.values()))
+
+    other_pods = await _list_non_statefulset_pods(cluster, sorted(unowned_namespaces))
+    for group, pods in group_pods_by_owner(other_pods):
+        if not _is_owned(pods[0], groups.values()):
+            groups[group.key] = group
     return tuple(groups.values())
+
+
+async def _list_non_statefulset_pods(cluster: KubeClient, namespaces: Sequence[str]) -> list[Pod]:
+    """List the pods that belong to no StatefulSet. A namespace that cannot be read is left out."""
+    reads = (cluster.list_pods(namespace, NON_STATEFULSET_SELECTOR) for namespace in namespaces)
+    pods: list[Pod] = []
+    for reply in await asyncio.gather(*reads):
+        if isinstance(reply, Success):
+            pods += reply.value
+    return pods
 
 
 async def _join_namespaces(
@@ -88,16 +96,18 @@ async def _join_namespaces(
         return MergedEnsemble(ensemble, tuple(groups), merge_configs(groups))
 
     parts = await asyncio.gather(*map(read_part, ensembles))
+    # Each part starts in a set of its own. Parts that belong together end up sharing one set.
     merge_sets = {part.ensemble.key: {part.ensemble.key: part} for part in parts}
     for part in parts:
         for remote in find_remote_parts(part, parts):
             merge_set = merge_sets[part.ensemble.key] | merge_sets[remote.ensemble.key]
             if not _has_duplicate_ids(merge_set.values()):
                 merge_sets.update(dict.fromkeys(merge_set, merge_set))
-    merged = {
-        min(merge_set): _merge([merge_set[key].ensemble for key in sorted(merge_set)])
-        for merge_set in merge_sets.values()
-    }
+
+    merged: dict[EnsembleKey, Ensemble] = {}
+    for merge_set in merge_sets.values():
+        keys = sorted(merge_set)
+        merged[keys[0]] = _merge([merge_set[key].ensemble for key in keys])
     return tuple(merged.values())
 
 
@@ -128,8 +138,10 @@ async def _join_groups(
     namespaces = [group.namespace for group in groups]
     sole_owners = [group for group in groups if namespaces.count(group.namespace) == 1 and group.controller is None]
     others = [group for group in groups if group not in sole_owners]
+
     queried = await asyncio.gather(*(_query_group(cluster, members, group) for group in others))
     joined = [merged.ensemble for merged in merge_owner_groups(queried) if await _is_ensemble(members, merged)]
+
     positions = {ensemble.key: position for position, ensemble in enumerate(known)}
     return tuple(sorted((*sole_owners, *joined), key=lambda ensemble: positions.get(ensemble.key, len(positions))))
 

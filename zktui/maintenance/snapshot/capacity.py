@@ -51,6 +51,7 @@ async def read_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> Cl
             unread = [node.name for node in snapshot.nodes.value or () if node.name not in snapshot.pods_by_node]
             pods_by_node = await read_all_pods(search.cluster, unread)
             return replace(snapshot, pods_by_node={**pods_by_node, **snapshot.pods_by_node})
+
         observations = await asyncio.gather(*(_read_node_pods(search, name) for name in batch))
         pods_by_node = dict(zip(batch, observations, strict=True))
         snapshot = replace(snapshot, pods_by_node={**snapshot.pods_by_node, **pods_by_node})
@@ -72,12 +73,14 @@ async def _read_constraints(search: CapacitySearch, snapshot: ClusterSnapshot) -
     for pods, state in _iter_drains(search, snapshot):
         queries.update(query for pod in pods for query in list_required_queries(pod, state))
         needs_limits = needs_limits or any(get_csi_volumes(pod, state) for pod in pods)
+
     async with asyncio.TaskGroup() as group:
         limits = group.create_task(search.cluster.list_attach_limits()) if needs_limits else None
         tasks = {
             query: group.create_task(_read_matching_pods(search.cluster, query))
             for query in queries - snapshot.pods_by_query.keys()
         }
+
     if limits is not None:
         snapshot = replace(snapshot, attach_limits=to_observation(limits.result(), "CSINodes"))
     pods_by_query = {query: task.result() for query, task in tasks.items()}
@@ -102,6 +105,7 @@ def _iter_unread_candidates(search: CapacitySearch, snapshot: ClusterSnapshot) -
     unread = [node for node in snapshot.nodes.value or () if node.name not in visited]
     drains = _iter_drains(search, snapshot) if unread else ()
     candidate_lists = (iter_candidate_nodes(pods, unread, state) for pods, state in drains)
+
     preferred = [name for name in search.preferred_nodes if name not in visited]
     for name in chain(preferred, chain.from_iterable(candidate_lists)):
         if name not in visited:
@@ -113,9 +117,11 @@ def _has_enough_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> b
     """Return whether every evicted pod can have a node of its own among those that are not drained."""
     leaving_count = sum(map(len, search.leaving.values()))
     for pods, state in _iter_drains(search, snapshot):
-        placements = (find_placement(pod, state, preempts=False) for pod in pods)
-        if any(len(set(placement.nodes) - search.leaving.keys()) < leaving_count for placement in placements):
-            return False
+        for pod in pods:
+            placement = find_placement(pod, state, preempts=False)
+            undrained = set(placement.nodes) - search.leaving.keys()
+            if len(undrained) < leaving_count:
+                return False
     return True
 
 
@@ -128,4 +134,4 @@ async def read_all_pods(cluster: KubeClient, nodes: Sequence[str]) -> dict[str, 
     for pod in all_pods.value:
         if pod.node in by_node:
             by_node[pod.node].append(pod)
-    return {name: Observation(all_pods.at, tuple(pods), "") for name, pods in by_node.items()}
+    return {name: Observation(all_pods.at, tuple(pods), reason="") for name, pods in by_node.items()}

@@ -22,7 +22,7 @@ from zktui.maintenance.snapshot.keystore import CertificateExpiry, KeyStoreReade
 from zktui.util.text import format_age, group_names
 
 EXPIRED_CODE = "expired-certificate"
-"""Only `--acknowledge` with this code accepts an expired certificate."""
+"""The only `--acknowledge` code that accepts an expired certificate."""
 EXPIRING_CODE = "expiring-certificate"
 SELF_SIGNED_CODE = "expired-self-signed-certificate"
 UNKNOWN_CODE = "certificate-unknown"
@@ -59,9 +59,12 @@ async def check_certificates(
         _MemberTls(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods if not pod.is_terminating
     ]
     await _read_all(members)
+
     tls_flags = [member.uses_tls for member in members if member.uses_tls is not None]
-    if not (any(tls_flags) if tls_flags else await _has_sign_of_tls(logs, members)):
+    uses_tls = any(tls_flags) if tls_flags else await _has_sign_of_tls(logs, members)
+    if not uses_tls:
         return ()
+
     name = f"{ensemble.namespace}/{ensemble.name}"
     tls_members = [member for member in members if member.uses_tls is not False]
     return tuple(_evaluate(name, tls_members, timestamp, acknowledged))
@@ -92,7 +95,10 @@ class _MemberTls:
 
     @property
     def spec(self) -> Container:
-        return next((c for c in self.pod.spec.containers if c.name == self.container), Container(self.container))
+        return next(
+            (container for container in self.pod.spec.containers if container.name == self.container),
+            Container(self.container),
+        )
 
     def unknown_reason(self) -> str:
         """Return why the certificate that the server uses is unknown, or "" if it is the one that was read."""
@@ -109,9 +115,12 @@ class _MemberTls:
 def compute_load_deadline(pod: Pod, container: Container) -> float | None:
     """Return the time by which the server had read its files, or None if its start is unknown."""
     started = pod.get_start_time(container.name)
-    if started is not None and container.readiness and pod.ready and pod.ready_since is not None:
-        return min(started + STARTUP_SECONDS, max(started, pod.ready_since))
-    return None if started is None else started + STARTUP_SECONDS
+    if started is None:
+        return None
+    deadline = started + STARTUP_SECONDS
+    if container.readiness and pod.ready and pod.ready_since is not None:
+        return min(deadline, max(started, pod.ready_since))
+    return deadline
 
 
 async def _read_all(members: Sequence[_MemberTls]) -> None:
@@ -138,12 +147,13 @@ async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_MemberTls]
         newest = max(running, key=lambda member: (member.pod.ready, member.pod.get_start_time(member.container) or 0.0))
         if (logged := await _read_logged_mode(logs, newest)) is not None:
             return logged
-    for member in members:
-        settings = (*member.spec.command, *(f"{name}={value}" for name, value in member.spec.env))
-        mounts = (f"{name} {path}" for name, path in member.pod.spec.get_mounts(member.container))
-        if any(map(_TLS_SETTING_PATTERN.search, settings)) or any(map(_TLS_MOUNT_PATTERN.search, mounts)):
-            return True
-    return False
+    return any(_has_tls_in_spec(member) for member in members)
+
+
+def _has_tls_in_spec(member: _MemberTls) -> bool:
+    settings = (*member.spec.command, *(f"{name}={value}" for name, value in member.spec.env))
+    mounts = (f"{name} {path}" for name, path in member.pod.spec.get_mounts(member.container))
+    return any(map(_TLS_SETTING_PATTERN.search, settings)) or any(map(_TLS_MOUNT_PATTERN.search, mounts))
 
 
 async def _read_logged_mode(logs: LogSource, member: _MemberTls) -> bool | None:
@@ -174,6 +184,7 @@ def _evaluate(
         for pod, expiry in expiries.items()
         if 0 <= expiry.not_after - timestamp < WARN_BEFORE_SECONDS and not expiry.is_self_signed
     }
+
     if expired:
         text = (
             f"{name}: the quorum certificate expired on {_format_dates(expired)}. "
@@ -184,12 +195,14 @@ def _evaluate(
         else:
             remedy = f"renew the certificate; or --acknowledge {EXPIRED_CODE}"
             yield Finding.to_acknowledge(FindingLevel.STOP, text, remedy, EXPIRED_CODE)
+
     if self_signed:
         text = (
             f"{name}: the self-signed quorum certificate expired on {_format_dates(self_signed)}. "
             "Members still accept it, because Java does not check the dates of a certificate in the trust store"
         )
         yield Finding(FindingLevel.WARN, text, "renew the certificate", SELF_SIGNED_CODE)
+
     if expiring:
         remaining = format_age(min(expiry.not_after for expiry in expiring.values()) - timestamp)
         text = (
@@ -197,7 +210,11 @@ def _evaluate(
             "After that, a restarted member cannot rejoin"
         )
         yield Finding(FindingLevel.WARN, text, "renew the certificate", EXPIRING_CODE)
-    reasons = {m.pod.name: reason for m in members if m.pod.name not in lapsed and (reason := m.unknown_reason())}
+
+    reasons: dict[str, str] = {}
+    for member in members:
+        if member.pod.name not in lapsed and (reason := member.unknown_reason()):
+            reasons[member.pod.name] = reason
     if reasons:
         uses = "uses" if any(member.uses_tls for member in members) else "appears to use"
         text = f"{name} {uses} quorum TLS, and the certificate's expiry date is unknown: {group_names(reasons)}"
@@ -206,7 +223,8 @@ def _evaluate(
 
 
 def _format_dates(expiries: Mapping[str, CertificateExpiry]) -> str:
-    ordered = sorted(expiries.items(), key=lambda item: item[1].not_after)
-    return group_names(
-        {pod: f"{datetime.fromtimestamp(e.not_after, UTC):%Y-%m-%d %H:%M:%S} UTC in {e.path}" for pod, e in ordered}
-    )
+    texts: dict[str, str] = {}
+    for pod, expiry in sorted(expiries.items(), key=lambda item: item[1].not_after):
+        date = datetime.fromtimestamp(expiry.not_after, UTC)
+        texts[pod] = f"{date:%Y-%m-%d %H:%M:%S} UTC in {expiry.path}"
+    return group_names(texts)

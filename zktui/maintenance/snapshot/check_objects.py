@@ -39,7 +39,11 @@ async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
         (namespace, name): observe(cluster.get_daemonset_template(namespace, name), f"DaemonSet {namespace}/{name}")
         for namespace, name in wanted.daemonsets
     }
-    claims = {n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in wanted.claims - snapshot.claims.keys()}
+    claims = {
+        namespace: observe(cluster.list_claims(namespace), f"PVCs in {namespace}")
+        for namespace in wanted.claims - snapshot.claims.keys()
+    }
+
     async with asyncio.TaskGroup() as group:
         pods_task = group.create_task(gather_by_key(node_pods))
         daemonsets_task = group.create_task(gather_by_key(daemonsets))
@@ -47,6 +51,7 @@ async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
         workloads_task = group.create_task(_read_workloads(cluster, wanted.workloads, snapshot))
         lacks_volumes = wanted.claims and not scope.for_gates
         volumes = await observe(cluster.list_volumes(), "PersistentVolumes") if lacks_volumes else snapshot.volumes
+
     return replace(
         workloads_task.result(),
         pods_by_node={**snapshot.pods_by_node, **pods_task.result()},
@@ -59,8 +64,12 @@ async def read_check_objects(cluster: KubeClient, scope: SnapshotScope, snapshot
 async def _read_workloads(
     cluster: KubeClient, workloads: Collection[Workload], snapshot: ClusterSnapshot
 ) -> ClusterSnapshot:
-    replicated = sorted((workload for workload in workloads if workload.is_replicated), key=lambda w: w.key)
-    counts = await gather_by_key({w.key: observe(cluster.get_replica_counts(*w.key), w.label) for w in replicated})
+    replicated = [workload for workload in workloads if workload.is_replicated]
+    replicated.sort(key=lambda workload: workload.key)
+    counts = await gather_by_key(
+        {workload.key: observe(cluster.get_replica_counts(*workload.key), workload.label) for workload in replicated}
+    )
+
     queries = _choose_queries(workloads, counts)
     lists = await gather_by_key({query: _list_pods(cluster, query) for query in set(queries.values())})
     pods = {workload.key: _select_pods(workload, lists[query]) for workload, query in queries.items()}
@@ -76,7 +85,7 @@ def _choose_queries(
     for workload in sorted(workloads, key=lambda workload: workload.key):
         if not workload.is_replicated:
             # Other kinds have no selector that the released roles can read, so their namespace's pods are watched.
-            queries[workload] = _PodQuery(workload.namespace, "", is_repeated=True)
+            queries[workload] = _PodQuery(workload.namespace, selector="", is_repeated=True)
             continue
 
         status = counts[workload.key].value

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Hashable, Mapping
+from collections.abc import Awaitable, Hashable, Iterable, Mapping
 from typing import Generic, TypeVar
 
 from msgspec import Struct
@@ -73,15 +73,19 @@ def to_observation(reply: Reply[T], subject: str) -> Observation[T]:
     """Convert a reply to an observation. A 404 means absent, and any other failure means unknown."""
     match reply:
         case Success(value=value, at=at):
-            return Observation(at, value, "")
+            return Observation(at, value, reason="")
         case Rejection(at=at, code=404):
-            return Observation(at, None, f"{subject} does not exist", absent=True)
+            return Observation(at, value=None, reason=f"{subject} does not exist", absent=True)
         case Rejection(at=at, code=401, message="Unauthorized"):
-            return Observation(at, None, f"Cannot read {subject}: credentials rejected; log in again", denied=True)
+            return Observation(
+                at, value=None, reason=f"Cannot read {subject}: credentials rejected; log in again", denied=True
+            )
         case Rejection(at=at, code=code, message=message):
-            return Observation(at, None, f"Cannot read {subject}: {message}", denied=code in (401, 403))
+            return Observation(at, value=None, reason=f"Cannot read {subject}: {message}", denied=code in (401, 403))
         case _:
-            return Observation(reply.at, None, f"Cannot read {subject}: {reply.error}", pending=reply.pending)
+            return Observation(
+                reply.at, value=None, reason=f"Cannot read {subject}: {reply.error}", pending=reply.pending
+            )
 
 
 async def observe(reply: Awaitable[Reply[T]], subject: str) -> Observation[T]:
@@ -157,7 +161,7 @@ class ClusterSnapshot(Struct, frozen=True):
     daemonsets: Mapping[tuple[str, str], Observation[PodSpec]] = {}
     """The pod templates of the DaemonSets that lack a pod, by namespace and name."""
     replica_counts: Mapping[tuple[str, str, str], Observation[ReplicaCounts]] = {}
-    """By `Workload.key`."""
+    """The replica counts of the workloads, by `Workload.key`."""
     workload_pods: Mapping[tuple[str, str, str], Observation[Pods]] = {}
     """By `Workload.key`, the pods of each workload that has no replica counts, and of one that lacks Ready pods."""
     permissions: Mapping[str, Observation[bool]] = {}
@@ -170,30 +174,44 @@ class ClusterSnapshot(Struct, frozen=True):
             return ()
         return tuple(pod for pod in observation.value if ensemble.owns(pod))
 
+    def list_member_pods(self, ensembles: Iterable[Ensemble]) -> list[Pod]:
+        """Return the known pods of all these ensembles, including terminating ones."""
+        return [pod for ensemble in ensembles for pod in self.get_member_pods(ensemble)]
+
     def get_statefulset(self, ensemble: Ensemble) -> Observation[StatefulSet]:
         """Return the StatefulSet of an ensemble that is a single owner group."""
         observation = self.statefulsets.get(ensemble.namespace, Observation[tuple[StatefulSet, ...]]())
         if observation.value is None:
-            return Observation(observation.at, None, observation.reason, denied=observation.denied)
-        statefulset = next((s for s in observation.value if s.uid == ensemble.key.uid), None)
-        reason = "" if statefulset else f"StatefulSet {ensemble.name} no longer exists"
-        return Observation(observation.at, statefulset, reason, absent=statefulset is None)
+            return Observation(observation.at, value=None, reason=observation.reason, denied=observation.denied)
+        statefulset = next(
+            (statefulset for statefulset in observation.value if statefulset.uid == ensemble.key.uid), None
+        )
+        if statefulset is None:
+            return Observation(
+                observation.at, value=None, reason=f"StatefulSet {ensemble.name} no longer exists", absent=True
+            )
+        return Observation(observation.at, statefulset, reason="")
 
     def find_mounts(self, ensemble: Ensemble, pod: Pod) -> Mapping[str, str]:
         """Return the mounts of the member's data directories, or else those of a pod from the same template."""
-        twins = (
-            p
-            for p in self.get_member_pods(ensemble)
-            if pod.owner and (p.owner, p.revision) == (pod.owner, pod.revision)
-        )
-        inspected = (self.storage[p.uid].mounts for p in (pod, *twins) if p.uid in self.storage)
-        return next((mounts for mounts in inspected if mounts), dict[str, str]())
+        candidates = [pod]
+        if pod.owner:
+            pods = self.get_member_pods(ensemble)
+            candidates += [other for other in pods if other.owner == pod.owner and other.revision == pod.revision]
+
+        for candidate in candidates:
+            storage = self.storage.get(candidate.uid)
+            if storage is not None and storage.mounts:
+                return storage.mounts
+        return {}
 
     def find_any_node(self, name: str) -> Observation[Node]:
         """Return the node from its own read, or else from the list of nodes."""
-        if (own := self.target_nodes.get(name)) is not None and own.value is not None:
+        own = self.target_nodes.get(name)
+        if own is not None and own.value is not None:
             return own
-        return Observation(self.nodes.at, next((n for n in self.nodes.value or () if n.name == name), None))
+        listed = next((node for node in self.nodes.value or () if node.name == name), None)
+        return Observation(self.nodes.at, listed)
 
     def get_config(self, ensemble: Ensemble) -> EnsembleConfig | None:
         observation = self.configs.get(ensemble.key)
@@ -213,8 +231,9 @@ class ClusterSnapshot(Struct, frozen=True):
         """Return the leader's report, or None unless exactly one member reports that it leads."""
         pods = self.get_member_pods(ensemble)
         reports = mark_standalone(pods, self.reports, self.get_config(ensemble))
-        member_reports = [reports[p.uid] for p in pods if p.uid in reports]
-        leaders = [r for r in member_reports if r.mode in (ServerMode.LEADER, ServerMode.STANDALONE) and not r.separate]
+        member_reports = [reports[pod.uid] for pod in pods if pod.uid in reports]
+        leading_modes = (ServerMode.LEADER, ServerMode.STANDALONE)
+        leaders = [report for report in member_reports if report.mode in leading_modes and not report.separate]
         return leaders[0] if len(leaders) == 1 else None
 
     def get_budgets(self, namespace: str) -> Observation[tuple[DisruptionBudget, ...]]:
@@ -223,7 +242,7 @@ class ClusterSnapshot(Struct, frozen=True):
     def list_bound_pods(self) -> Pods:
         """Return every pod that is known to be bound to a node, without duplicates."""
         pods_by_uid: dict[str, Pod] = {}
-        lists = (self.workload_pods, self.pods_by_node, self.pods, self.pods_by_query)
-        for observation in (observation for by_key in lists for observation in by_key.values()):
-            pods_by_uid.update((pod.uid, pod) for pod in observation.value or () if pod.node)
+        for lists in (self.workload_pods, self.pods_by_node, self.pods, self.pods_by_query):
+            for observation in lists.values():
+                pods_by_uid.update((pod.uid, pod) for pod in observation.value or () if pod.node)
         return tuple(pods_by_uid.values())

@@ -23,6 +23,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import (
     ClusterSnapshot,
     Observation,
     OwnerKey,
+    PodQuery,
     Pods,
     gather_by_key,
     observe,
@@ -82,18 +83,22 @@ async def read_snapshot(
     """
     facts = await _refresh_facts(cluster, members, clock, scope, previous)  # first, because an exec can be slow
     snapshot = facts.add_to(await _read_responsive(cluster, members, clock, scope, previous))
-    due = {e.key: list_due_in_scope(scope, snapshot, e, clock.now()) for e in scope.ensembles}
+    due = {ensemble.key: list_due_in_scope(scope, snapshot, ensemble, clock.now()) for ensemble in scope.ensembles}
     if not any(due.values()):
         return snapshot
-    paths, polls = dict(snapshot.paths), [snapshot.reports]
+
+    paths = dict(snapshot.paths)
+    polls = [snapshot.reports]
     async with asyncio.TaskGroup() as group:
         polling = group.create_task(keep_polling(members, clock, scope, snapshot, polls.append))
         trials = (
-            try_paths(members, clock, snapshot, e, due[e.key], moving_nodes=scope.moving_nodes) for e in scope.ensembles
+            try_paths(members, clock, snapshot, ensemble, due[ensemble.key], moving_nodes=scope.moving_nodes)
+            for ensemble in scope.ensembles
         )
         for results in await asyncio.gather(*trials):
             paths |= results
         polling.cancel()
+
     latest = await _read_responsive(cluster, members, clock, scope, snapshot)
     return replace(facts, paths=paths).add_to(replace(latest, interim_reports=tuple(polls)))
 
@@ -101,7 +106,8 @@ async def read_snapshot(
 async def _read_responsive(
     cluster: KubeClient, members: MemberClient, clock: Clock, scope: SnapshotScope, previous: ClusterSnapshot | None
 ) -> ClusterSnapshot:
-    snapshot = await _read_all(cluster, members, clock, scope, previous, {})
+    """Read everything, and if members have delayed that, read it again without them."""
+    snapshot = await _read_all(cluster, members, clock, scope, previous, unresponsive={})
     if unresponsive := _find_delaying_members(snapshot, clock.now()):
         hints = replace(snapshot, pods_by_node=previous.pods_by_node) if previous is not None else snapshot
         snapshot = await _read_all(cluster, members, clock, scope, hints, unresponsive)
@@ -114,7 +120,12 @@ async def _refresh_facts(
     known = previous or ClusterSnapshot(clock.now(), clock.timestamp())
     if scope.storage_max_age is None:
         return RestartFacts.from_snapshot(known)
-    unlisted = {e.key: read_ensemble_pods(cluster, e) for e in scope.ensembles if not known.get_member_pods(e)}
+
+    unlisted = {
+        ensemble.key: read_ensemble_pods(cluster, ensemble)
+        for ensemble in scope.ensembles
+        if not known.get_member_pods(ensemble)
+    }
     known = replace(known, pods={**known.pods, **await gather_by_key(unlisted)})
     storage, dependencies = await asyncio.gather(
         refresh_storage(members, clock, known, scope.ensembles, scope.storage_max_age),
@@ -130,7 +141,10 @@ def _find_delaying_members(snapshot: ClusterSnapshot, now: float) -> dict[str, M
     """
     if now - snapshot.at <= MAX_DELAY or not any(map(has_responded, snapshot.reports.values())):
         return {}
-    running = {pod.uid: pod for pods in snapshot.pods.values() for pod in pods.value or () if pod.phase == "Running"}
+
+    running: dict[str, Pod] = {}
+    for pods in snapshot.pods.values():
+        running.update((pod.uid, pod) for pod in pods.value or () if pod.phase == "Running")
     any_serves = any(report.mode.is_serving for report in snapshot.reports.values())
 
     def may_delay(pod: Pod, report: MemberReport) -> bool:
@@ -153,35 +167,45 @@ async def _read_all(
 
     A first pass that an unresponsive member has delayed returns early, with only the pods and the reports.
     """
-    started_at, timestamp = clock.now(), clock.timestamp()
-    prefetch = _Prefetch({}, {}, unresponsive)
+    started_at = clock.now()
+    timestamp = clock.timestamp()
+    prefetch = _Prefetch(polls={}, pods_by_node={}, unresponsive=unresponsive)
     async with asyncio.TaskGroup() as group:
         _start_prefetch(group, cluster, members, scope, previous, prefetch)
         base_objects = group.create_task(_read_base_objects(cluster, scope, ClusterSnapshot(started_at, timestamp)))
         pods = await gather_by_key(
-            {e.key: read_ensemble_pods(cluster, e, allow_cached=scope.allows_cached) for e in scope.ensembles}
+            {
+                ensemble.key: read_ensemble_pods(cluster, ensemble, allow_cached=scope.allows_cached)
+                for ensemble in scope.ensembles
+            }
         )
         snapshot = ClusterSnapshot(started_at, timestamp, pods=pods)
+
         objects = group.create_task(_read_objects(cluster, scope, snapshot, base_objects, prefetch))
         synced = group.create_task(sync_members(members, scope, snapshot, unresponsive))
         configs = group.create_task(read_configs(members, scope, snapshot, unresponsive))
         snapshot = replace(snapshot, reports=await poll_members(members, scope, snapshot, prefetch.polls, unresponsive))
         for poll in prefetch.polls.values():  # Polls of pods that no longer exist are still pending.
             poll.cancel()
+
         if not unresponsive and _find_delaying_members(snapshot, clock.now()):
             for task in (base_objects, objects, synced, configs, *prefetch.pods_by_node.values()):
                 task.cancel()
             return snapshot
+
         # These come after the polls, whose pre-dialed connections they would otherwise take.
         sessions = group.create_task(read_sessions(members, scope, snapshot))
         data_dirs = group.create_task(read_data_dirs(members, scope, snapshot))
-    reports, known_configs = snapshot.reports, configs.result()
+
+    reports = snapshot.reports
+    known_configs = configs.result()
     for ensemble in scope.ensembles:
         pods = snapshot.get_member_pods(ensemble)
         if ensemble.key not in known_configs and has_hidden_leader(pods, reports):  # The membership reveals who leads.
             known_configs[ensemble.key] = await read_config(members, scope, snapshot, ensemble, unresponsive)
         config = known_configs[ensemble.key].value if ensemble.key in known_configs else None
         reports = infer_leader(pods, reports, config)
+
     return replace(
         objects.result(),
         reports=reports,
@@ -203,11 +227,16 @@ def _start_prefetch(
     """Start polling the members that need no zxid comparison with the leader, and read earlier candidate nodes."""
     if previous is None:
         return
+
+    polled_early = (scope.leaders | scope.caught_up) - prefetch.unresponsive.keys()
     for ensemble in scope.ensembles:
-        for pod in previous.get_member_pods(ensemble) if ensemble.key in previous.pods else ():
-            if pod.phase == "Running" and pod.uid in (scope.leaders | scope.caught_up) - prefetch.unresponsive.keys():
+        for pod in previous.get_member_pods(ensemble):
+            if pod.phase == "Running" and pod.uid in polled_early:
                 prefetch.polls[pod.uid] = group.create_task(poll_member(members, scope, ensemble, pod))
-    candidate_nodes = (name for name in previous.pods_by_node if name not in scope.nodes) if scope.for_gates else ()
+
+    if not scope.for_gates:
+        return
+    candidate_nodes = (name for name in previous.pods_by_node if name not in scope.nodes)
     for name in islice(candidate_nodes, NODE_BATCH_SIZE):
         prefetch.pods_by_node[name] = group.create_task(observe(cluster.list_pods_on_node(name), f"pods on {name}"))
 
@@ -225,38 +254,45 @@ async def read_ensemble_pods(
 
     selectors = dict.fromkeys((group.namespace, str(group.statefulset.selector or "")) for group in ensemble.parts)
     observations = await asyncio.gather(*(read(*selector) for selector in selectors))
-    if len(observations) == 1 or any(observation.value is None for observation in observations):
-        return next((observation for observation in observations if observation.value is None), observations[0])
+    if len(observations) == 1:
+        return observations[0]
+    for observation in observations:
+        if observation.value is None:
+            return observation
+
     pods = {pod.uid: pod for observation in observations for pod in observation.value or ()}
-    return Observation(min(observation.at for observation in observations), tuple(pods.values()), "")
+    return Observation(min(observation.at for observation in observations), tuple(pods.values()), reason="")
 
 
 def discover_ensembles(snapshot: ClusterSnapshot) -> tuple[Ensemble, ...]:
     """Return every ensemble among the snapshot's StatefulSets."""
-    return detect_ensembles(s for observation in snapshot.statefulsets.values() for s in observation.value or ())
+    return detect_ensembles(
+        statefulset for observation in snapshot.statefulsets.values() for statefulset in observation.value or ()
+    )
 
 
 async def _read_base_objects(cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> ClusterSnapshot:
     """Read the objects that can be requested without knowing the ensembles' pods."""
+    ensemble_namespaces = {part.namespace for ensemble in scope.ensembles for part in ensemble.parts}
+    budget_namespaces = ensemble_namespaces | scope.namespaces
+    statefulset_namespaces = ensemble_namespaces if scope.for_gates or scope.statefulsets else ()
+    lists_nodes = scope.for_gates or scope.all_nodes
+
     async with asyncio.TaskGroup() as group:
         target_nodes = group.create_task(
-            gather_by_key({n: observe(cluster.get_node(n), f"node {n}") for n in scope.nodes})
+            gather_by_key({name: observe(cluster.get_node(name), f"node {name}") for name in scope.nodes})
         )
         pods_by_node = group.create_task(_read_node_pods(cluster, scope))
-        ensemble_namespaces = {part.namespace for e in scope.ensembles for part in e.parts}
         node_lease = group.create_task(_read_node_lease(cluster, scope.node_lease))
-        budgets = group.create_task(
-            _read_budgets(cluster, ensemble_namespaces | scope.namespaces, allow_cached=scope.allows_cached)
-        )
-        statefulset_namespaces = ensemble_namespaces if scope.for_gates or scope.statefulsets else ()
+        budgets = group.create_task(_read_budgets(cluster, budget_namespaces, allow_cached=scope.allows_cached))
         statefulsets = group.create_task(
             _read_statefulsets(cluster, statefulset_namespaces, allow_cached=scope.allows_cached)
         )
-        lists_nodes = scope.for_gates or scope.all_nodes
         nodes = group.create_task(observe(cluster.list_nodes(), "nodes")) if lists_nodes else None
-        gate_objects = (
-            group.create_task(_read_gate_objects(cluster, ensemble_namespaces, snapshot)) if scope.for_gates else None
-        )
+        gate_objects = None
+        if scope.for_gates:
+            gate_objects = group.create_task(_read_gate_objects(cluster, ensemble_namespaces, snapshot))
+
     return replace(
         gate_objects.result() if gate_objects is not None else snapshot,
         target_nodes=target_nodes.result(),
@@ -276,7 +312,7 @@ async def _read_node_pods(cluster: KubeClient, scope: SnapshotScope) -> dict[str
             return await read_all_pods(cluster, scope.nodes)
     cached = not scope.uncached_node_pods
     return await gather_by_key(
-        {n: observe(cluster.list_pods_on_node(n, allow_cached=cached), f"pods on {n}") for n in scope.nodes}
+        {name: observe(cluster.list_pods_on_node(name, allow_cached=cached), f"pods on {name}") for name in scope.nodes}
     )
 
 
@@ -295,13 +331,14 @@ async def _read_objects(
 ) -> ClusterSnapshot:
     """Read everything that comes from the API server."""
     snapshot = replace(await base_objects, pods=snapshot.pods)
+    capacity_task = None
+    filter_task = None
     async with asyncio.TaskGroup() as group:
-        capacity_task = (
-            group.create_task(_read_member_capacity(cluster, scope, snapshot, prefetch)) if scope.for_gates else None
-        )
-        filter_task = (
-            group.create_task(_read_drain_filter_objects(cluster, scope, snapshot)) if scope.for_drain_filters else None
-        )
+        if scope.for_gates:
+            capacity_task = group.create_task(_read_member_capacity(cluster, scope, snapshot, prefetch))
+        if scope.for_drain_filters:
+            filter_task = group.create_task(_read_drain_filter_objects(cluster, scope, snapshot))
+
     if filter_task is not None:
         filter_objects = filter_task.result()
         snapshot = replace(
@@ -318,18 +355,24 @@ async def _read_objects(
             pods_by_query=capacity.pods_by_query,
             attach_limits=capacity.attach_limits,
         )
+
     if scope.exhaustive and scope.for_drain_filters:
         snapshot = await _read_other_capacity(cluster, scope, snapshot)
     if scope.permissions_for is not None:
         permissions = await read_permissions(cluster, scope, snapshot, scope.permissions_for)
         snapshot = replace(snapshot, permissions=permissions)
-    return snapshot if scope.checks == CheckScope() else await read_check_objects(cluster, scope, snapshot)
+    if scope.checks != CheckScope():
+        snapshot = await read_check_objects(cluster, scope, snapshot)
+    return snapshot
 
 
 async def _read_budgets(
     cluster: KubeClient, namespaces: Iterable[str], *, allow_cached: bool = False
 ) -> dict[str, Observation[tuple[DisruptionBudget, ...]]]:
-    reads = {n: observe(cluster.list_budgets(n, allow_cached=allow_cached), f"PDBs in {n}") for n in sorted(namespaces)}
+    reads = {
+        namespace: observe(cluster.list_budgets(namespace, allow_cached=allow_cached), f"PDBs in {namespace}")
+        for namespace in sorted(namespaces)
+    }
     return await gather_by_key(reads)
 
 
@@ -337,8 +380,10 @@ async def _read_statefulsets(
     cluster: KubeClient, namespaces: Iterable[str], *, allow_cached: bool = False
 ) -> dict[str, Observation[tuple[StatefulSet, ...]]]:
     reads = {
-        n: observe(cluster.list_statefulsets(n, allow_cached=allow_cached), f"StatefulSets in {n}")
-        for n in sorted(namespaces)
+        namespace: observe(
+            cluster.list_statefulsets(namespace, allow_cached=allow_cached), f"StatefulSets in {namespace}"
+        )
+        for namespace in sorted(namespaces)
     }
     return await gather_by_key(reads)
 
@@ -346,12 +391,15 @@ async def _read_statefulsets(
 async def _read_gate_objects(cluster: KubeClient, namespaces: set[str], snapshot: ClusterSnapshot) -> ClusterSnapshot:
     async with asyncio.TaskGroup() as group:
         volumes = group.create_task(observe(cluster.list_volumes(), "PersistentVolumes"))
-        claims = group.create_task(
-            gather_by_key({n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in namespaces})
-        )
-        leases = group.create_task(
-            gather_by_key({n: observe(cluster.get_lease(n, LEASE_NAME), f"Lease {n}/{LEASE_NAME}") for n in namespaces})
-        )
+        claim_reads = {
+            namespace: observe(cluster.list_claims(namespace), f"PVCs in {namespace}") for namespace in namespaces
+        }
+        claims = group.create_task(gather_by_key(claim_reads))
+        lease_reads = {
+            namespace: observe(cluster.get_lease(namespace, LEASE_NAME), f"Lease {namespace}/{LEASE_NAME}")
+            for namespace in namespaces
+        }
+        leases = group.create_task(gather_by_key(lease_reads))
     return replace(snapshot, volumes=volumes.result(), claims=claims.result(), leases=leases.result())
 
 
@@ -359,15 +407,15 @@ async def _read_member_capacity(
     cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot, prefetch: _Prefetch
 ) -> ClusterSnapshot:
     """Read what is needed to find where the members on the target nodes can be scheduled."""
-    pods_by_selector = {
-        (e.namespace, e.statefulset.selector): snapshot.pods[e.key] for e in scope.ensembles if not e.owner_groups
-    }
-    pods_by_query = {
-        (namespace, selector): observation
-        for (namespace, selector), observation in pods_by_selector.items()
-        if selector is not None
-    }
-    leaving = {n: [p for e in scope.ensembles for p in snapshot.get_member_pods(e) if p.node == n] for n in scope.nodes}
+    # The members' affinity rules usually select the ensemble's own pods, which have just been read.
+    pods_by_query: dict[PodQuery, Observation[Pods]] = {}
+    for ensemble in scope.ensembles:
+        selector = ensemble.statefulset.selector
+        if not ensemble.owner_groups and selector is not None:
+            pods_by_query[ensemble.namespace, selector] = snapshot.pods[ensemble.key]
+
+    members = snapshot.list_member_pods(scope.ensembles)
+    leaving = {node: [pod for pod in members if pod.node == node] for node in scope.nodes}
     search = CapacitySearch(cluster, leaving, prefetch.pods_by_node, scope.preferred_nodes, exhaustive=scope.exhaustive)
     return await read_capacity(search, replace(snapshot, pods_by_query=pods_by_query))
 
@@ -375,50 +423,55 @@ async def _read_member_capacity(
 async def _read_other_capacity(cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> ClusterSnapshot:
     """Search for capacity for other pods that can preempt a member, or that share a node and a PDB and can deadlock."""
     leaving: dict[str, list[Pod]] = {}
-    members = [pod for ensemble in scope.ensembles for pod in snapshot.get_member_pods(ensemble)]
+    members = snapshot.list_member_pods(scope.ensembles)
+    budgets = [budget for observation in snapshot.budgets.values() for budget in observation.value or ()]
     for node in scope.nodes:
         pods = snapshot.pods_by_node[node].value or ()
         if urgent := [pod for pod in pods if may_preempt(pod, members)]:
             leaving[node] = urgent
-        for budget in (budget for observation in snapshot.budgets.values() for budget in observation.value or ()):
+        for budget in budgets:
             covered = [pod for pod in pods if budget.covers(pod)]
             others = [pod for pod in covered if not any(ensemble.owns(pod) for ensemble in scope.ensembles)]
             if others and len(covered) > 1:
                 leaving.setdefault(node, []).extend(others)
     if not leaving:
         return snapshot
+
     claim_namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims}
     unread = claim_namespaces - snapshot.claims.keys()
-    claims = await gather_by_key({n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in sorted(unread)})
+    claims = await gather_by_key(
+        {namespace: observe(cluster.list_claims(namespace), f"PVCs in {namespace}") for namespace in sorted(unread)}
+    )
     snapshot = replace(snapshot, claims={**snapshot.claims, **claims})
-    return await read_capacity(CapacitySearch(cluster, leaving, {}, exhaustive=True), snapshot)
+    return await read_capacity(CapacitySearch(cluster, leaving, prefetched={}, exhaustive=True), snapshot)
 
 
 async def _read_drain_filter_objects(
     cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot
 ) -> ClusterSnapshot:
     pods = [pod for name in scope.nodes for pod in snapshot.pods_by_node[name].value or ()]
-    statefulset_namespaces = {p.namespace for p in pods if p.owner is not None and p.owner.kind == "StatefulSet"}
-    daemonsets = {
-        OwnerKey(p.namespace, p.owner.kind, p.owner.name): p.owner
-        for p in pods
-        if p.owner is not None and p.owner.kind == "DaemonSet"
+    statefulset_namespaces = {
+        pod.namespace for pod in pods if pod.owner is not None and pod.owner.kind == "StatefulSet"
     }
+    daemonsets = {
+        OwnerKey(pod.namespace, pod.owner.kind, pod.owner.name): pod.owner
+        for pod in pods
+        if pod.owner is not None and pod.owner.kind == "DaemonSet"
+    }
+
     async with asyncio.TaskGroup() as group:
         # Never use the cache. The review finds its ensembles here, and a lagging watch would hide a new one.
         statefulsets = group.create_task(
             _read_statefulsets(cluster, statefulset_namespaces - snapshot.statefulsets.keys())
         )
-        unread = {p.namespace for p in pods} - snapshot.budgets.keys()
+        unread = {pod.namespace for pod in pods} - snapshot.budgets.keys()
         budgets = group.create_task(_read_budgets(cluster, unread, allow_cached=scope.allows_cached))
-        owners = group.create_task(
-            gather_by_key(
-                {
-                    key: observe(cluster.object_exists(key.namespace, key.kind, owner.api_version, key.name), key.name)
-                    for key, owner in daemonsets.items()
-                }
-            )
-        )
+        owner_reads = {
+            key: observe(cluster.object_exists(key.namespace, key.kind, owner.api_version, key.name), key.name)
+            for key, owner in daemonsets.items()
+        }
+        owners = group.create_task(gather_by_key(owner_reads))
+
     return replace(
         snapshot,
         statefulsets={**snapshot.statefulsets, **statefulsets.result()},

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
+from collections.abc import Awaitable, Iterable
 
 from zktui.core.diagnosis.absences import EVENTS, parse_event_time
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Success
@@ -40,9 +40,12 @@ def gets_newest_template(snapshot: ClusterSnapshot, group: Ensemble, pod: Pod, r
 
 def list_dependencies(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, restart: Restart) -> list[Dependency]:
     """Return the objects that the member needs to start again."""
-    group, required = ensemble.get_owner_group(pod), pod.spec.required_objects
+    group = ensemble.get_owner_group(pod)
+    required = pod.spec.required_objects
     if restart is Restart.CONTAINER:
-        servers = (c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == group.container)
+        servers = (
+            container for container in (*pod.spec.containers, *pod.spec.sidecars) if container.name == group.container
+        )
         required = next((server.required_objects for server in servers), ())
     elif gets_newest_template(snapshot, group, pod, restart):
         owner = snapshot.get_statefulset(group).value or group.statefulset
@@ -54,15 +57,26 @@ async def refresh_dependencies(
     cluster: KubeClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
 ) -> dict[Dependency, Observation[bool]]:
     """Return whether each dependency exists, and read those again whose answer is at least `max_age` seconds old."""
-    needed = {
-        dependency: snapshot.dependencies.get(dependency)
-        for ensemble in ensembles
-        for pod in snapshot.get_member_pods(ensemble)
-        for restart in Restart
-        for dependency in list_dependencies(snapshot, ensemble, pod, restart)
-    }
-    kept = {d: known for d, known in needed.items() if known and (known.denied or clock.now() - known.at < max_age)}
-    return kept | await gather_by_key({d: _read(cluster, *d, known) for d, known in needed.items() if d not in kept})
+    kept: dict[Dependency, Observation[bool]] = {}
+    reads: dict[Dependency, Awaitable[Observation[bool]]] = {}
+    for dependency in _list_all_dependencies(snapshot, ensembles):
+        known = snapshot.dependencies.get(dependency)
+        if known and (known.denied or clock.now() - known.at < max_age):
+            kept[dependency] = known
+        else:
+            namespace, required = dependency
+            reads[dependency] = _read(cluster, namespace, required, earlier=known)
+    return kept | await gather_by_key(reads)
+
+
+def _list_all_dependencies(snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble]) -> list[Dependency]:
+    """Return the distinct objects that any member needs for any kind of restart."""
+    needed: list[Dependency] = []
+    for ensemble in ensembles:
+        for pod in snapshot.get_member_pods(ensemble):
+            for restart in Restart:
+                needed += list_dependencies(snapshot, ensemble, pod, restart)
+    return list(dict.fromkeys(needed))
 
 
 async def _read(
@@ -73,32 +87,39 @@ async def _read(
         resource = f"{required.kind.lower()}s"
         access = await observe(cluster.check_access("get", resource, namespace, name=required.name), str(required))
         if not access.value:
-            return Observation(access.at, None, access.reason, denied=access.value is False or access.denied)
+            return Observation(
+                access.at, value=None, reason=access.reason, denied=access.value is False or access.denied
+            )
+
     exists = await observe(cluster.object_exists(namespace, required.kind, "v1", required.name), str(required))
-    return (
-        replace(earlier, at=exists.at) if earlier is not None and exists.value is None and not exists.denied else exists
-    )
+    if earlier is not None and exists.value is None and not exists.denied:
+        return replace(earlier, at=exists.at)
+    return exists
 
 
 async def find_failed_mounts(
     objects: DynamicClient | None, snapshot: ClusterSnapshot, ensemble: Ensemble
 ) -> frozenset[Dependency]:
     """Return the dependencies that could not be read, and that a member's kubelet has recently not found."""
-    unread = [dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None]
     if objects is None:
         return frozenset()
-    reads = {namespace: None for namespace, _ in unread}
-    replies = await gather_by_key({n: objects.list(EVENTS, n, fields="reason=FailedMount") for n in reads})
+
+    unread = [dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None]
+    namespaces = dict.fromkeys(namespace for namespace, _ in unread)
+    reads = {namespace: objects.list(EVENTS, namespace, fields="reason=FailedMount") for namespace in namespaces}
+    replies = await gather_by_key(reads)
+
     uids = {pod.uid for pod in snapshot.get_member_pods(ensemble)}
-    messages = [
-        (namespace, get_text(event, "message"))
-        for namespace, reply in replies.items()
-        for event in (reply.value if isinstance(reply, Success) else ())
-        if get_text(event, "involvedObject", "uid") in uids
-        and snapshot.timestamp - parse_event_time(event) <= EVENT_MAX_AGE
-    ]
-    return frozenset(
-        (namespace, required)
-        for namespace, required in unread
-        if any(n == namespace and f'{required.kind.lower()} "{required.name}" not found' in m for n, m in messages)
-    )
+    messages: dict[str, list[str]] = {}
+    for namespace, reply in replies.items():
+        events = reply.value if isinstance(reply, Success) else ()
+        own = (event for event in events if get_text(event, "involvedObject", "uid") in uids)
+        recent = (event for event in own if snapshot.timestamp - parse_event_time(event) <= EVENT_MAX_AGE)
+        messages[namespace] = [get_text(event, "message") for event in recent]
+
+    failed: set[Dependency] = set()
+    for namespace, required in unread:
+        not_found = f'{required.kind.lower()} "{required.name}" not found'
+        if any(not_found in message for message in messages[namespace]):
+            failed.add((namespace, required))
+    return frozenset(failed)

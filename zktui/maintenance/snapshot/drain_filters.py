@@ -20,7 +20,7 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
 from zktui.maintenance.model.single_pod_budgets import describe_remedy
 from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, OwnerKey
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, Pods
 from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration
 
@@ -48,10 +48,10 @@ def classify_pods(
     known_ensembles = tuple(ensembles)
     members: list[tuple[Ensemble, Pod, PodDrainVerdict]] = []
     others: list[tuple[Pod, PodDrainVerdict]] = []
-    observation = snapshot.pods_by_node.get(node)
-    for pod in (observation.value if observation else None) or ():
+    observation = snapshot.pods_by_node.get(node, Observation[Pods]())
+    for pod in observation.value or ():
         verdict = evaluate_pod(pod, snapshot, selector, options)
-        ensemble = next((e for e in known_ensembles if e.owns(pod)), None)
+        ensemble = next((ensemble for ensemble in known_ensembles if ensemble.owns(pod)), None)
         if ensemble is None:
             verdict = _guard_unknown_server(pod, verdict, options)
             others.append((pod, _add_budget_finding(pod, verdict, snapshot, options)))
@@ -64,6 +64,7 @@ def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, option
     """Return the drain verdict for one pod. For a pod that is skipped, the only finding is the reason for that."""
     if (skip_finding := _check_skipped(pod, selector, options, snapshot.timestamp)) is not None:
         return PodDrainVerdict(pod.key, DrainAction.SKIP, (skip_finding,))
+
     daemonset_finding = _check_daemonset(pod, snapshot, options)
     if (
         daemonset_finding is not None
@@ -71,6 +72,7 @@ def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, option
         and daemonset_finding.level is FindingLevel.INFO
     ):
         return PodDrainVerdict(pod.key, DrainAction.SKIP, (daemonset_finding,))
+
     results = (
         daemonset_finding,
         _check_empty_dir(pod, options),
@@ -79,19 +81,12 @@ def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, option
     )
     findings = [finding for finding in results if finding]
     if pod.is_finished:
-        findings.append(
-            Finding(
-                FindingLevel.INFO, f"{_format_pod(pod)} has finished ({pod.phase}) and will be deleted", code="finished"
-            )
-        )
+        text = f"{_format_pod(pod)} has finished ({pod.phase}) and will be deleted"
+        findings.append(Finding(FindingLevel.INFO, text, code="finished"))
     if pod.is_terminating:
-        findings.append(
-            Finding(
-                FindingLevel.INFO,
-                f"{_format_pod(pod)} is already terminating. The run waits for it",
-                code="terminating",
-            )
-        )
+        text = f"{_format_pod(pod)} is already terminating. The run waits for it"
+        findings.append(Finding(FindingLevel.INFO, text, code="terminating"))
+
     refused = any(finding.level is FindingLevel.STOP for finding in findings)
     return PodDrainVerdict(pod.key, DrainAction.REFUSE if refused else DrainAction.EVICT, tuple(findings))
 
@@ -140,20 +135,22 @@ def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> F
         return None
     if pod.owner.api_version not in ("", _DAEMONSET_API_VERSION):
         return None  # A kind of that name in another API group is an ordinary controller.
+
     name = pod.owner.name
     exists = snapshot.owners.get(OwnerKey(pod.namespace, "DaemonSet", name))
     if exists is not None and (exists.absent or exists.value is False):
         text = f"{_format_pod(pod)} belongs to DaemonSet {name}, which no longer exists"
         if options.force:
             return Finding(FindingLevel.WARN, f"{text}. It will not be recreated (--force)", code="orphan")
-        return Finding(FindingLevel.STOP, text, "use --force", "orphan", remedy_kind=RemedyKind.OPTION)
+        return Finding(FindingLevel.STOP, text, "use --force", code="orphan", remedy_kind=RemedyKind.OPTION)
+
     text = f"{_format_pod(pod)} is managed by DaemonSet {name}"
     if exists is None or exists.value is None:
         reason = exists.reason if exists is not None else "The DaemonSet was not read"
         return Finding(FindingLevel.STOP, f"{text}, which may no longer exist. {reason}", code=DAEMONSET_UNKNOWN_CODE)
     if options.ignore_daemonsets:
         return Finding(FindingLevel.INFO, f"{text} and stays on the node", code="daemonset")
-    return Finding(FindingLevel.STOP, text, "use --ignore-daemonsets", "daemonset", remedy_kind=RemedyKind.OPTION)
+    return Finding(FindingLevel.STOP, text, "use --ignore-daemonsets", code="daemonset", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
@@ -163,7 +160,9 @@ def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
     text = f"{_format_pod(pod)} loses its emptyDir data ({names}) when it is evicted"
     if options.delete_emptydir_data:
         return Finding(FindingLevel.WARN, text, code="emptydir")
-    return Finding(FindingLevel.STOP, text, "use --delete-emptydir-data", "emptydir", remedy_kind=RemedyKind.OPTION)
+    return Finding(
+        FindingLevel.STOP, text, "use --delete-emptydir-data", code="emptydir", remedy_kind=RemedyKind.OPTION
+    )
 
 
 def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
@@ -172,18 +171,18 @@ def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
     text = f"{_format_pod(pod)} has no controller and will not be recreated"
     if options.force:
         return Finding(FindingLevel.WARN, f"{text} (--force)", code="unmanaged")
-    return Finding(FindingLevel.STOP, text, "use --force", "unmanaged", remedy_kind=RemedyKind.OPTION)
+    return Finding(FindingLevel.STOP, text, "use --force", code="unmanaged", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_multiple_budgets(pod: Pod, snapshot: ClusterSnapshot) -> Finding | None:
     """Report a pod that several PDBs cover. The eviction handler responds with 500, unless PDBs ignore the pod."""
     if pod.phase in ("Pending", "Succeeded", "Failed") or pod.is_terminating:
         return None
-    names = sorted(b.name for b in find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ()))
+    names = sorted(budget.name for budget in find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ()))
     if len(names) < 2:
         return None
     text = f"{_format_pod(pod)} matches more than one PDB ({', '.join(names)}). The API server refuses to evict it"
-    return Finding(FindingLevel.STOP, text, "change the selectors so that only one PDB matches", "two-budgets")
+    return Finding(FindingLevel.STOP, text, "change the selectors so that only one PDB matches", code="two-budgets")
 
 
 def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) -> PodDrainVerdict:
@@ -193,6 +192,7 @@ def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) 
     """
     if verdict.action is DrainAction.SKIP or _has_finished_phase(pod):
         return verdict
+
     signs = find_server_evidence(pod)
     if not signs and runs_keeper(pod.spec):
         text = f"{_format_pod(pod)} {KEEPER_REASON}. Its quorum is not checked"
@@ -200,22 +200,26 @@ def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) 
         return replace(verdict, findings=(warning, *verdict.findings))
     if not signs:
         return _warn_about_override(pod, verdict)
+
+    finding = _build_unknown_server_finding(pod, signs[0], options)
+    refused = finding.level is FindingLevel.STOP or verdict.action is DrainAction.REFUSE
+    action = DrainAction.REFUSE if refused else DrainAction.EVICT
+    guarded = PodDrainVerdict(verdict.pod, action, (finding, *verdict.findings))
+    return refuse_zero_grace(guarded, options)
+
+
+def _build_unknown_server_finding(pod: Pod, sign: str, options: Options) -> Finding:
     code = format_unknown_server_code(pod)
-    text = f"looks like a ZooKeeper server of an unknown ensemble ({signs[0]})"
-    consequence = waits = "The run waits for its replacement pod before it evicts another such server"
+    text = f"looks like a ZooKeeper server of an unknown ensemble ({sign})"
+    consequence = "The run waits for its replacement pod before it evicts another such server"
+    if pod.is_terminating:
+        return Finding(FindingLevel.INFO, f"{text}. {consequence}", code=code)
+
     if pod.owner is None:
         consequence = "It will not be recreated, and the run evicts no other such server after it"
-    if pod.is_terminating:
-        finding = Finding(FindingLevel.INFO, f"{text}. {waits}", code=code)
-    elif code in options.acknowledged:
-        finding = Finding(FindingLevel.WARN, f"{text}. {consequence}", code=code, needs_acknowledgment=True)
-    else:
-        finding = Finding.to_acknowledge(FindingLevel.STOP, f"{text}. {consequence}", f"--acknowledge {code}", code)
-    refused = finding.level is FindingLevel.STOP or verdict.action is DrainAction.REFUSE
-    guarded = PodDrainVerdict(
-        verdict.pod, DrainAction.REFUSE if refused else DrainAction.EVICT, (finding, *verdict.findings)
-    )
-    return refuse_zero_grace(guarded, options)
+    if code in options.acknowledged:
+        return Finding(FindingLevel.WARN, f"{text}. {consequence}", code=code, needs_acknowledgment=True)
+    return Finding.to_acknowledge(FindingLevel.STOP, f"{text}. {consequence}", f"--acknowledge {code}", code)
 
 
 def _warn_about_override(pod: Pod, verdict: PodDrainVerdict) -> PodDrainVerdict:

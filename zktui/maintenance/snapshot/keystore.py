@@ -34,7 +34,8 @@ _MAIN_CLASS_PATTERN = f"({'|'.join(SERVER_MAIN_CLASSES)}) +([^ ]+)"
 _KEY_STORE_PATTERN = r"ssl\.quorum\.keyStore\.(location|passwordPath)"
 _PROPERTY_PATTERN = rf"-Dzookeeper\.{_KEY_STORE_PATTERN}=([^ ]+)"
 _SETTING_PATTERN = rf"^[[:space:]]*(sslQuorum|{_KEY_STORE_PATTERN})[[:space:]=:]"
-_PEM_BEGIN, _PEM_END = "-----BEGINCERTIFICATE-----", "-----ENDCERTIFICATE-----"
+_PEM_BEGIN = "-----BEGINCERTIFICATE-----"
+_PEM_END = "-----ENDCERTIFICATE-----"
 
 # A whole command line must stay in the pod, because it can hold a password.
 GREP_ARGUMENTS_SCRIPT = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
@@ -93,24 +94,37 @@ class KeyStoreReader:
         configs = dict.fromkeys(
             _as_operand(path) for _, path in re.findall(_MAIN_CLASS_PATTERN, arguments.stdout.replace("\n", " "))
         )
-        reason = _missing_tool_reason(arguments) or "no server process names a configuration file"
         candidates = list(configs)[:MAX_CANDIDATES]
-        outputs = await asyncio.gather(*(self._run("grep", "-a", "-E", "-e", _SETTING_PATTERN, c) for c in candidates))
+        searches = (self._run("grep", "-a", "-E", "-e", _SETTING_PATTERN, config) for config in candidates)
+        outputs = await asyncio.gather(*searches)
+
+        reason = _missing_tool_reason(arguments) or "no server process names a configuration file"
         for config, lines in zip(candidates, outputs, strict=True):
-            if lines.exit_code > 1:
-                reason = f"{config} cannot be read"
-                continue
-            # JAVA_TOOL_OPTIONS sets properties without showing on the command line.
-            env = (value for c in self._pod.spec.containers if c.name == self._container for _, value in c.env)
-            settings = dict(re.findall(_PROPERTY_PATTERN, " ".join(" ".join((*env, arguments.stdout)).split())))
-            for key, value in parse_properties(lines.stdout).items():
-                settings[key.removeprefix("ssl.quorum.keyStore.")] = value
-            if settings.get("sslQuorum", "").lower() != "true":
-                return None
-            return QuorumTlsSettings(
-                config, _as_operand(settings.get("location", "")), settings.get("passwordPath", "")
-            )
+            if lines.exit_code <= 1:  # grep exits with 1 if nothing matches.
+                return self._parse_settings(config, lines.stdout, arguments.stdout)
+            reason = f"{config} cannot be read"
         raise KeyStoreReadError(reason)
+
+    def _parse_settings(self, config_file: str, config_lines: str, arguments: str) -> QuorumTlsSettings | None:
+        """Combine the system properties with the configuration file, which overrides them."""
+        # JAVA_TOOL_OPTIONS sets properties without showing on the command line.
+        words: list[str] = []
+        for container in self._pod.spec.containers:
+            if container.name == self._container:
+                for _, value in container.env:
+                    words += value.split()
+        words += arguments.split()
+
+        settings = dict(re.findall(_PROPERTY_PATTERN, " ".join(words)))
+        for key, value in parse_properties(config_lines).items():
+            settings[key.removeprefix("ssl.quorum.keyStore.")] = value
+        if settings.get("sslQuorum", "").lower() != "true":
+            return None
+        return QuorumTlsSettings(
+            config_file=config_file,
+            key_store=_as_operand(settings.get("location", "")),
+            password_file=settings.get("passwordPath", ""),
+        )
 
     async def read_expiry(self, tls: QuorumTlsSettings) -> CertificateExpiry:
         """Read the key store, or else a mounted certificate. Raise `KeyStoreReadError` if neither can be read.
@@ -124,27 +138,35 @@ class KeyStoreReader:
             self._read_files([tls.key_store, *candidates]),
             self._run_script(_READ_PKCS12_SCRIPT, tls.key_store, source, tls.config_file),
         )
+
         key_store = files.get(tls.key_store, "")
         if certificates := _parse_certificates(key_store) or _parse_certificates(pkcs12.stdout):
             chain = build_chain(certificates)
             not_after = min(certificate.not_after for certificate in chain)
             return CertificateExpiry(tls.key_store, not_after, _parse_modified(key_store), chain[0].is_self_signed)
+
         likely = _select_mounted([path for path in candidates if path in files], key_store_dir)
-        if mounted := [expiry for path in likely if (expiry := _parse_leaf(path, files[path]))]:
+        leaves = (_parse_leaf(path, files[path]) for path in likely)
+        if mounted := [expiry for expiry in leaves if expiry is not None]:
             return min(mounted, key=lambda expiry: (expiry.is_self_signed, expiry.not_after))
-        reason = _missing_tool_reason(pkcs12) or f"{tls.key_store} cannot be read as PEM or PKCS12"
-        reason = reason if tls.key_store else "ssl.quorum.keyStore.location is not set"
+
+        if tls.key_store:
+            reason = _missing_tool_reason(pkcs12) or f"{tls.key_store} cannot be read as PEM or PKCS12"
+        else:
+            reason = "ssl.quorum.keyStore.location is not set"
         raise KeyStoreReadError(f"{reason}, and no tls.crt or {self._pod.name}.crt is mounted")
 
     async def _read_files(self, paths: list[str]) -> dict[str, str]:
         """Return the output of `_READ_FILE_FUNCTION` for each file that exists."""
-        result = await self._run_script("; ".join((_READ_FILE_FUNCTION, *(f"f {shlex.quote(p)}" for p in paths))))
+        calls = [f"f {shlex.quote(path)}" for path in paths]
+        result = await self._run_script("; ".join((_READ_FILE_FUNCTION, *calls)))
         outputs = re.split(rf"(?m)^{_FILE_SEPARATOR}\n", result.stdout)[1:]
         return {path: output for path, output in zip(paths, outputs, strict=False) if output}
 
     def _list_candidates(self, key_store_dir: PurePosixPath) -> Iterator[str]:
         names = (f"{self._pod.name}.crt", "tls.crt")
-        for mount in (key_store_dir, *(PurePosixPath(path) for _, path in self._pod.spec.get_mounts(self._container))):
+        mounts = [PurePosixPath(path) for _, path in self._pod.spec.get_mounts(self._container)]
+        for mount in (key_store_dir, *mounts):
             files = [mount] if mount.name in names else [mount / name for name in names]  # subPath mounts one file
             yield from (_as_operand(str(file)) for file in files)
 
@@ -158,9 +180,9 @@ class KeyStoreReader:
         if isinstance(reply, Rejection) and reply.is_forbidden:
             raise KeyStoreReadError(NO_EXEC_REASON)
         reason = failure_reason(reply)
-        raise KeyStoreReadError(
-            f"the container has no {command[0]}" if "executable file not found" in reason else reason
-        )
+        if "executable file not found" in reason:
+            reason = f"the container has no {command[0]}"
+        raise KeyStoreReadError(reason)
 
 
 def _as_operand(path: str) -> str:
@@ -180,11 +202,13 @@ def _select_mounted(paths: list[str], key_store_dir: PurePosixPath) -> list[str]
         file = PurePosixPath(path)
         return "quorum" in path, file.parent == key_store_dir, file.name != "tls.crt", "client" not in path
 
-    return [path for path in paths if rank(path) == max(map(rank, paths))][:MAX_CANDIDATES]
+    best_rank = max(map(rank, paths), default=None)
+    return [path for path in paths if rank(path) == best_rank][:MAX_CANDIDATES]
 
 
 def _parse_leaf(path: str, output: str) -> CertificateExpiry | None:
-    if not (certificates := _parse_certificates(output)):
+    certificates = _parse_certificates(output)
+    if not certificates:
         return None
     leaf = build_chain(certificates)[0]
     return CertificateExpiry(path, leaf.not_after, _parse_modified(output), leaf.is_self_signed)

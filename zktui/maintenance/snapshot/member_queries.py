@@ -54,6 +54,7 @@ async def poll_members(
                 reports[pod.uid] = unresponsive[pod.uid]
             else:
                 running[pod.uid] = ensemble, pod
+
     async with asyncio.TaskGroup() as group:
 
         def start(uid: str) -> asyncio.Task[MemberReport]:
@@ -77,7 +78,7 @@ async def keep_polling(
     """Poll the members until canceled, so that a slow exec leaves no gap in their stabilization periods."""
     while True:
         await clock.sleep(INTERIM_POLL_INTERVAL)
-        on_reports(await poll_members(members, SnapshotScope(scope.ensembles), snapshot, {}, {}))
+        on_reports(await poll_members(members, SnapshotScope(scope.ensembles), snapshot, started={}, unresponsive={}))
 
 
 async def _poll_listed(
@@ -99,7 +100,8 @@ async def poll_member(members: MemberClient, scope: SnapshotScope, ensemble: Ens
     Gates need details from all remaining members: their voter views, and the leader's synced followers.
     """
     detail = scope.sessions or scope.count_znodes or (scope.for_gates and not pod.is_terminating)
-    return await members.poll(ensemble, pod, TERMINATING_TIMEOUT if pod.is_terminating else POLL_TIMEOUT, detail=detail)
+    timeout = TERMINATING_TIMEOUT if pod.is_terminating else POLL_TIMEOUT
+    return await members.poll(ensemble, pod, timeout, detail=detail)
 
 
 async def sync_members(
@@ -107,8 +109,12 @@ async def sync_members(
 ) -> frozenset[str]:
     """Try a sync and a read through the pods in `scope.sync_uids`, and return the UIDs for which they succeeded."""
     uids = scope.sync_uids - unresponsive.keys()
-    targets = [(e, p) for e in scope.ensembles for p in snapshot.get_member_pods(e) if p.uid in uids]
-    replies = await asyncio.gather(*(members.check_synced_read(e, p, SYNC_TIMEOUT) for e, p in targets))
+    targets: list[tuple[Ensemble, Pod]] = []
+    for ensemble in scope.ensembles:
+        targets += [(ensemble, pod) for pod in snapshot.get_member_pods(ensemble) if pod.uid in uids]
+
+    checks = (members.check_synced_read(ensemble, pod, SYNC_TIMEOUT) for ensemble, pod in targets)
+    replies = await asyncio.gather(*checks)
     return frozenset(
         pod.uid for (_, pod), reply in zip(targets, replies, strict=True) if isinstance(reply, Success) and reply.value
     )
@@ -119,27 +125,40 @@ async def read_sessions(
 ) -> dict[str, MemberSessions]:
     if not scope.sessions:
         return {}
-    responsive = [
-        (e, p) for e in scope.ensembles for p in snapshot.get_member_pods(e) if has_responded(snapshot.reports[p.uid])
-    ]
-    return await gather_by_key(
-        {pod.uid: members.read_sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in responsive}
-    )
+
+    reads: dict[str, Awaitable[MemberSessions]] = {}
+    for ensemble in scope.ensembles:
+        for pod in snapshot.get_member_pods(ensemble):
+            if has_responded(snapshot.reports[pod.uid]):
+                reads[pod.uid] = members.read_sessions(ensemble, pod, POLL_TIMEOUT)
+    return await gather_by_key(reads)
 
 
 async def read_data_dirs(members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> dict[str, DataDirs]:
     """Look up the data directories of the members on the scope's nodes, or of all members if it names no node."""
+    if not scope.for_gates:
+        return {}
+
     lookups: dict[str, Awaitable[DataDirs]] = {}
-    for ensemble in scope.ensembles if scope.for_gates else ():
+    for ensemble in scope.ensembles:
         pods = snapshot.get_member_pods(ensemble)
         serving = [pod for pod in pods if snapshot.reports[pod.uid].mode.is_serving and not pod.is_terminating]
-        for pod in (pod for pod in pods if not scope.nodes or pod.node in scope.nodes):
-            # A member that is down cannot be asked, but a pod from the same template uses the same paths.
-            twins = (other for other in serving if (other.owner, other.revision) == (pod.owner, pod.revision))
-            source = pod if pod in serving else next(twins, None) if pod.owner is not None else None
+        for pod in pods:
+            if scope.nodes and pod.node not in scope.nodes:
+                continue
+            source = _choose_data_dirs_source(pod, serving)
             if source is not None:
                 lookups[pod.uid] = members.read_data_dirs(ensemble, source)
     return await gather_by_key(lookups)
+
+
+def _choose_data_dirs_source(pod: Pod, serving: list[Pod]) -> Pod | None:
+    """Return the pod to ask. A member that is down cannot answer, but a pod from its template uses the same paths."""
+    if pod in serving:
+        return pod
+    if pod.owner is None:
+        return None
+    return next((other for other in serving if other.owner == pod.owner and other.revision == pod.revision), None)
 
 
 async def read_configs(
@@ -147,17 +166,21 @@ async def read_configs(
 ) -> dict[EnsembleKey, Observation[EnsembleConfig]]:
     if not scope.for_gates or not scope.configs:
         return {}
-    return await gather_by_key({e.key: read_config(members, scope, snapshot, e, unresponsive) for e in scope.ensembles})
+    return await gather_by_key(
+        {ensemble.key: read_config(members, scope, snapshot, ensemble, unresponsive) for ensemble in scope.ensembles}
+    )
 
 
 async def read_config(
     members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot, ensemble: Ensemble, unresponsive: Reports
 ) -> Observation[EnsembleConfig]:
     subject = f"the configuration of {ensemble.name}"
-    running = [p for p in snapshot.get_member_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
+    running = [pod for pod in snapshot.get_member_pods(ensemble) if pod.phase == "Running" and not pod.is_terminating]
     responsive = [pod for pod in running if pod.uid not in unresponsive]
     if running and not responsive:
-        return Observation(snapshot.at, None, f"Cannot read {subject}: {unresponsive[running[0].uid].error}")
+        return Observation(
+            snapshot.at, value=None, reason=f"Cannot read {subject}: {unresponsive[running[0].uid].error}"
+        )
     # Try the last known leader first, then the Ready pods. The first reply is used.
     responsive.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
     return await observe(members.read_config(ensemble, responsive), subject)

@@ -29,7 +29,9 @@ def node_state_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
 
 
 def _is_blocked_by_cordon(pod: Pod, node: Node, state: SchedulingState) -> bool:
-    return state.is_cordoned(node) and not any(t.tolerates(UNSCHEDULABLE) for t in pod.spec.tolerations)
+    return state.is_cordoned(node) and not any(
+        toleration.tolerates(UNSCHEDULABLE) for toleration in pod.spec.tolerations
+    )
 
 
 def taint_reason(pod: Pod, node: Node) -> str:
@@ -67,12 +69,16 @@ def is_in_spread_domain(
     """Return whether a topology spread constraint counts the node, given its affinity and taint policies."""
     if honors_affinity and node_affinity_reason(pod, node):
         return False
-    return not honors_taints or not (_is_blocked_by_cordon(pod, node, state) or taint_reason(pod, node))
+    if honors_taints:
+        return not _is_blocked_by_cordon(pod, node, state) and not taint_reason(pod, node)
+    return True
 
 
 def unknown_volume_reason(pod: Pod, state: SchedulingState) -> str:
-    unknown = (claim for claim in pod.spec.claims if (pod.namespace, claim) not in state.volumes)
-    return next((f"the volume of PVC {claim} is unknown" for claim in unknown), "")
+    for claim in pod.spec.claims:
+        if (pod.namespace, claim) not in state.volumes:
+            return f"the volume of PVC {claim} is unknown"
+    return ""
 
 
 def volume_binding_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
@@ -92,7 +98,7 @@ def can_mount_volume(volume: PersistentVolume, node: Node) -> bool:
     """
     if not matches_node_terms(volume.node_affinity, node):
         return False
-    if not any(key in node.labels for pair in LEGACY_TOPOLOGY_LABELS.items() for key in pair):
+    if not any(old in node.labels or new in node.labels for old, new in LEGACY_TOPOLOGY_LABELS.items()):
         return True
     return all(
         _get_topology_label(node.labels, requirement.key) in requirement.values for requirement in volume.topology
@@ -100,7 +106,8 @@ def can_mount_volume(volume: PersistentVolume, node: Node) -> bool:
 
 
 def _get_topology_label(labels: Labels, key: str) -> str | None:
-    return labels.get(key, labels.get(LEGACY_TOPOLOGY_LABELS.get(key, key)))
+    current_key = LEGACY_TOPOLOGY_LABELS.get(key, key)
+    return labels.get(key, labels.get(current_key))
 
 
 MIB = 1024 * 1024
@@ -125,16 +132,18 @@ def _resources_reason(pod: Pod, node: Node, node_pods: Sequence[Pod]) -> str:
     """Return which resource is short, or "". An allocatable CPU, memory or pod count of 0 means unreported."""
     if node.pod_limit and len(node_pods) + 1 > node.pod_limit:
         return f"too many pods (limit {node.pod_limit})"
-    cpu = sum(p.spec.cpu for p in node_pods)
-    if node.cpu and pod.spec.cpu and cpu + pod.spec.cpu > node.cpu:
-        return f"insufficient CPU: {pod.spec.cpu}m requested, {max(0, node.cpu - cpu)}m free"
-    memory = sum(p.spec.memory for p in node_pods)
-    if node.memory and pod.spec.memory and memory + pod.spec.memory > node.memory:
-        return (
-            f"insufficient memory: {pod.spec.memory // MIB}Mi requested, {max(0, node.memory - memory) // MIB}Mi free"
-        )
+
+    free_cpu = node.cpu - sum(other.spec.cpu for other in node_pods)
+    if node.cpu and pod.spec.cpu and pod.spec.cpu > free_cpu:
+        return f"insufficient CPU: {pod.spec.cpu}m requested, {max(0, free_cpu)}m free"
+
+    free_memory = node.memory - sum(other.spec.memory for other in node_pods)
+    if node.memory and pod.spec.memory and pod.spec.memory > free_memory:
+        return f"insufficient memory: {pod.spec.memory // MIB}Mi requested, {max(0, free_memory) // MIB}Mi free"
+
     for name, requested in pod.spec.other_requests:
-        free = node.other_allocatable.get(name, 0) - sum(dict(p.spec.other_requests).get(name, 0) for p in node_pods)
+        used = sum(dict(other.spec.other_requests).get(name, 0) for other in node_pods)
+        free = node.other_allocatable.get(name, 0) - used
         if requested > free:
             return f"insufficient {name}: {_format_amount(name, requested)} requested, {_format_free(name, free)}"
     return ""
@@ -168,14 +177,15 @@ def _attach_limit_reason(pod: Pod, node: Node, node_pods: Iterable[Pod], state: 
     pod_volumes = get_csi_volumes(pod, state) if limits else {}
     if not limits.keys() & set(pod_volumes.values()):
         return ""
+
     attached: dict[str, str] = {}
     for other in node_pods:
         attached |= get_csi_volumes(other, state)
-    for driver in limits.keys() & {driver for volume, driver in pod_volumes.items() if volume not in attached}:
-        used = sum(volume_driver == driver for volume_driver in attached.values())
-        requested = sum(
-            volume_driver == driver for volume, volume_driver in pod_volumes.items() if volume not in attached
-        )
-        if used + requested > limits[driver]:
+
+    attached_drivers = list(attached.values())
+    requested_drivers = [driver for volume, driver in pod_volumes.items() if volume not in attached]
+    for driver in limits.keys() & set(requested_drivers):
+        used = attached_drivers.count(driver)
+        if used + requested_drivers.count(driver) > limits[driver]:
             return f"volume attach limit of {driver}: {used}/{limits[driver]} in use"
     return ""

@@ -61,12 +61,12 @@ def list_paths(snapshot: ClusterSnapshot, ensemble: Ensemble, draining: Sequence
 
 def list_known_names(snapshot: ClusterSnapshot, ensemble: Ensemble) -> list[PeerPath]:
     """Return the lookups that were tried before among the members that still run. This needs no configuration."""
-    running = {(p.key, p.restarts) for p in snapshot.get_member_pods(ensemble) if not p.is_terminating}
-    return [
-        path
-        for path in snapshot.paths
-        if path.kind is PathKind.NAME and all((end.pod, end.restarts) in running for end in (path.source, path.target))
-    ]
+    running = {(pod.key, pod.restarts) for pod in snapshot.get_member_pods(ensemble) if not pod.is_terminating}
+
+    def has_running_ends(path: PeerPath) -> bool:
+        return all((end.pod, end.restarts) in running for end in (path.source, path.target))
+
+    return [path for path in snapshot.paths if path.kind is PathKind.NAME and has_running_ends(path)]
 
 
 def list_due(
@@ -86,13 +86,14 @@ def list_due(
         return path.kind is PathKind.NAME and names_since is not None and result.at < names_since
 
     denied = {path.source.pod.namespace for path, result in snapshot.paths.items() if result.reason == NO_EXEC_REASON}
-    return [p for p in paths if p.source.pod.namespace not in denied and is_due(p, snapshot.paths.get(p))]
+    allowed = (path for path in paths if path.source.pod.namespace not in denied)
+    return [path for path in allowed if is_due(path, snapshot.paths.get(path))]
 
 
 def list_due_in_scope(
     scope: SnapshotScope, snapshot: ClusterSnapshot, ensemble: Ensemble, now: float
 ) -> list[PeerPath]:
-    paths = list_paths(snapshot, ensemble, scope.nodes[:1]) if scope.storage_max_age is not None else []
+    paths = list_paths(snapshot, ensemble, draining=scope.nodes[:1]) if scope.storage_max_age is not None else []
     if not paths and scope.names_since is not None:
         paths = list_known_names(snapshot, ensemble)
     return list_due(snapshot, paths, now, scope.names_since)
@@ -109,7 +110,7 @@ async def try_paths(
 ) -> dict[PeerPath, PathResult]:
     """Try the paths from all their sources at the same time. Never raises.
 
-    `moving_nodes` is that of `SnapshotScope`.
+    See `SnapshotScope` for `moving_nodes`.
     """
     pods = {pod.key: pod for pod in snapshot.get_member_pods(ensemble)}
     attempts: dict[PeerPath, list[PeerPath]] = {}

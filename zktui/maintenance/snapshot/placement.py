@@ -40,13 +40,15 @@ def find_placement(pod: Pod, state: SchedulingState, *, preempts: bool = True) -
             rejections.append((node.name, reason))
         else:
             feasible.append(node.name)
+
     if preempts and not feasible:
         feasible = list(iter_preemption_nodes(pod, state))
         rejections = [(name, reason) for name, reason in rejections if name not in feasible]
-    mountable = [n.name for n in state.nodes.values() if not volume_binding_reason(pod, n, state)]
-    tied = bool(state.drained_node) and mountable == [state.drained_node]
+
+    mountable = [node.name for node in state.nodes.values() if not volume_binding_reason(pod, node, state)]
+    pinned = bool(state.drained_node) and mountable == [state.drained_node]
     caveat = _uncertainty_reason(pod, state) if feasible else _unread_reason(pod, rejections, state)
-    return Placement(tuple(feasible), tuple(rejections), tied, caveat)
+    return Placement(nodes=tuple(feasible), rejections=tuple(rejections), pinned=pinned, caveat=caveat)
 
 
 def find_first_node(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> str:
@@ -64,12 +66,16 @@ def may_preempt(pod: Pod, others: Iterable[Pod]) -> bool:
 
 def iter_preemption_nodes(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> Iterator[str]:
     """Yield the nodes that could take the pod without their pods of a lower priority, other than the `spared` UIDs."""
+    if not pod.spec.can_preempt:
+        return
+
     affinity = build_affinity_state(pod, state)
-    for node in state.nodes.values() if pod.spec.can_preempt else ():
+    for node in state.nodes.values():
         lower = (other for other in state.pods_by_node.get(node.name, ()) if other.spec.priority < pod.spec.priority)
         victims = {other.uid: other for other in lower if other.uid not in spared}
         if not victims or _fixed_reason(pod, node, state) or capacity_reason(pod, node, state, victims):
             continue
+
         remaining = affinity
         if any(is_constrained_by(pod, victim) for victim in victims.values()):  # this scans all pods again
             remaining = build_affinity_state(pod, state.preempt(node.name, victims.values()))
@@ -109,7 +115,7 @@ def _uncertainty_reason(pod: Pod, state: SchedulingState) -> str:
 def iter_candidate_nodes(pods: Iterable[Pod], nodes: Iterable[Node], state: SchedulingState) -> Iterator[str]:
     """Yield the nodes that pass all filters except capacity for any of the pods. Only these are worth reading."""
     affinities = [build_affinity_state(pod, state) for pod in pods]
-    return (n.name for n in nodes if any(not _unfit_reason(affinity, n, state) for affinity in affinities))
+    return (node.name for node in nodes if any(not _unfit_reason(affinity, node, state) for affinity in affinities))
 
 
 def find_unfit_nodes(pod: Pod, state: SchedulingState) -> frozenset[str]:

@@ -18,6 +18,9 @@ from zktui.maintenance.snapshot.scheduling_state import PodQuery, SchedulingStat
 
 Domain = tuple[str, str]
 """A topology key and the value that the domain's nodes share."""
+_ALL_NODES = ""
+"""Takes the place of the topology key for a query that affects every node."""
+_ALL_NAMESPACES = ""
 
 
 class SpreadCounts(Struct, frozen=True):
@@ -68,9 +71,8 @@ class AffinityState(Struct, frozen=True):
     def _affinity_reason(self, node: Node) -> str:
         for term in self.pod.spec.affinity:
             value = node.labels.get(term.topology_key)
-            if value is None or (
-                not self.is_first_in_group and (term.topology_key, value) not in self.affinity_domains
-            ):
+            is_matched = self.is_first_in_group or (term.topology_key, value) in self.affinity_domains
+            if value is None or not is_matched:
                 return self.unread_reason or "pod affinity does not match"
         return ""
 
@@ -92,13 +94,15 @@ class AffinityState(Struct, frozen=True):
 
 
 def build_affinity_state(pod: Pod, state: SchedulingState) -> AffinityState:
-    avoided_pods: dict[Domain, Pod] = {}
-    repelling_pods: dict[Domain, Pod] = {}
-    affinity_domains: set[Domain] = set()
-    is_first = bool(pod.spec.affinity) and all(_selects(term, pod, pod) for term in pod.spec.affinity)
     has_rules = pod.spec.affinity or pod.spec.anti_affinity or pod.spec.spread
     relevant = chain.from_iterable(state.pods_by_node.values()) if has_rules else state.repelling_pods
-    others = [(p, state.nodes[p.node]) for p in relevant if p.uid != pod.uid and p.node in state.nodes]
+    others = [
+        (other, state.nodes[other.node]) for other in relevant if other.uid != pod.uid and other.node in state.nodes
+    ]
+
+    # An unknown match counts as a conflict.
+    avoided_pods: dict[Domain, Pod] = {}
+    repelling_pods: dict[Domain, Pod] = {}
     for other, node in others:
         for term in pod.spec.anti_affinity:
             if _selects(term, pod, other) is not False:
@@ -106,23 +110,47 @@ def build_affinity_state(pod: Pod, state: SchedulingState) -> AffinityState:
         for term in other.spec.anti_affinity:
             if _selects(term, other, pod) is not False:
                 repelling_pods.update(_map_domain_to_pod(term.topology_key, node, other))
-        if pod.spec.affinity:
-            matches = [_selects(term, pod, other) for term in pod.spec.affinity]
-            domains = {
-                domain for term in pod.spec.affinity for domain in _map_domain_to_pod(term.topology_key, node, other)
-            }
-            is_first = is_first and (False in matches or not domains)
-            affinity_domains |= domains if all(matches) else set()
-    spreads = _count_spreads(pod, others, state)
+
+    affinity_domains, is_first_in_group = _match_affinity(pod, others)
+    unread_domains, unread_reason = _describe_unread(pod, state)
     return AffinityState(
-        pod, avoided_pods, repelling_pods, frozenset(affinity_domains), is_first, spreads, *_describe_unread(pod, state)
+        pod=pod,
+        avoided_pods=avoided_pods,
+        repelling_pods=repelling_pods,
+        affinity_domains=affinity_domains,
+        is_first_in_group=is_first_in_group,
+        spreads=_count_spreads(pod, others, state),
+        unread_domains=unread_domains,
+        unread_reason=unread_reason,
     )
+
+
+def _match_affinity(pod: Pod, others: Iterable[tuple[Pod, Node]]) -> tuple[frozenset[Domain], bool]:
+    """Return the domains that satisfy the pod's affinity, and whether it is the first pod of its group."""
+    terms = pod.spec.affinity
+    if not terms:
+        return frozenset(), False
+
+    keys = [term.topology_key for term in terms]
+    affinity_domains: set[Domain] = set()
+    is_first = all(_selects(term, pod, pod) for term in terms)
+    for other, node in others:
+        matches = [_selects(term, pod, other) for term in terms]
+        domains = {(key, node.labels[key]) for key in keys if key in node.labels}
+        may_match = False not in matches
+        if may_match and domains:
+            is_first = False
+        if all(matches):
+            affinity_domains |= domains
+    return frozenset(affinity_domains), is_first
 
 
 def _selects(term: AffinityTerm, owner: Pod, other: Pod) -> bool | None:
     """Return whether `owner`'s term selects `other`, or None if that is unknown. A null selector selects nothing."""
     covers = term.covers(other.namespace, owner.namespace)
-    return covers is not False and term.selector is not None and term.selector.matches(other.labels) and covers
+    if covers is False or term.selector is None or not term.selector.matches(other.labels):
+        return False
+    return covers
 
 
 def is_constrained_by(pod: Pod, other: Pod) -> bool:
@@ -144,16 +172,25 @@ def _count_spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], state: Scheduli
     constraints = pod.spec.spread
     if not constraints:
         return ()
-    namespace_pods = [(p, node) for p, node in others if p.namespace == pod.namespace and not p.is_terminating]
+
+    namespace_pods = [
+        (other, node) for other, node in others if other.namespace == pod.namespace and not other.is_terminating
+    ]
     labeled_nodes = [
         node
         for node in state.nodes.values()
         if all(constraint.topology_key in node.labels for constraint in constraints)
     ]
+
     spreads: list[SpreadCounts] = []
     for constraint in constraints:
-        policies = {"honors_affinity": constraint.honors_affinity, "honors_taints": constraint.honors_taints}
-        counted = {node.name for node in labeled_nodes if is_in_spread_domain(pod, node, state, **policies)}
+        counted = {
+            node.name
+            for node in labeled_nodes
+            if is_in_spread_domain(
+                pod, node, state, honors_affinity=constraint.honors_affinity, honors_taints=constraint.honors_taints
+            )
+        }
         counts = Counter({state.nodes[name].labels[constraint.topology_key]: 0 for name in counted})
         for other, node in namespace_pods:
             if node.name in counted and constraint.selector is not None and constraint.selector.matches(other.labels):
@@ -176,7 +213,11 @@ def list_required_queries(pod: Pod, state: SchedulingState) -> frozenset[PodQuer
 
 def _list_missing_queries(pod: Pod, state: SchedulingState) -> list[tuple[PodQuery, str]]:
     missing = [(query, key) for query, key in _iter_queries(pod) if not _is_covered(query, state)]
-    return missing if missing and state.nodes.keys() - state.read_nodes - {state.drained_node} else []
+    return missing if missing and _find_unread_nodes(state) else []
+
+
+def _find_unread_nodes(state: SchedulingState) -> set[str]:
+    return state.nodes.keys() - state.read_nodes - {state.drained_node}
 
 
 def _describe_unread(pod: Pod, state: SchedulingState) -> tuple[dict[Domain, str], str]:
@@ -184,34 +225,45 @@ def _describe_unread(pod: Pod, state: SchedulingState) -> tuple[dict[Domain, str
     missing = _list_missing_queries(pod, state)
     if not missing:
         return {}, ""
-    reasons = {key: state.query_errors.get(query) or f"pods with {query[1]} were not read" for query, key in missing}
-    unread_node_labels = [
-        state.nodes[name].labels for name in state.nodes.keys() - state.read_nodes - {state.drained_node}
-    ]
-    domains = {
-        (key, labels[key]): reason for key, reason in reasons.items() for labels in unread_node_labels if key in labels
-    }
-    return domains, reasons.get("", "")
+
+    reasons: dict[str, str] = {}
+    for query, key in missing:
+        _, selector = query
+        reasons[key] = state.query_errors.get(query) or f"pods with {selector} were not read"
+
+    unread_nodes = [state.nodes[name] for name in _find_unread_nodes(state)]
+    domains: dict[Domain, str] = {}
+    for key, reason in reasons.items():
+        for node in unread_nodes:
+            if key in node.labels:
+                domains[key, node.labels[key]] = reason
+    return domains, reasons.get(_ALL_NODES, "")
 
 
 def _iter_queries(pod: Pod) -> Iterable[tuple[PodQuery, str]]:
-    """Yield each query with the topology key whose domains it affects, or with "" if it affects all nodes."""
-    terms = [(term, "") for term in pod.spec.affinity]
+    """Yield each query with the topology key whose domains it affects, or with `_ALL_NODES`."""
+    terms = [(term, _ALL_NODES) for term in pod.spec.affinity]
     terms += [(term, term.topology_key) for term in pod.spec.anti_affinity]
     for term, key in terms:
         if term.selector is not None and key != HOSTNAME_TOPOLOGY:
-            anywhere = term.all_namespaces or term.namespace_selector is not None
-            for namespace in ("",) if anywhere else (term.namespaces or (pod.namespace,)):
+            for namespace in _list_namespaces(term, pod):
                 yield (namespace, term.selector), key
+
     for constraint in pod.spec.spread:
         if constraint.selector is not None:
-            yield (pod.namespace, constraint.selector), ""
+            yield (pod.namespace, constraint.selector), _ALL_NODES
+
+
+def _list_namespaces(term: AffinityTerm, owner: Pod) -> Iterable[str]:
+    if term.all_namespaces or term.namespace_selector is not None:
+        return (_ALL_NAMESPACES,)
+    return term.namespaces or (owner.namespace,)
 
 
 def _is_covered(query: PodQuery, state: SchedulingState) -> bool:
     """Return whether a completed query covers this one. A selector with fewer requirements matches a superset."""
     namespace, selector = query
     return any(
-        read_namespace in ("", namespace) and set(read_selector.requirements) <= set(selector.requirements)
+        read_namespace in (_ALL_NAMESPACES, namespace) and set(read_selector.requirements) <= set(selector.requirements)
         for read_namespace, read_selector in state.completed_queries
     )

@@ -36,13 +36,13 @@ STORAGE_TIMEOUT = 6.0
 
 
 class RestartFacts(Struct, frozen=True):
-    """The facts about one ensemble. The first three are those of `ClusterSnapshot`, which gates read again."""
+    """The facts about one ensemble. `ClusterSnapshot` has the first three fields too, and gates read them again."""
 
     storage: Mapping[str, MemberStorage] = {}
     paths: PathResults = {}
     dependencies: Mapping[Dependency, Observation[bool]] = {}
     findings: tuple[Finding, ...] = ()
-    """Those of `check_containers`."""
+    """The findings about certificates, JAAS files and probes, from `check_containers`."""
     failed_mounts: frozenset[Dependency] = frozenset()
     changed_config_maps: Mapping[str, tuple[str, ...]] = {}
     """By pod UID, the names of the ConfigMaps that have changed since its server started."""
@@ -87,7 +87,7 @@ async def read_restart_facts(
 ) -> RestartFacts:
     """Read the facts of the ensemble's pods, except those that the snapshot has or that are `known`. Never raises.
 
-    `moving_nodes` is that of `SnapshotScope`. `change` leads to the new pods' template, and is None if the pods stay.
+    See `SnapshotScope` for `moving_nodes`. `change` leads to the new pods' template, and is None if the pods stay.
     """
     max_age = STORAGE_MAX_AGE
     if known is not None:
@@ -182,7 +182,8 @@ async def check_containers(
     if executor is None:
         return tuple(await files)
     certificates = check_certificates(executor, logs, ensemble, pods, timestamp, acknowledged)
-    return tuple(finding for findings in await asyncio.gather(certificates, files) for finding in findings)
+    certificate_findings, file_findings = await asyncio.gather(certificates, files)
+    return (*certificate_findings, *file_findings)
 
 
 async def read_data_size(
@@ -200,7 +201,9 @@ async def refresh_storage(
     members: MemberClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
 ) -> dict[str, MemberStorage]:
     """Return the inspections of the snapshot's members, and repeat those that are at least `max_age` seconds old."""
-    inspections = await asyncio.gather(*(_refresh_storage(members, clock, snapshot, e, max_age) for e in ensembles))
+    inspections = await asyncio.gather(
+        *(_refresh_storage(members, clock, snapshot, ensemble, max_age) for ensemble in ensembles)
+    )
     return {uid: storage for by_uid in inspections for uid, storage in by_uid.items()}
 
 
@@ -211,6 +214,7 @@ async def _refresh_storage(
     known = {pod.uid: snapshot.storage[pod.uid] for pod in pods if pod.uid in snapshot.storage}
     kept = {uid: storage for uid, storage in known.items() if storage.denied or clock.now() - storage.at < max_age}
     due = [pod for pod in pods if pod.uid not in kept and _can_inspect(snapshot.reports, pod)]
+
     inspections, size = await asyncio.gather(
         gather_by_key({pod.uid: _inspect(members, clock, ensemble, pod, known.get(pod.uid)) for pod in due}),
         read_data_size(members, ensemble, pods if due else (), snapshot.reports),

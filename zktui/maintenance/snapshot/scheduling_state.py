@@ -58,9 +58,11 @@ class SchedulingState(Struct, frozen=True):
 
     def move(self, pod: Pod, node: str) -> SchedulingState:
         """Return the state with the pod on this node, instead of its own."""
-        moved, by_node = replace(pod, node=node), dict(self.pods_by_node)
+        moved = replace(pod, node=node)
+        by_node = dict(self.pods_by_node)
         by_node[pod.node] = tuple(other for other in by_node.get(pod.node, ()) if other.uid != pod.uid)
         by_node[node] = (*by_node.get(node, ()), moved)
+
         repelling = self.repelling_pods
         if pod.spec.anti_affinity:
             repelling = (*(other for other in repelling if other.uid != pod.uid), moved)
@@ -103,6 +105,12 @@ def _group_by_node(pods: Iterable[Pod]) -> dict[str, Pods]:
 def _map_claims(
     snapshot: ClusterSnapshot, volumes: Mapping[str, PersistentVolume]
 ) -> dict[tuple[str, str], PersistentVolume | None]:
-    claims = ((namespace, claim) for namespace, read in snapshot.claims.items() for claim in read.value or ())
-    bound = {(ns, claim.name): "" if claim.is_terminating else claim.volume for ns, claim in claims}
-    return {key: volumes.get(name) for key, name in bound.items() if not name or name in volumes}
+    """Return the value of `SchedulingState.volumes`. A PVC whose volume was not read is left out."""
+    by_claim: dict[tuple[str, str], PersistentVolume | None] = {}
+    for namespace, read in snapshot.claims.items():
+        for claim in read.value or ():
+            if claim.is_terminating or not claim.volume:
+                by_claim[namespace, claim.name] = None
+            elif claim.volume in volumes:
+                by_claim[namespace, claim.name] = volumes[claim.volume]
+    return by_claim

@@ -36,7 +36,9 @@ async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, p
         asyncio.gather(*(server.find_newer_jaas_file() for server in servers)),
         asyncio.gather(*(server.has_counting_probe() for server in servers)),
     )
-    name, findings = f"{ensemble.namespace}/{ensemble.name}", list[Finding]()
+
+    name = f"{ensemble.namespace}/{ensemble.name}"
+    findings: list[Finding] = []
     if changed := {pod.name: path for pod, path in zip(pods, newer, strict=True) if path}:
         text = (
             f"{name}: the JAAS file is newer than the running server: {group_names(changed)}. "
@@ -62,10 +64,16 @@ def _list_scripts(command: Sequence[str]) -> list[str]:
 
     A file that the probe writes is left out, because it may hold a reply to `mntr`.
     """
+    candidates: list[str] = []
+    for argument in command:
+        for position, word in enumerate(re.findall(r"[\w./-]+", argument)):
+            if position == 0 or "/" in word or word.endswith(".sh"):
+                candidates.append(word)
+
     written = re.findall(r">\s*([\w./-]+)", " ".join(command))
-    words = (pair for argument in command for pair in enumerate(re.findall(r"[\w./-]+", argument)))
-    names = dict.fromkeys(word for n, word in words if n == 0 or "/" in word or word.endswith(".sh"))
-    return [name for name in names if name not in written and not _NOT_A_SCRIPT_PATTERN.fullmatch(name)][:MAX_SCRIPTS]
+    names = dict.fromkeys(candidates)
+    scripts = [name for name in names if name not in written and not _NOT_A_SCRIPT_PATTERN.fullmatch(name)]
+    return scripts[:MAX_SCRIPTS]
 
 
 class _ServerFiles:
@@ -75,17 +83,21 @@ class _ServerFiles:
         self._executor = executor
         self._pod = pod
         containers = (*pod.spec.containers, *pod.spec.sidecars)
-        self._spec = next((c for c in containers if c.name == container), Container(container))
+        self._spec = next((spec for spec in containers if spec.name == container), Container(container))
 
     async def find_newer_jaas_file(self) -> str:
         arguments = await self._run("sh", "-c", GREP_ARGUMENTS_SCRIPT, "zktui", _JAAS_PATTERN)
         # JAVA_TOOL_OPTIONS sets properties without showing on the command line. The last value wins.
-        words = " ".join((dict(self._spec.env).get("JAVA_TOOL_OPTIONS", ""), arguments)).split()
+        tool_options = dict(self._spec.env).get("JAVA_TOOL_OPTIONS", "")
+        words = tool_options.split() + arguments.split()
         paths = re.findall(_JAAS_PATTERN, " ".join(words))
         return paths[-1] if paths and await self._is_newer_than_server(paths[-1]) else ""
 
     async def find_newer_config_maps(self) -> tuple[str, ...]:
-        """The kubelet replaces a volume's `..data` only if the content changes. A subPath mount has none."""
+        """Return the names of the mounted ConfigMaps that have changed since the server started.
+
+        The kubelet replaces a volume's `..data` only if the content changes. A subPath mount has none.
+        """
         config_maps = dict(self._pod.spec.config_map_volumes)
         mounts = self._pod.spec.get_mounts(self._spec.name)
         names = {PurePosixPath("/", path): config_maps[volume] for volume, path in mounts if volume in config_maps}

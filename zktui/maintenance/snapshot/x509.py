@@ -28,7 +28,8 @@ def parse_certificate(body: str) -> Certificate:
     try:
         with warnings.catch_warnings(action="ignore"):  # A warning about an odd serial number would garble the screen.
             parsed = x509.load_der_x509_certificate(base64.b64decode(body, validate=True))
-            subject, issuer = parsed.subject.public_bytes(), parsed.issuer.public_bytes()
+            subject = parsed.subject.public_bytes()
+            issuer = parsed.issuer.public_bytes()
     except x509.InvalidVersion as error:
         raise ValueError(str(error)) from error
     return Certificate(subject, issuer, parsed.not_valid_after_utc.timestamp())
@@ -42,7 +43,9 @@ def build_chain(certificates: Sequence[Certificate]) -> list[Certificate]:
     """
     issued = [certificate for certificate in certificates if not certificate.is_self_signed]
     issuers = {certificate.issuer for certificate in issued}
-    chain = [next((certificate for certificate in issued if certificate.subject not in issuers), certificates[0])]
+    leaf = next((certificate for certificate in issued if certificate.subject not in issuers), certificates[0])
+
+    chain = [leaf]
     while parents := [parent for parent in issued if parent.subject == chain[-1].issuer and parent not in chain]:
         chain.append(parents[0])
     return chain
