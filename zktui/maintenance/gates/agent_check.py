@@ -18,7 +18,8 @@ from zktui.maintenance.snapshot.node_filters import node_affinity_reason, taint_
 from zktui.util.structs import replace
 from zktui.util.text import format_age
 
-STABLE_SECONDS, STABLE_SECONDS_AFTER_EXIT = 10.0, 60.0
+STABLE_SECONDS = 10.0
+STABLE_SECONDS_AFTER_EXIT = 60.0
 BACKOFF_RESET = 600.0
 """Seconds that a container must have run for the kubelet not to count its exit as part of a crash loop."""
 
@@ -26,7 +27,9 @@ BACKOFF_RESET = 600.0
 def identify_agent(pod: Pod) -> Agent | None:
     if pod.mirror:
         return Agent(pod.namespace, pod.name, is_static=True)
-    return Agent(pod.namespace, pod.owner.name) if pod.owner is not None and pod.owner.kind == "DaemonSet" else None
+    if pod.owner is not None and pod.owner.kind == "DaemonSet":
+        return Agent(pod.namespace, pod.owner.name)
+    return None
 
 
 def _find_agent_pods(agent: Agent, pods: Pods) -> list[Pod]:
@@ -55,7 +58,12 @@ def is_healthy(pod: Pod, timestamp: float) -> bool:
 
 
 def list_healthy_agents(node: Node, pods: Pods, timestamp: float) -> tuple[Agent, ...]:
-    healthy = {agent: pod for pod in pods if (agent := identify_agent(pod)) is not None and is_healthy(pod, timestamp)}
+    healthy: dict[Agent, Pod] = {}
+    for pod in pods:
+        agent = identify_agent(pod)
+        if agent is not None and is_healthy(pod, timestamp):
+            healthy[agent] = pod
+
     agents = (
         replace(
             agent,
@@ -71,19 +79,23 @@ def list_healthy_agents(node: Node, pods: Pods, timestamp: float) -> tuple[Agent
 
 def list_other_daemonsets(pods: Pods, known: Sequence[Agent]) -> tuple[Agent, ...]:
     """Return the DaemonSets that have a pod among these, except the known ones."""
-    found = {agent for pod in pods if (agent := identify_agent(pod)) is not None and not agent.is_static}
-    return tuple(sorted(found - {agent.identity for agent in known}, key=lambda agent: (agent.namespace, agent.name)))
+    daemonsets = {agent for agent in map(identify_agent, pods) if agent is not None and not agent.is_static}
+    others = daemonsets - {agent.identity for agent in known}
+    return tuple(sorted(others, key=lambda agent: (agent.namespace, agent.name)))
 
 
 def follow_container(agent: Agent, boot_id: str, pods: Pods) -> Agent:
     """Return the agent with the containers that have replaced its recorded ones during this boot, if any."""
     up = [pod for pod in _find_agent_pods(agent, pods) if is_up(pod)]
-    if up and all(pod.container_id != agent.container_id for pod in up):
-        agent = replace(
-            agent, container_id=up[0].container_id, boot_id=boot_id, exits_after=_get_exit_cutoff(agent, boot_id)
-        )
-    is_current = agent.boot_id == boot_id
-    return replace(agent, started_at=max(map(_get_latest_start, up))) if up and is_current else agent
+    if not up:
+        return agent
+
+    if all(pod.container_id != agent.container_id for pod in up):
+        exits_after = _get_exit_cutoff(agent, boot_id)
+        agent = replace(agent, container_id=up[0].container_id, boot_id=boot_id, exits_after=exits_after)
+    if agent.boot_id == boot_id:
+        agent = replace(agent, started_at=max(map(_get_latest_start, up)))
+    return agent
 
 
 def _get_exit_cutoff(agent: Agent, boot_id: str) -> float:
@@ -94,7 +106,9 @@ def _get_exit_cutoff(agent: Agent, boot_id: str) -> float:
 def extend_ready_period(period: ReadyPeriod | None, node: Node, pod: Pod, now: float) -> ReadyPeriod:
     """Return the period of a pod that is Ready now."""
     containers = (node.info.boot_id, pod.container_id, pod.start_times, pod.restarts, pod.ready_since)
-    return period if period is not None and period.containers == containers else ReadyPeriod(containers, now)
+    if period is not None and period.containers == containers:
+        return period
+    return ReadyPeriod(containers, since=now)
 
 
 def list_bad_conditions(node: Node) -> tuple[str, ...]:
@@ -128,10 +142,18 @@ def list_agent_problems(
     read = snapshot.pods_by_node.get(node.name, Observation[Pods]())
     if read.value is None:
         return [WaitReason(read.reason)] if agents else []
-    unwanted = [a for a in list_absent_daemonsets(agents, read.value) if not _is_wanted(snapshot, node, a)]
+
+    absent = list_absent_daemonsets(agents, read.value)
+    unwanted = [agent for agent in absent if not _is_wanted(snapshot, node, agent)]
     chosen = {agent: _choose_pod(agent, node, read.value) for agent in agents if agent not in unwanted}
-    if problems := [found for agent, pod in chosen.items() if (found := _find_problem(agent, node, pod, ready_for))]:
+
+    problems: list[WaitReason] = []
+    for agent, pod in chosen.items():
+        if problem := _find_problem(agent, node, pod, ready_for):
+            problems.append(problem)
+    if problems:
         return problems
+
     is_stable = all(ready_for.get(pod.uid, 0.0) >= STABLE_SECONDS for pod in chosen.values() if pod is not None)
     return [] if is_stable else [WaitReason(f"each agent must stay Ready for {format_age(STABLE_SECONDS)}")]
 
@@ -141,7 +163,7 @@ def _is_wanted(snapshot: ClusterSnapshot, node: Node, agent: Agent) -> bool:
     template = snapshot.daemonsets.get((agent.namespace, agent.name), Observation[PodSpec]())
     if template.value is None:
         return not template.absent
-    pod = Pod(agent.namespace, agent.name, "", spec=template.value)
+    pod = Pod(agent.namespace, agent.name, uid="", spec=template.value)
     settled = replace(node, taints=tuple(taint for taint in node.taints if not is_lifecycle_taint(taint.key)))
     return not node_affinity_reason(pod, settled) and not taint_reason(pod, settled)
 
@@ -150,13 +172,14 @@ def _choose_pod(agent: Agent, node: Node, pods: Pods) -> Pod | None:
     """Return the pod by which the agent is judged: one that works, or else the newest."""
 
     def rank(pod: Pod) -> tuple[bool, bool, float]:
-        return is_up(pod) and not _is_stale(agent, node, pod), not pod.is_terminating, pod.created_at or 0.0
+        is_working = is_up(pod) and not _is_stale(agent, node, pod)
+        return is_working, not pod.is_terminating, pod.created_at or 0.0
 
     return max(_find_agent_pods(agent, pods), key=rank, default=None)
 
 
 def _is_stale(agent: Agent, node: Node, pod: Pod) -> bool:
-    """Until the kubelet reports again, the API shows the status from before the reboot."""
+    """Return whether the pod's status is from before the reboot. The API shows that until the kubelet reports again."""
     return node.info.boot_id != agent.boot_id and bool(agent.container_id) and pod.container_id == agent.container_id
 
 
@@ -165,12 +188,19 @@ def _find_problem(agent: Agent, node: Node, pod: Pod | None, ready_for: Mapping[
         name = f"{agent.namespace}/{agent.name}"
         text = f"static pod {name} is missing" if agent.is_static else f"DaemonSet {name} has no pod on the node"
         return WaitReason(text)
-    name, cutoff = f"pod {pod.namespace}/{pod.name}", _get_exit_cutoff(agent, node.info.boot_id)
-    last = max((last for last in pod.exits if last.started_at > cutoff), key=lambda e: e.finished_at, default=None)
-    if last is not None and (seconds := ready_for.get(pod.uid, 0.0) if is_up(pod) else 0.0) < STABLE_SECONDS_AFTER_EXIT:
-        state = f"Ready for {format_age(seconds)}" if is_up(pod) else pod.status
+
+    name = f"pod {pod.namespace}/{pod.name}"
+    cutoff = _get_exit_cutoff(agent, node.info.boot_id)
+    crashes = (last for last in pod.exits if last.started_at > cutoff)
+    last_crash = max(crashes, key=lambda crash: crash.finished_at, default=None)
+    ready_seconds = ready_for.get(pod.uid, 0.0) if is_up(pod) else 0.0
+    if last_crash is not None and ready_seconds < STABLE_SECONDS_AFTER_EXIT:
+        state = f"Ready for {format_age(ready_seconds)}" if is_up(pod) else pod.status
         summary = f"{name} must stay Ready for {format_age(STABLE_SECONDS_AFTER_EXIT)} after a crash"
-        return WaitReason(summary, f"{last.container} exited with {last.code}; {state}")
+        return WaitReason(summary, f"{last_crash.container} exited with {last_crash.code}; {state}")
+
     if not is_up(pod):
         return describe_unready(pod)
-    return WaitReason(f"{name} has not restarted since the reboot") if _is_stale(agent, node, pod) else None
+    if _is_stale(agent, node, pod):
+        return WaitReason(f"{name} has not restarted since the reboot")
+    return None

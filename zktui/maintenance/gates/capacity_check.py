@@ -52,14 +52,16 @@ def find_pool(node: Node) -> str | None:
 def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> CheckResult:
     """Require a new, healthy and schedulable node for each deleted one, in the same pool if that had one."""
     if not any(pools.deleted.values()):
-        return build_result(NodeCheck.CAPACITY, (), "")
+        return build_result(NodeCheck.CAPACITY, problems=(), success="")
     if snapshot.nodes.value is None:
-        return build_result(NodeCheck.CAPACITY, [WaitReason(snapshot.nodes.reason)], "")
+        return build_result(NodeCheck.CAPACITY, [WaitReason(snapshot.nodes.reason)], success="")
+
     problems: list[WaitReason] = []
     for match in _match_replacements(snapshot, pools, check_agents):
         if len(match.replacements) < pools.deleted[match.pool]:
             deleted = format_count(pools.deleted[match.pool], "deleted node")
-            counts = f"{len(match.replacements)} of {deleted}{f' with {match.pool}' if match.pool else ''} replaced"
+            pool_note = f" with {match.pool}" if match.pool else ""
+            counts = f"{len(match.replacements)} of {deleted}{pool_note} replaced"
             states = summarize_names(match.obstacles) if match.obstacles else "no further node has joined"
             problems.append(WaitReason(counts, states))
     return build_result(NodeCheck.CAPACITY, problems, "each deleted node has a new, Ready and schedulable replacement")
@@ -74,11 +76,17 @@ def accept_replacements(snapshot: ClusterSnapshot, pools: PoolRecord, check_agen
 
 def list_candidates(snapshot: ClusterSnapshot, pools: PoolRecord) -> list[Node]:
     """Return the newest nodes that could be replacements, and whose agents have yet to be checked."""
-    nodes = [node for node in snapshot.nodes.value or () if pools.nodes.is_new(node) and not pools.has_accepted(node)]
-    fitting = (
-        n for n in nodes if any(_is_in(n, pool) and not _find_obstacle(n, pool, pools) for pool in pools.deleted)
-    )
-    return sorted(fitting, key=lambda node: -(node.created_at or 0.0))[:MAX_CANDIDATES]
+
+    def could_replace_a_node(node: Node) -> bool:
+        return any(_is_in(node, pool) and not _find_obstacle(node, pool, pools) for pool in pools.deleted)
+
+    unchecked = [node for node in _list_new_nodes(snapshot, pools) if not pools.has_accepted(node)]
+    newest_first = sorted(filter(could_replace_a_node, unchecked), key=lambda node: -(node.created_at or 0.0))
+    return newest_first[:MAX_CANDIDATES]
+
+
+def _list_new_nodes(snapshot: ClusterSnapshot, pools: PoolRecord) -> list[Node]:
+    return [node for node in snapshot.nodes.value or () if pools.nodes.is_new(node)]
 
 
 def list_expected_agents(deleted: Baseline, pods: Pods) -> list[Agent]:
@@ -87,22 +95,25 @@ def list_expected_agents(deleted: Baseline, pods: Pods) -> list[Agent]:
     A new node of the same name can inherit the old pods and their status, as after a reboot.
     """
     healthy = [agent for agent in deleted.agents if not agent.is_static]
-    return healthy if deleted.broken is None else [*healthy, *list_other_daemonsets(pods, (*healthy, *deleted.broken))]
+    if deleted.broken is None:
+        return healthy
+    return [*healthy, *list_other_daemonsets(pods, known=(*healthy, *deleted.broken))]
 
 
 def _match_replacements(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> Iterator[_Match]:
-    new = [node for node in snapshot.nodes.value or () if pools.nodes.is_new(node)]
-    new.sort(key=lambda node: not pools.has_accepted(node))
+    """Assign each new node to at most one pool, starting with the nodes that were accepted before."""
+    unassigned = sorted(_list_new_nodes(snapshot, pools), key=lambda node: not pools.has_accepted(node))
     for pool in sorted(pools.deleted, reverse=True):  # any node can replace one without a pool, so those come last
-        match = _Match(pool, [], [])
-        for node in [node for node in new if _is_in(node, pool)]:
+        match = _Match(pool, replacements=[], obstacles=[])
+        pool_nodes = [node for node in unassigned if _is_in(node, pool)]
+        for node in pool_nodes:
             if obstacle := _find_obstacle(node, pool, pools):
                 match.obstacles.append(f"{node.name} {obstacle}")
             elif not pools.has_accepted(node) and (problem := check_agents(node)):
                 match.obstacles.append(f"{node.name}: {problem}")
             elif len(match.replacements) < pools.deleted[pool]:
                 match.replacements.append(node)
-                new.remove(node)
+                unassigned.remove(node)
         yield match
 
 
@@ -117,13 +128,18 @@ def _find_obstacle(node: Node, pool: str, pools: PoolRecord) -> str:
         return "is NotReady"
     if node.unschedulable:
         return "is cordoned"
-    permanent = pools.taints.get(pool) if pool or find_pool(node) == "" else None
+
+    is_twin = pool or find_pool(node) == ""
+    permanent = pools.taints.get(pool) if is_twin else None
     keys = (taint.key for taint in node.taints if taint.effect != "PreferNoSchedule")
     return next((f"has the taint {key}" for key in keys if _is_temporary(key, permanent)), "")
 
 
 def _is_temporary(key: str, permanent: frozenset[str] | None) -> bool:
-    """`permanent` has the taints of the node's deleted twins. Without one, only the name of a taint can tell."""
+    """Return whether a new node is expected to lose this taint.
+
+    `permanent` has the taints of the node's deleted twins. Without one, only the name of a taint can tell.
+    """
     if permanent is not None:
         return is_lifecycle_taint(key) or key not in permanent
     return is_lifecycle_taint(key) or key.startswith("node.kubernetes.io/") or key.endswith("/agent-not-ready")

@@ -28,19 +28,26 @@ def find_volatile_data(
     snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, leaves_node: bool, loses_node: bool = False
 ) -> tuple[VolatileDir, ...]:
     """Return the member's data directories that do not follow its pod. `loses_node` means that its node is deleted."""
-    container, dirs = ensemble.get_owner_group(pod).container, snapshot.data_dirs.get(pod.uid)
+    container = ensemble.get_owner_group(pod).container
+    dirs = snapshot.data_dirs.get(pod.uid)
     local_claims = _list_local_claims(snapshot, pod) if loses_node else ()
     mounts = snapshot.find_mounts(ensemble, pod)
-    claims = read.value or () if (read := snapshot.claims.get(pod.namespace)) is not None else ()
     return find_volatile_dirs(
         pod,
         container,
         dirs,
         leaves_node=leaves_node or loses_node,
         lost_claims=local_claims,
-        terminating_claims=[claim.name for claim in claims if claim.is_terminating and claim.name in pod.spec.claims],
+        terminating_claims=_list_terminating_claims(snapshot, pod),
         mounts=mounts,
     )
+
+
+def _list_terminating_claims(snapshot: ClusterSnapshot, pod: Pod) -> list[str]:
+    claims = snapshot.claims.get(pod.namespace)
+    if claims is None:
+        return []
+    return [claim.name for claim in claims.value or () if claim.is_terminating and claim.name in pod.spec.claims]
 
 
 def _list_local_claims(snapshot: ClusterSnapshot, pod: Pod) -> tuple[str, ...]:
@@ -51,13 +58,13 @@ def _list_local_claims(snapshot: ClusterSnapshot, pod: Pod) -> tuple[str, ...]:
         is_host = requirement.key == HOSTNAME_TOPOLOGY and len(requirement.values) == 1
         return requirement.operator == "In" and (is_host or requirement.values == (pod.node,))
 
-    return tuple(
-        claim
-        for claim in pod.spec.claims
-        if (volume := volumes.get((pod.namespace, claim))) is not None
-        and volume.node_affinity
-        and all(any(map(names_node, term)) for term in volume.node_affinity)
-    )
+    def is_local(claim: str) -> bool:
+        volume = volumes.get((pod.namespace, claim))
+        if volume is None or not volume.node_affinity:
+            return False
+        return all(any(map(names_node, term)) for term in volume.node_affinity)
+
+    return tuple(filter(is_local, pod.spec.claims))
 
 
 def is_only_copy(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:
@@ -65,7 +72,8 @@ def is_only_copy(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> boo
     members = snapshot.list_members(ensemble)
     if any(member.pod.uid == pod.uid and not is_voter(member) for member in members):
         return False
-    if (config := snapshot.get_config(ensemble)) is not None and len(config.voters) == 1:
+    config = snapshot.get_config(ensemble)
+    if config is not None and len(config.voters) == 1:
         return True
     others = (member for member in members if member.pod.uid != pod.uid and is_voter(member))
     return not any(_holds_data(snapshot, ensemble, member) for member in others)
@@ -105,25 +113,28 @@ def data_loss_reason(
             f"{pod.name} runs in standalone mode with its own data. After a restart it joins the ensemble and loses "
             "that data"
         )
+
     volatile = find_volatile_data(
         snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod, loses_node=loses_node
     )
     lost = [directory for directory in volatile if replaces_pod or directory.storage.is_deleted_with_container]
     if not lost or not is_only_copy(snapshot, ensemble, pod):
         return ""
-    is_on_node = loses_node and not all(directory.storage.is_deleted_with_pod for directory in lost)
-    occasion = f" when {pod.node} is deleted" if is_on_node else ""
+
     if any(member.pod.uid == pod.uid and member.is_unknown for member in snapshot.list_members(ensemble)):
         return (
             f"The state of {pod.name} is unknown. By its pod's spec, {describe_dirs(lost)}, so it could lose its data"
         )
+    is_on_node = loses_node and not all(directory.storage.is_deleted_with_pod for directory in lost)
+    occasion = f" when {pod.node} is deleted" if is_on_node else ""
     return f"{pod.name} would lose its data{occasion}: {describe_dirs(lost)}. No other voter has a copy"
 
 
 def describe_dirs(dirs: Collection[VolatileDir]) -> str:
     storages = {directory.storage for directory in dirs}
-    if len(dirs) > len(storages) == 1:
-        return f"{' and '.join(d.path or 'dataDir' for d in dirs)} are {storages.pop().describe()}"
+    if len(dirs) > 1 and len(storages) == 1:
+        paths = " and ".join(directory.path or "dataDir" for directory in dirs)
+        return f"{paths} are {storages.pop().describe()}"
     return " and ".join(directory.describe() for directory in dirs)
 
 
@@ -191,4 +202,4 @@ def check_data_dirs_known(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Po
     if (dirs.data and dirs.log) or not is_only_copy(snapshot, ensemble, pod):
         return None
     text = f"{pod.name} has the only copy of the data, and its dataDir or dataLogDir is unknown"
-    return Finding(FindingLevel.WARN, text, "Check that both are on persistent volumes", "data-dirs-unknown")
+    return Finding(FindingLevel.WARN, text, "Check that both are on persistent volumes", code="data-dirs-unknown")

@@ -18,8 +18,9 @@ _SPACE_REMEDY = "Expand the volumes, or purge old snapshots and logs (autopurge,
 
 
 def _map_voters(snapshot: ClusterSnapshot, ensemble: Ensemble) -> dict[str, MemberStorage]:
-    members = snapshot.list_members(ensemble)
-    return {m.pod.name: snapshot.storage[m.pod.uid] for m in members if is_voter(m) and m.pod.uid in snapshot.storage}
+    """Return the storage of each voter that was inspected, by pod name."""
+    voters = [member.pod for member in snapshot.list_members(ensemble) if is_voter(member)]
+    return {pod.name: snapshot.storage[pod.uid] for pod in voters if pod.uid in snapshot.storage}
 
 
 def _describe_shortages(
@@ -38,6 +39,7 @@ def find_disk_stop(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding | N
     """Return the stop for the voters that are known to lack disk space or write access."""
     voters = _map_voters(snapshot, ensemble)
     unwritable = {name: join_names(storage.unwritable) for name, storage in voters.items() if storage.unwritable}
+
     problems: list[str] = []
     remedies: list[str] = []
     if shortages := _describe_shortages(snapshot, ensemble, find_shortage, "needs"):
@@ -46,11 +48,16 @@ def find_disk_stop(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding | N
     if unwritable:
         problems.append(f"cannot write to {group_names(unwritable)}")
         remedies.append("Check the directory's owner and mode, and whether the volume has become read-only")
+    if not problems:
+        return None
+
     text = f"{ensemble.namespace}/{ensemble.name} {', and '.join(problems)}. {_RISK}"
-    return Finding(FindingLevel.STOP, text, ". ".join(remedies), DISK_SPACE_CODE) if problems else None
+    return Finding(FindingLevel.STOP, text, ". ".join(remedies), DISK_SPACE_CODE)
 
 
 def find_disk_warning(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding | None:
     shortages = _describe_shortages(snapshot, ensemble, find_possible_shortage, "may need up to")
+    if not shortages:
+        return None
     text = f"{ensemble.namespace}/{ensemble.name} may be short of disk space for its next snapshot: {shortages}"
-    return Finding(FindingLevel.WARN, text, _SPACE_REMEDY, LOW_DISK_SPACE_CODE) if shortages else None
+    return Finding(FindingLevel.WARN, text, _SPACE_REMEDY, LOW_DISK_SPACE_CODE)

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
-from zktui.core.kube.objects import Lease, Pod, PodKey
+from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, PodKey
 from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
@@ -39,6 +39,8 @@ Readiness has been observed up to 40 s before serving.
 """
 DNS_CACHE_SECONDS = 30.0
 """How long CoreDNS usually caches a pod's address."""
+DISRUPTED_POD_TIMEOUT = 120
+"""Seconds for which a pod in a PDB's disruptedPods counts against the PDB, unless it is deleted."""
 
 
 class MovedMember(Struct, frozen=True):
@@ -65,7 +67,7 @@ class GateInput(Struct, frozen=True):
     planned: PlannedMember | None = None
     moved: tuple[MovedMember, ...] = ()
     stable_since: Mapping[str, float] = {}
-    """By pod UID, the time since which the member was continuously observed serving and caught up."""
+    """The time since which each member was continuously observed serving and caught up, by pod UID."""
     evicted: frozenset[str] = frozenset()
     """The UIDs of the pods whose eviction this run has sent."""
     last_rejection: tuple[str, str] = ("", "")
@@ -84,8 +86,9 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
     """Evaluate all six gates, and return them in display order."""
     pod = _find_pod(snapshot, request)
     if pod is None:
-        names = tuple(GateName)
-        return tuple(Gate(name, GateStatus.WAITING, f"Pod {request.pod.name} not found", snapshot.at) for name in names)
+        evidence = f"Pod {request.pod.name} not found"
+        return tuple(Gate(name, GateStatus.WAITING, evidence, snapshot.at) for name in GateName)
+
     quorum, settled, alone = evaluate_shared_gates(snapshot, request, pod, now)
     gates = (
         evaluate_budget_gate(snapshot, request, pod, now),
@@ -95,9 +98,9 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
             snapshot,
             request.ensemble,
             pod,
-            request.node,
-            request.planned,
-            now,
+            node=request.node,
+            planned=request.planned,
+            now=now,
             stays_cordoned=request.stays_cordoned,
             options=request.options,
             left_cordoned=request.left_cordoned,
@@ -122,9 +125,14 @@ def evaluate_shared_gates(snapshot: ClusterSnapshot, request: GateInput, pod: Po
     """
     # The restart facts come first, because the rest of the quorum gate can be overridden.
     restart = Restart.EVICTION if request.node else Restart.UPDATE
-    stop = find_restart_gate(snapshot, request.ensemble, pod, restart, request.options.acknowledged)
+    restart_gate = find_restart_gate(snapshot, request.ensemble, pod, restart, request.options.acknowledged)
+    if restart_gate is not None and request.has_options:
+        quorum = restart_gate
+    else:
+        quorum = evaluate_quorum_gate(snapshot, request, pod, now)
+
     gates = (
-        stop if stop is not None and request.has_options else evaluate_quorum_gate(snapshot, request, pod, now),
+        quorum,
         evaluate_settled_gate(snapshot, request, pod, now),
         evaluate_alone_gate(snapshot, request, now),
     )
@@ -139,7 +147,7 @@ def _require_fresh_pods(
 
 
 def _find_pod(snapshot: ClusterSnapshot, request: GateInput) -> Pod | None:
-    return next((p for p in snapshot.get_member_pods(request.ensemble) if p.uid == request.pod.uid), None)
+    return next((pod for pod in snapshot.get_member_pods(request.ensemble) if pod.uid == request.pod.uid), None)
 
 
 def _mark_stale(gate: Gate) -> Gate:
@@ -153,7 +161,12 @@ def _build_unknown_gate(name: GateName, observation: Observation[object], subjec
     if observation.denied:
         remedy = "Ask for permission to read this resource"
         return Gate(
-            name, GateStatus.BLOCKED, observation.reason, observation.at, remedy, remedy_kind=RemedyKind.PERMISSION
+            name,
+            GateStatus.BLOCKED,
+            observation.reason,
+            observation.at,
+            remedy=remedy,
+            remedy_kind=RemedyKind.PERMISSION,
         )
     reason = observation.reason or phrases.describe_stale(subject)
     return Gate(name, GateStatus.WAITING, reason, observation.at, is_unread=observation.has_failed)
@@ -175,47 +188,62 @@ def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     budgets = snapshot.get_budgets(pod.namespace)
     if not budgets.is_fresh(now):
         return _build_unknown_gate(name, budgets, "PDB")
+
     verdict = predict_eviction(pod, budgets.value or ())
-    at, reason = budgets.at, verdict.reason
+    at = budgets.at
+    reason = verdict.reason
     message, version = request.last_rejection
     if message and verdict.budget is not None and verdict.budget.resource_version == version:
         reason = f"{reason}. Last reply: {message}"
+
     if verdict.allowance is EvictionAllowance.YES:
         return Gate(name, GateStatus.OK, reason, at)
     if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS:
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy="Change the PDBs so that only one selects this pod")
     if verdict.allowance is EvictionAllowance.STALE:
-        return Gate(
-            name, GateStatus.WAITING, reason, at, remedy="Waiting for the disruption controller to update the PDB"
-        )
-    budget = verdict.budget
+        remedy = "Waiting for the disruption controller to update the PDB"
+        return Gate(name, GateStatus.WAITING, reason, at, remedy=remedy)
+    return _build_exhausted_budget_gate(snapshot, request, pod, verdict.budget, reason=reason, at=at)
+
+
+def _build_exhausted_budget_gate(
+    snapshot: ClusterSnapshot, request: GateInput, pod: Pod, budget: DisruptionBudget | None, *, reason: str, at: float
+) -> Gate:
+    """Return the gate for a PDB that allows no disruption. It is blocked if waiting cannot change that."""
+    name = GateName.BUDGET
     if budget is not None and budget.error:
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=f"Set minAvailable of PDB {budget.name} to a number")
+
     if budget is not None and pod.name in budget.disrupted_pods and pod.uid not in request.evicted:
-        remaining = budget.disrupted_pods[pod.name] + 120 - snapshot.timestamp
+        remaining = budget.disrupted_pods[pod.name] + DISRUPTED_POD_TIMEOUT - snapshot.timestamp
         if remaining > 0:
             reason = f"{reason}. A rejected eviction counts against the PDB for up to {format_duration(remaining)} more"
             return Gate(name, GateStatus.WAITING, reason, at)
+
     if budget is not None and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
-        return Gate(
-            name, GateStatus.BLOCKED, reason, at, remedy=f"Change PDB {budget.name}, which never allows a disruption"
-        )
-    if (action := find_uncordon_action(snapshot, request.ensemble, request.node)) is not None:
+        remedy = f"Change PDB {budget.name}, which never allows a disruption"
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
+
+    action = find_uncordon_action(snapshot, request.ensemble, request.node)
+    if action is not None:
         return Gate.blocked_until(action, name, reason, at)
     return Gate(name, GateStatus.WAITING, reason, at, remedy="Waiting for more of the PDB's pods to become Ready")
 
 
 def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
     """Require the remaining serving members to form a quorum. See `gates.quorum_rule`."""
-    name, members = GateName.QUORUM, snapshot.list_members(request.ensemble)
-    at = min((m.report.at for m in members if m.report.at > float("-inf")), default=snapshot.at)
+    name = GateName.QUORUM
+    members = snapshot.list_members(request.ensemble)
+    report_times = (member.report.at for member in members if member.report.at > float("-inf"))
+    at = min(report_times, default=snapshot.at)
+
     match result := quorum_rule.check_quorum(snapshot, request.ensemble, pod, request.options.spare, now):
         case quorum_rule.RemainingVoters():
             return Gate(name, GateStatus.OK, phrases.describe_remaining(result, pod), at)
         case quorum_rule.UnsyncedFollowers():
             return Gate(name, GateStatus.WAITING, phrases.describe_unsynced(result, pod), at)
         case quorum_rule.TooFewVoters():
-            return _build_shortfall_gate(snapshot, request, pod, result, at, now)
+            return _build_shortfall_gate(snapshot, request, pod, result, at=at, now=now)
         case quorum_rule.Outage():
             return _build_outage_gate(request, pod, result, at)
         case QuorumReason():
@@ -228,30 +256,41 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
 def _build_shortfall_gate(
     snapshot: ClusterSnapshot, request: GateInput, pod: Pod, result: quorum_rule.TooFewVoters, at: float, now: float
 ) -> Gate:
-    name, ensemble, problem = GateName.QUORUM, request.ensemble, result.verdict.problem
-    missing = phrases.describe_missing_members(snapshot.list_members(ensemble), result.voters, pod, now)
-    reason, details = phrases.describe_shortfall(result, pod, missing, "Evicting" if request.node else "Stopping")
+    name = GateName.QUORUM
+    ensemble = request.ensemble
+    members = snapshot.list_members(ensemble)
+    missing = phrases.describe_missing_members(members, result.voters, pod, now)
+    verb = "Evicting" if request.node else "Stopping"
+    reason, details = phrases.describe_shortfall(result, pod, missing, verb)
+
     if action := find_uncordon_action(snapshot, ensemble, request.node):
         return Gate.blocked_until(action, name, reason + details, at)
+
+    problem = result.verdict.problem
     if problem is not None and problem.cause is QuorumCause.VOTER_LIST_UNKNOWN:
         remedy = phrases.describe_voter_list_remedy(problem.pods[0], snapshot.find_leader(ensemble))
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
+
     remedy = phrases.describe_shortfall_remedy(result, tuple(missing), has_options=request.has_options)
-    leftovers = find_leftover_voters(ensemble, snapshot.list_members(ensemble), result.voters.config)
+    leftovers = find_leftover_voters(ensemble, members, result.voters.config)
     if leftovers and len(leftovers) == len(missing) and result.quorum.health is QuorumHealth.QUORUM:
-        remedy = describe_removal(ensemble, leftovers)[0]
-    return Gate(name, GateStatus.WAITING if result.may_recover else GateStatus.BLOCKED, reason + details, at, remedy)
+        remedy, _ = describe_removal(ensemble, leftovers)
+    status = GateStatus.WAITING if result.may_recover else GateStatus.BLOCKED
+    return Gate(name, status, reason + details, at, remedy=remedy)
 
 
 def _build_outage_gate(request: GateInput, pod: Pod, outage: quorum_rule.Outage, at: float) -> Gate:
     """Return the gate for a member whose eviction is an unavoidable outage, which the user must accept."""
-    name, reason = GateName.QUORUM, phrases.describe_outage(outage, pod, is_accepted=request.options.accept_outage)
+    name = GateName.QUORUM
+    reason = phrases.describe_outage(outage, pod, is_accepted=request.options.accept_outage)
     if request.options.accept_outage:
         return Gate(name, GateStatus.OK, reason, at)
     if not request.has_options:
         return Gate(name, GateStatus.BLOCKED, reason, at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and accept the outage")
-    return Gate(name, GateStatus.BLOCKED, reason, at, "--accept-outage", action, remedy_kind=RemedyKind.OPTION)
+    return Gate(
+        name, GateStatus.BLOCKED, reason, at, remedy="--accept-outage", action=action, remedy_kind=RemedyKind.OPTION
+    )
 
 
 def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
@@ -266,26 +305,41 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
     for moved in request.moved:
         if moved.ensemble_uid == request.ensemble.key.uid and moved.step is not PodStep.REJOINED:
             return _build_unsettled_gate(snapshot, request, moved, period, now)
-    waiting: list[tuple[float, str]] = []
+
+    if gate := _find_recent_start_wait(snapshot, request, pod, period, now):
+        return gate
+    if gate := _find_dns_cache_wait(snapshot, request, pod, now):
+        return gate
+
+    moved_count = sum(1 for moved in request.moved if moved.ensemble_uid == request.ensemble.key.uid)
+    evidence = f"{format_count(moved_count, 'moved member')} in sync" if moved_count else "No member moved yet"
+    return Gate(name, GateStatus.OK, evidence, snapshot.at)
+
+
+def _find_recent_start_wait(
+    snapshot: ClusterSnapshot, request: GateInput, pod: Pod, period: float, now: float
+) -> Gate | None:
+    """Wait for other members that have recently started to stabilize, unless this member is already down."""
     is_down = any(
         member.pod.uid == pod.uid and not quorum_rule.is_possibly_serving(member)
         for member in snapshot.list_members(request.ensemble)
     )
-    for member in () if is_down else quorum_rule.list_remaining_members(snapshot, request.ensemble, pod):
+    if is_down:
+        return None
+
+    waiting: list[tuple[float, str]] = []
+    for member in quorum_rule.list_remaining_members(snapshot, request.ensemble, pod):
         since = request.stable_since.get(member.pod.uid)
         ready_since = member.pod.ready_since
         is_recent = ready_since is None or snapshot.timestamp - ready_since < RECENT_START_WINDOW
         if since is not None and is_recent and now - since < period:
             waiting.append((now - since, member.pod.name))
-    if waiting:
-        elapsed, pod_name = min(waiting)
-        reason = f"{pod_name} started recently and is {phrases.describe_stabilization(elapsed, period)}"
-        return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
-    if gate := _find_dns_cache_wait(snapshot, request, pod, now):
-        return gate
-    moved_count = sum(1 for m in request.moved if m.ensemble_uid == request.ensemble.key.uid)
-    evidence = f"{format_count(moved_count, 'moved member')} in sync" if moved_count else "No member moved yet"
-    return Gate(name, GateStatus.OK, evidence, snapshot.at)
+    if not waiting:
+        return None
+
+    elapsed, pod_name = min(waiting)
+    reason = f"{pod_name} started recently and is {phrases.describe_stabilization(elapsed, period)}"
+    return Gate(GateName.SETTLED, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
 
 
 def _find_dns_cache_wait(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate | None:
@@ -317,23 +371,37 @@ def _build_unsettled_gate(
     snapshot: ClusterSnapshot, request: GateInput, moved: MovedMember, period: float, now: float
 ) -> Gate:
     name = GateName.SETTLED
-    successor = next((p for p in snapshot.get_member_pods(request.ensemble) if p.uid == moved.successor_uid), None)
+    successor = next(
+        (pod for pod in snapshot.get_member_pods(request.ensemble) if pod.uid == moved.successor_uid), None
+    )
     if successor is None:
         return Gate(name, GateStatus.WAITING, f"{moved.name} has not rejoined yet", snapshot.at)
     if not successor.node:
-        uncordon = find_uncordon_action(snapshot, request.ensemble, request.node)
-        action = uncordon or find_discard_action(successor, snapshot)
-        reason = f"{moved.name} is Pending{': ' + successor.message if successor.message else ''}"
-        kind = RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
-        remedy = action.text if action is not None else f"Free or add capacity for {moved.name}"
-        return Gate(name, GateStatus.BLOCKED, reason, snapshot.at, remedy, action, remedy_kind=kind)
+        return _build_pending_gate(snapshot, request, moved, successor)
+
     since = request.stable_since.get(successor.uid)
     if since is None or (now - since >= period and not successor.ready):
         reason = f"{moved.name} is {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at)
+
     elapsed = min(now - since, period)
     reason = f"{moved.name} is {phrases.describe_stabilization(elapsed, period)}"
     return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
+
+
+def _build_pending_gate(snapshot: ClusterSnapshot, request: GateInput, moved: MovedMember, successor: Pod) -> Gate:
+    """Return the settled gate while the successor of a moved member has no node."""
+    reason = f"{moved.name} is Pending"
+    if successor.message:
+        reason += f": {successor.message}"
+
+    uncordon = find_uncordon_action(snapshot, request.ensemble, request.node)
+    action = uncordon or find_discard_action(successor, snapshot)
+    kind = RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
+    remedy = action.text if action is not None else f"Free or add capacity for {moved.name}"
+    return Gate(
+        GateName.SETTLED, GateStatus.BLOCKED, reason, snapshot.at, remedy=remedy, action=action, remedy_kind=kind
+    )
 
 
 def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: float) -> Gate:
@@ -344,18 +412,18 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
         observation = snapshot.leases[namespace]
         if not observation.is_fresh(now):
             return replace(_build_unknown_gate(name, observation, "Lease"), final=True)
-        lease, own_lease = observation.value, request.leases.get(namespace)
+
+        lease = observation.value
+        own_lease = request.leases.get(namespace)
         if lease is not None and lease.holder and lease.holder != request.holder:
             return _build_lease_held_gate(lease, snapshot.timestamp, observation.at)
         if lease is None or own_lease is None or lease.holder != request.holder:
             evidence = f"Acquiring the Lease in {namespace}"
             return Gate(name, GateStatus.WAITING, evidence, observation.at, final=True)
         at = min(at, observation.at)
-    disruptions = [
-        r
-        for r in find_foreign_disruptions(snapshot, request.ensemble, request.evicted)
-        if r.subject not in request.accepted_disruptions
-    ]
+
+    found = find_foreign_disruptions(snapshot, request.ensemble, request.evicted)
+    disruptions = [reason for reason in found if reason.subject not in request.accepted_disruptions]
     if disruptions:
         evidence = "; ".join(reason.text for reason in disruptions)
         return Gate(name, GateStatus.BLOCKED, evidence, at, remedy="Wait for the other disruption to end")
@@ -363,12 +431,16 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
 
 
 def _build_lease_held_gate(lease: Lease, timestamp: float, at: float) -> Gate:
-    ago = (
-        f"{format_duration(timestamp - lease.renewed_at)} ago" if lease.renewed_at is not None else "at an unknown time"
-    )
+    ago = _describe_renewal_time(lease, timestamp)
     lease_name = f"{lease.namespace}/{lease.name}"
     if lease.is_expired(timestamp):
         reason = f"Taking over expired Lease {lease_name} from {lease.holder} (last renewed {ago})"
         return Gate(GateName.ALONE, GateStatus.WAITING, reason, at, final=True)
     reason = f"{lease.holder} holds Lease {lease_name} (renewed {ago})"
     return Gate(GateName.ALONE, GateStatus.BLOCKED, reason, at, remedy=f"Wait for {lease.holder} to finish", final=True)
+
+
+def _describe_renewal_time(lease: Lease, timestamp: float) -> str:
+    if lease.renewed_at is None:
+        return "at an unknown time"
+    return f"{format_duration(timestamp - lease.renewed_at)} ago"

@@ -32,30 +32,45 @@ def check_exec(ctx: StepContext) -> ExecVerdict:
     """Decide whether the command may start on the current node. Unknown evidence blocks it."""
     if blocker := _check_node(ctx):
         return ExecVerdict(blocker)
+
     observation = ctx.snapshot.pods_by_node.get(ctx.node.name)
     if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
-        return ExecVerdict((observation is not None and observation.reason) or "pod data is stale")
+        read_error = observation.reason if observation is not None else ""
+        return ExecVerdict(read_error or "pod data is stale")
+
     verdicts = _list_evictable(ctx, observation.value)
-    if unread := next((f for _, v in verdicts for f in v.findings if f.code == DAEMONSET_UNKNOWN_CODE), None):
-        return ExecVerdict(unread.text)
+    for _, verdict in verdicts:
+        for finding in verdict.findings:
+            if finding.code == DAEMONSET_UNKNOWN_CODE:
+                return ExecVerdict(finding.text)
+
     undrained, tolerated = _split_replacements(ctx, [pod for pod, _ in verdicts])
     if undrained:
         return ExecVerdict(undrained=undrained)
-    return ExecVerdict(
-        missing_quorum_reason(ctx, (ctx.node,)) or _check_servers(ctx, observation.value), tolerated=tolerated
-    )
+    blocker = missing_quorum_reason(ctx, (ctx.node,)) or _check_servers(ctx, observation.value)
+    return ExecVerdict(blocker, tolerated=tolerated)
 
 
 def list_landed_pods(ctx: StepContext) -> tuple[Pod, ...]:
     """Return the pods that someone's uncordon has let onto the current node during its --exec or --until."""
-    node, work = ctx.node, ctx.node.active_work
-    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node.get(node.name)
+    node = ctx.node
+    work = ctx.node.active_work
+    observed = find_node(ctx.snapshot, node.name)
+    pods = ctx.snapshot.pods_by_node.get(node.name)
     if work is None or node.cordoned_by_us or observed is None or pods is None or is_node_gone(ctx):
         return ()
+
     # A command starts only under the run's own cordon, and after a new drain if it is due again.
-    has_begun = not work.is_start_due if ctx.run.plan.options.exec is not None else not observed.unschedulable
-    candidates = [p for p in pods.value or () if not p.is_finished and (p.owner is None or p.owner.kind != "DaemonSet")]
-    return _split_replacements(ctx, [pod for pod, _ in _list_evictable(ctx, candidates)])[0] if has_begun else ()
+    has_command = ctx.run.plan.options.exec is not None
+    has_begun = not work.is_start_due if has_command else not observed.unschedulable
+    if not has_begun:
+        return ()
+
+    unfinished = [pod for pod in pods.value or () if not pod.is_finished]
+    candidates = [pod for pod in unfinished if pod.owner is None or pod.owner.kind != "DaemonSet"]
+    evictable = [pod for pod, _ in _list_evictable(ctx, candidates)]
+    landed, _ = _split_replacements(ctx, evictable)
+    return landed
 
 
 def _list_evictable(ctx: StepContext, pods: Iterable[Pod]) -> list[tuple[Pod, PodDrainVerdict]]:
@@ -68,13 +83,16 @@ def _list_evictable(ctx: StepContext, pods: Iterable[Pod]) -> list[tuple[Pod, Po
 
 def _split_replacements(ctx: StepContext, pods: Iterable[Pod]) -> tuple[tuple[Pod, ...], tuple[Pod, ...]]:
     """Return the pods that must go, and those that tolerate the cordon and each replace one evicted pod."""
-    evicted = [p for p in ctx.node.pods if not p.member and p.step.is_deleted and p.pod.uid in ctx.state.drain.evicted]
+    deleted = [run for run in ctx.node.pods if not run.member and run.step.is_deleted]
+    unreplaced = [run for run in deleted if run.pod.uid in ctx.state.drain.evicted]
+
     others: list[Pod] = []
     replacements: list[Pod] = []
     for pod in pods:
-        original = next((p for p in evicted if p.tracker is not None and is_related(p.pod, p.tracker, pod)), None)
+        related = (run for run in unreplaced if run.tracker is not None and is_related(run.pod, run.tracker, pod))
+        original = next(related, None)
         if original is not None and pod.spec.tolerates_cordon and not _is_server(ctx, pod):
-            evicted.remove(original)
+            unreplaced.remove(original)
             replacements.append(pod)
         else:
             others.append(pod)
@@ -101,7 +119,9 @@ def missing_quorum_reason(ctx: StepContext, nodes: Sequence[NodeRun]) -> str:
 def _check_node(ctx: StepContext) -> str:
     observation = ctx.snapshot.target_nodes.get(ctx.node.name)
     if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
-        return (observation is not None and observation.reason) or "node data is stale"
+        read_error = observation.reason if observation is not None else ""
+        return read_error or "node data is stale"
+
     node = observation.value
     if ctx.node.has_unknown_cordon:
         return "the owner of its cordon is unknown. The run drains it again once it has been uncordoned"
@@ -118,5 +138,7 @@ def _is_server(ctx: StepContext, pod: Pod) -> bool:
 
 def _check_servers(ctx: StepContext, pods: Iterable[Pod]) -> str:
     """Refuse a server that the drain leaves alone, as with --pod-selector."""
-    server = next((pod for pod in pods if _is_server(ctx, pod) and not pod.is_finished), None)
-    return f"ZooKeeper server {server.namespace}/{server.name} is running on the node" if server is not None else ""
+    for pod in pods:
+        if _is_server(ctx, pod) and not pod.is_finished:
+            return f"ZooKeeper server {pod.namespace}/{pod.name} is running on the node"
+    return ""

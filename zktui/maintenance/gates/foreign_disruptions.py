@@ -46,8 +46,7 @@ def find_disruption_notices(snapshot: ClusterSnapshot, nodes: Iterable[str]) -> 
     """Return a notice for each of these nodes that another program may disrupt later."""
     reasons: list[PauseReason] = []
     for name in sorted(set(nodes)):
-        node = snapshot.find_any_node(name).value
-        for taint in node.taints if node is not None else ():
+        for taint in _get_taints(snapshot, name):
             if notice := _describe_notice(taint):
                 code = "kured" if taint.key == KURED_TAINT else "candidate"
                 reasons.append(PauseReason(code, name, f"{build_taint_reason(name, taint.key).text}: {notice}"))
@@ -67,14 +66,19 @@ def find_foreign_disruptions(
         if pod.disruption_target and pod.uid not in evicted:
             text = f"{pod.name} is being disrupted by someone else ({pod.disruption_target})"
             reasons.append(PauseReason("disrupted", f"{pod.uid} {pod.disruption_target}", text))
+
     member_nodes = {pod.node for pod in pods if pod.node} | set(snapshot.target_nodes)
     for name in sorted(member_nodes):
-        node = snapshot.find_any_node(name).value
-        taints = node.taints if node is not None else ()
+        taints = _get_taints(snapshot, name)
         foreign = DISRUPTION_TAINTS - AUTOSCALER_TAINTS if name == drained else DISRUPTION_TAINTS
         if keys := sorted({taint.key for taint in taints} & foreign):
             reasons.append(build_taint_reason(name, keys[0]))
     return tuple(reasons)
+
+
+def _get_taints(snapshot: ClusterSnapshot, name: str) -> tuple[Taint, ...]:
+    node = snapshot.find_any_node(name).value
+    return node.taints if node is not None else ()
 
 
 def build_taint_reason(node: str, key: str) -> PauseReason:
@@ -87,12 +91,14 @@ def track_foreign_cordons(ctx: StepContext) -> None:
     nodes = ctx.snapshot.nodes
     if not nodes.is_fresh(ctx.now) or ctx.state.closing is not None:
         return
-    own_cordons = {n.name for n in ctx.run.nodes if n.cordoned_by_us} | ctx.state.cordon.unconfirmed
-    cordoned = frozenset(n.name for n in nodes.value or () if n.unschedulable and n.name not in own_cordons)
+
+    own_cordons = {node.name for node in ctx.run.nodes if node.cordoned_by_us} | ctx.state.cordon.unconfirmed
+    cordoned = frozenset(node.name for node in nodes.value or () if node.unschedulable and node.name not in own_cordons)
     initial = ctx.state.cordon.initial
     if initial is None:
         ctx.update_cordon(initial=cordoned)
         return
+
     foreign = cordoned - initial
     for name in sorted(foreign - ctx.state.cordon.foreign):
         ctx.note("foreign-cordon", _build_cordon_reason(name).text)
@@ -101,8 +107,8 @@ def track_foreign_cordons(ctx: StepContext) -> None:
 
 
 def _record_notices(ctx: StepContext) -> None:
-    member_nodes = {pod.node for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e)}
-    remaining_nodes = {n.name for n in ctx.run.nodes[ctx.run.current :]}
+    member_nodes = {pod.node for pod in ctx.snapshot.list_member_pods(ctx.state.ensembles)}
+    remaining_nodes = {node.name for node in ctx.run.nodes[ctx.run.current :]}
     for reason in find_disruption_notices(ctx.snapshot, member_nodes | remaining_nodes):
         if ctx.mark_reported(reason):
             ctx.note("disruption-notice", reason.text)
@@ -115,6 +121,6 @@ def _build_cordon_reason(name: str) -> PauseReason:
 def find_foreign_drains(ctx: StepContext) -> tuple[PauseReason, ...]:
     """Return others' cordons of nodes that host a member or are still to be drained. Another drain may be starting."""
     drained_steps = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
-    undrained = {n.name for n in ctx.run.nodes[ctx.run.current :] if n.step not in drained_steps}
-    member_nodes = {pod.node for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e)}
+    undrained = {node.name for node in ctx.run.nodes[ctx.run.current :] if node.step not in drained_steps}
+    member_nodes = {pod.node for pod in ctx.snapshot.list_member_pods(ctx.state.ensembles)}
     return tuple(_build_cordon_reason(name) for name in sorted(ctx.state.cordon.foreign & (undrained | member_nodes)))

@@ -31,11 +31,14 @@ def build_result(check: NodeCheck, problems: Sequence[WaitReason], success: str)
     """Return the result that names the first problems, or that says `success` if there are none."""
     if not problems:
         return CheckResult(check, CheckStatus.PASSED, success)
+
     named = problems[:MAX_NAMED_PROBLEMS]
-    more = [f"and {hidden} more"] if (hidden := len(problems) - len(named)) else []
+    detail = "; ".join(map(str, named))
+    if hidden := len(problems) - len(named):
+        detail += f"; and {hidden} more"
+
     # The problems after the first that has a changing state tend to come and go too.
     lasting = next((named[: index + 1] for index, problem in enumerate(named) if problem.state), ())
-    detail = "; ".join([*map(str, named), *more])
     return CheckResult(check, CheckStatus.UNMET, detail, tuple(problem.summary for problem in lasting))
 
 
@@ -70,7 +73,10 @@ def is_needed_for_api(snapshot: ClusterSnapshot, name: str, *, assume_ready: boo
     voters = {node.name for node in nodes if ETCD_LABEL in node.labels} or {node.name for node in nodes}
     servers = {node.name for node in nodes if any(label in node.labels for label in API_SERVER_LABELS)}
     up = {node.name for node in nodes if node.name != name and (assume_ready or node.ready is True)}
-    return (name in voters and 2 * len(voters & up) <= len(voters)) or (name in servers and not servers & up)
+
+    loses_etcd_majority = name in voters and 2 * len(voters & up) <= len(voters)
+    loses_last_api_server = name in servers and not servers & up
+    return loses_etcd_majority or loses_last_api_server
 
 
 def check_control_plane(snapshot: ClusterSnapshot, name: str) -> CheckResult | None:
@@ -88,6 +94,7 @@ def check_control_plane(snapshot: ClusterSnapshot, name: str) -> CheckResult | N
         else:
             static = (pod for pod in pods.value if pod.mirror and pod.phase != "Succeeded")
             problems += [describe_unready(pod, "static ") for pod in static if not is_up(pod)]
+
     success = "the other control-plane nodes are Ready" if others else ""
     return build_result(NodeCheck.CONTROL_PLANE, problems, success)
 
@@ -97,7 +104,9 @@ def check_control_plane(snapshot: ClusterSnapshot, name: str) -> CheckResult | N
 
 def list_volume_users(node: Node, pods: Pods) -> list[Pod]:
     """Return the pods on a drained node that could explain a volume that is still in use."""
-    return [p for p in pods if node.volumes_in_use and p.spec.claims and not p.is_finished and not p.is_terminating]
+    if not node.volumes_in_use:
+        return []
+    return [pod for pod in pods if pod.spec.claims and not pod.is_finished and not pod.is_terminating]
 
 
 def check_volumes(snapshot: ClusterSnapshot, node: Node, pods: Pods) -> CheckResult | None:
@@ -108,19 +117,32 @@ def check_volumes(snapshot: ClusterSnapshot, node: Node, pods: Pods) -> CheckRes
     users = list_volume_users(node, pods)
     if any(pod.namespace not in snapshot.claims for pod in users):
         return None
-    for read in (read for pod in users for read in (snapshot.claims[pod.namespace], snapshot.volumes)):
-        if read.value is None:
-            return CheckResult(
-                NodeCheck.VOLUMES, CheckStatus.NOT_CHECKED if read.denied else CheckStatus.UNMET, read.reason
-            )
-    by_claim = build_scheduling_state(snapshot).volumes
-    staying = {v.name: v for p in users for c in p.spec.claims if (v := by_claim.get((p.namespace, c))) is not None}
+    for pod in users:
+        for read in (snapshot.claims[pod.namespace], snapshot.volumes):
+            if read.value is None:
+                status = CheckStatus.NOT_CHECKED if read.denied else CheckStatus.UNMET
+                return CheckResult(NodeCheck.VOLUMES, status, read.reason)
+
     remaining = list(node.volumes_in_use)
-    for volume in sorted(staying.values(), key=lambda volume: not volume.handle):
+    # A volume without a handle matches any name of its driver, so it must choose last.
+    for volume in sorted(_list_volumes(snapshot, users), key=lambda volume: not volume.handle):
         if own := next((name for name in remaining if _is_attached_as(volume, name)), None):
             remaining.remove(own)
+
     problems = [WaitReason(f"volume {name.removeprefix('kubernetes.io/csi/')} is still in use") for name in remaining]
     return build_result(NodeCheck.VOLUMES, problems, "no volume of an evicted pod is in use")
+
+
+def _list_volumes(snapshot: ClusterSnapshot, pods: Sequence[Pod]) -> list[PersistentVolume]:
+    """Return the distinct volumes that the pods' PVCs are bound to."""
+    by_claim = build_scheduling_state(snapshot).volumes
+    by_name: dict[str, PersistentVolume] = {}
+    for pod in pods:
+        for claim in pod.spec.claims:
+            volume = by_claim.get((pod.namespace, claim))
+            if volume is not None:
+                by_name[volume.name] = volume
+    return list(by_name.values())
 
 
 def _is_attached_as(volume: PersistentVolume, name: str) -> bool:

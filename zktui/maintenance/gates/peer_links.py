@@ -43,7 +43,7 @@ def find_link_stop(
     outlook = f"{pod.name} could not rejoin {ensemble.namespace}/{ensemble.name}, whose leader no follower reaches"
     stop = _build_finding(FindingLevel.STOP, snapshot, outlook, failures)
     is_name_lost = failures[0].kind is PathKind.NAME
-    if is_name_lost or not leader.labels or _find_unlinked_voters(snapshot, ensemble, config, leader, ()):
+    if is_name_lost or not leader.labels or _find_unlinked_voters(snapshot, ensemble, config, leader, moved=()):
         return unlinked or stop
 
     command = _format_move_command(leader)
@@ -91,6 +91,7 @@ def _find_unlinked_voters(
     judged = {voter.pod.uid for voter in staying}.difference(moved)
     failures = list_failures(list_paths(snapshot, ensemble), snapshot.paths)
     broken = [path for path in failures if path.is_needed and {path.source.pod.uid, path.target.pod.uid} <= judged]
+
     ids = {voter.myid or 0 for voter in staying}
     decisive: list[PeerPath] = []
     for voter in staying:
@@ -101,6 +102,7 @@ def _find_unlinked_voters(
             decisive += own
     if not decisive:
         return None
+
     outlook = f"{ensemble.namespace}/{ensemble.name} may not form a quorum again without {pod.name}"
     return _build_finding(FindingLevel.STOP, snapshot, outlook, [path for path in broken if path in decisive])
 
@@ -119,6 +121,7 @@ def _build_finding(
     pairs: dict[frozenset[int], PeerPath] = {}
     for path in failures:
         pairs.setdefault(frozenset((path.source.myid, path.target.myid)), path)
+
     named = [_describe_failure(snapshot, path) for path in pairs.values()][:MAX_NAMED_PAIRS]
     rest = f" (and {format_count(len(pairs) - len(named), 'more pair')})" if len(pairs) > len(named) else ""
     remedy = "Check the NetworkPolicies and firewalls between the members"
@@ -128,9 +131,11 @@ def _build_finding(
 
 
 def _describe_failure(snapshot: ClusterSnapshot, path: PeerPath) -> str:
-    source, reason = path.source.pod, snapshot.paths[path].reason
+    source = path.source.pod
+    reason = snapshot.paths[path].reason
     if path.kind is PathKind.NAME:
-        return f"{source.name} cannot resolve {path.host}" + (f" ({reason})" if reason == "timed out" else "")
+        suffix = f" ({reason})" if reason == "timed out" else ""
+        return f"{source.name} cannot resolve {path.host}{suffix}"
     target = path.target.pod
     name = target.name if target.namespace == source.namespace else f"{target.namespace}/{target.name}"
     return f"{source.name} cannot connect to {name} on {path.kind} port {path.port} ({reason})"

@@ -46,12 +46,15 @@ def describe_remaining(voters: RemainingVoters, pod: Pod) -> str:
 
 
 def _describe_requirement(voters: RemainingVoters) -> str:
-    config, spare = voters.config, voters.spare
+    config = voters.config
+    spare = voters.spare
     if not config.is_hierarchical:
-        return f"quorum needs {majority_size(len(config.voters))}" + (f", plus {spare} spare" if spare else "")
+        spare_note = f", plus {spare} spare" if spare else ""
+        return f"quorum needs {majority_size(len(config.voters))}{spare_note}"
     if voters.margin < 0:
         return "no quorum by groups and weights"
-    return "quorum by groups and weights" + (f"; {voters.margin} spare, {spare} required" if spare else "")
+    spare_note = f"; {voters.margin} spare, {spare} required" if spare else ""
+    return f"quorum by groups and weights{spare_note}"
 
 
 def describe_unsynced(result: UnsyncedFollowers, pod: Pod) -> str:
@@ -73,37 +76,52 @@ def describe_missing_members(
 ) -> dict[str, str]:
     """Return the state, by name, of the other members that are down or terminating, and of voters without a pod."""
     missing: dict[str, str] = {}
-    for member in (member for member in members if member.pod.uid != pod.uid):
+    for member in members:
+        if member.pod.uid == pod.uid:
+            continue
         if member not in voters.members:
             missing[member.pod.name] = "is terminating"
         elif not member.report.is_serving(now):
-            missing[member.pod.name] = f"is {describe_mode(member.report, now) if member.pod.node else 'Pending'}"
+            state = describe_mode(member.report, now) if member.pod.node else "Pending"
+            missing[member.pod.name] = f"is {state}"
+
     absent = find_voters_without_pod(members, voters.config)
     return missing | {server.host: "has no pod in this cluster" for server in absent}
 
 
 def describe_shortfall(result: TooFewVoters, pod: Pod, missing: Mapping[str, str], verb: str) -> tuple[str, str]:
     """Return why `verb` (Evicting or Stopping) the pod is unsafe, and a suffix with the missing members."""
-    voters, problem = result.voters, result.verdict.problem
-    details = f": {', '.join(f'{name} {state}' for name, state in missing.items())}" if missing else ""
     if result.quorum.health is QuorumHealth.UNKNOWN:
         return f"Quorum unknown: {result.quorum.reason}", ""
+
+    voters = result.voters
+    states = ", ".join(f"{name} {state}" for name, state in missing.items())
+    details = f": {states}" if missing else ""
     if voters.margin >= voters.spare:
-        return f"{describe_remaining(voters, pod)}, but {problem.describe() if problem else ''}", details
-    effect = f"leave {voters.up}/{len(voters.config.voters)} up ({_describe_requirement(voters)})"
+        problem = result.verdict.problem.describe() if result.verdict.problem else ""
+        return f"{describe_remaining(voters, pod)}, but {problem}", details
+
+    if voters.margin < 0 and missing:
+        effect = "lose quorum"
+    else:
+        effect = f"leave {voters.up}/{len(voters.config.voters)} up ({_describe_requirement(voters)})"
     mood = "could" if any(member.is_unknown for member in voters.members) else "would"
-    return f"{verb} {pod.name} {mood} {'lose quorum' if voters.margin < 0 and missing else effect}", details
+    return f"{verb} {pod.name} {mood} {effect}", details
 
 
 def describe_shortfall_remedy(result: TooFewVoters, missing: Sequence[str], *, has_options: bool) -> str:
     """Describe how many more voters must be up, and name the candidates."""
     verdict = result.verdict
-    shortfall = max(1, result.voters.spare - (verdict.margin if verdict.ok else result.voters.margin))
+    margin = verdict.margin if verdict.ok else result.voters.margin
+    shortfall = max(1, result.voters.spare - margin)
     voters = summarize_names(missing) if missing else format_count(shortfall, "more voter")
     if shortfall < len(missing):
         voters = f"{shortfall} of {voters}"
-    spare_hint = f", or use --spare {verdict.margin}" if verdict.ok and has_options else ""
-    return (f"Waiting for {voters} to rejoin" if result.may_recover else f"Restore {voters}") + spare_hint
+
+    remedy = f"Waiting for {voters} to rejoin" if result.may_recover else f"Restore {voters}"
+    if verdict.ok and has_options:
+        remedy += f", or use --spare {verdict.margin}"
+    return remedy
 
 
 def describe_voter_list_remedy(name: str, leader: MemberReport | None) -> str:
@@ -114,5 +132,7 @@ def describe_voter_list_remedy(name: str, leader: MemberReport | None) -> str:
 
 def describe_budget(snapshot: ClusterSnapshot, pod: Pod | None) -> str:
     """Return a clause on the pod's PDB to end a line of progress with, or "" unless it has exactly one."""
-    budgets = find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ()) if pod is not None else ()
+    if pod is None:
+        return ""
+    budgets = find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ())
     return f"; PDB allows {budgets[0].describe_allowed()}" if len(budgets) == 1 else ""

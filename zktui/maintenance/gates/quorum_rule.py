@@ -69,18 +69,22 @@ def check_quorum(
     members = snapshot.list_members(ensemble)
     if separate := find_separate_servers(members):
         return separate
-    observation = snapshot.configs.get(ensemble.key, Observation[EnsembleConfig](snapshot.at))
     if _is_single_server(snapshot, ensemble):
-        return Outage(None)
-    if (config := observation.value) is None or not observation.is_fresh(now):
+        return Outage(config=None)
+
+    observation = snapshot.configs.get(ensemble.key, Observation[EnsembleConfig](snapshot.at))
+    config = observation.value
+    if config is None or not observation.is_fresh(now):
         return observation
     if is_unavoidable_outage(snapshot, ensemble, pod.uid):
         return Outage(config)
+
     remaining = list_remaining_members(snapshot, ensemble, pod)
-    target = next((m for m in members if m.pod.uid == pod.uid), None)
+    target = next((member for member in members if member.pod.uid == pod.uid), None)
     voters = _count_voters(remaining, config, _compute_required_spare(target, config, spare), now)
+
     # There is exactly one leader, and the voters that stay up are a quorum under the voter list of each of them.
-    leaving = {m.pod.uid for m in members} - {m.pod.uid for m in remaining}
+    leaving = {member.pod.uid for member in members} - {member.pod.uid for member in remaining}
     verdict = check_removal(members, config, pod.uid, now, leaving)
     if verdict.margin < voters.spare:
         quorum = snapshot.evaluate_quorum(ensemble, now)
@@ -103,21 +107,27 @@ def is_unavoidable_outage(snapshot: ClusterSnapshot, ensemble: Ensemble, uid: st
 
 def list_remaining_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
     """Return the other members, except those that are terminating or about to be."""
-    budgets = (budget for part in ensemble.parts for budget in snapshot.get_budgets(part.namespace).value or ())
-    disrupted = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted_pods.items()}
+    disrupted: dict[tuple[str, str], float] = {}
+    for part in ensemble.parts:
+        for budget in snapshot.get_budgets(part.namespace).value or ():
+            for pod_name, granted_at in budget.disrupted_pods.items():
+                disrupted[budget.namespace, pod_name] = granted_at
 
     def is_leaving(member: Member) -> bool:
         # The eviction was granted, but the deletion is still to come. This does not apply to a newer pod of that name.
         granted_at = disrupted.get((member.pod.namespace, member.pod.name))
         return member.pod.is_terminating or (granted_at is not None and (member.pod.created_at or 0.0) <= granted_at)
 
-    return tuple(m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid and not is_leaving(m))
+    return tuple(
+        member for member in snapshot.list_members(ensemble) if member.pod.uid != pod.uid and not is_leaving(member)
+    )
 
 
 def _count_voters(remaining: tuple[Member, ...], config: EnsembleConfig, spare: int, now: float) -> RemainingVoters:
     view = VoterView(config.servers)
-    up = view.voters & {m.myid for m in remaining if m.report.is_serving(now) and m.role is not ServerMode.OBSERVER}
-    return RemainingVoters(config, remaining, len(up), compute_margin(view, up), spare)
+    serving = (member for member in remaining if member.report.is_serving(now))
+    up = view.voters & {member.myid for member in serving if member.role is not ServerMode.OBSERVER}
+    return RemainingVoters(config=config, members=remaining, up=len(up), margin=compute_margin(view, up), spare=spare)
 
 
 def _compute_required_spare(target: Member | None, config: EnsembleConfig, spare: int | None) -> int:
@@ -133,16 +143,19 @@ def _compute_required_spare(target: Member | None, config: EnsembleConfig, spare
 
 def is_possibly_serving(member: Member) -> bool:
     """Return whether the member reports serving, or is Ready but unreachable from here, so its peers may reach it."""
-    mode = member.report.mode
-    return member.report.has_serving_role or (mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and member.pod.ready)
+    is_silent = member.report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
+    return member.report.has_serving_role or (is_silent and member.pod.ready)
 
 
 def _is_member_expected(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> bool:
     """Return whether another member is starting on a node, is being replaced, or has yet to be created."""
-    others = [m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid]
+    others = [member for member in snapshot.list_members(ensemble) if member.pod.uid != pod.uid]
     leaving = len(others) > len(list_remaining_members(snapshot, ensemble, pod))
-    starting = any(not m.report.is_serving(now) and not m.report.separate and m.pod.node for m in others)
-    return leaving or starting or len(others) < ensemble.statefulset.replicas - 1
+    starting = any(
+        not member.report.is_serving(now) and not member.report.separate and member.pod.node for member in others
+    )
+    uncreated = len(others) < ensemble.statefulset.replicas - 1
+    return leaving or starting or uncreated
 
 
 def _find_unsynced_followers(
@@ -153,9 +166,14 @@ def _find_unsynced_followers(
     The count is only a veto. With a follower frozen in mid-sync, ZooKeeper 3.9.4 kept reporting 2 for 14 s.
     """
     leader = snapshot.find_leader(ensemble)
-    synced = leader.detail.synced_followers if leader is not None and leader.detail is not None else None
-    if leader is None or synced is None:
+    if leader is None or leader.detail is None:
         return None
-    members = (m for m in snapshot.list_members(ensemble) if m.myid in voters.config.voter_ids)
-    followers = sum(m.role is ServerMode.FOLLOWER and m.report.is_serving(now) for m in members)
-    return UnsyncedFollowers(voters, leader.pod.name, synced, followers) if 0 <= synced < followers else None
+    synced = leader.detail.synced_followers
+    if synced is None:
+        return None
+
+    members = (member for member in snapshot.list_members(ensemble) if member.myid in voters.config.voter_ids)
+    followers = sum(member.role is ServerMode.FOLLOWER and member.report.is_serving(now) for member in members)
+    if 0 <= synced < followers:
+        return UnsyncedFollowers(voters, leader.pod.name, synced, followers)
+    return None

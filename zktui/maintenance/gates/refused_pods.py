@@ -32,4 +32,5 @@ def describe_next_action(ctx: StepContext, pods: Sequence[PodRun]) -> str:
     budget = find_refusing_budget(ctx, pods[0])
     if budget is not None:
         return describe_remedy(budget.name)
-    return f"Find out why before you resume. Last reply: {pods[0].last_reply or 'none'}"
+    last_reply = pods[0].last_reply or "none"
+    return f"Find out why before you resume. Last reply: {last_reply}"

@@ -29,9 +29,12 @@ def track_members(
     for ensemble in ensembles:
         leader = snapshot.find_leader(ensemble)
         for member in snapshot.list_members(ensemble):
-            uid, period = member.pod.uid, previous.get(member.pod.uid)
-            for report in (reports[uid] for reports in snapshot.interim_reports if uid in reports):
-                period = _update_period(replace(member, report=report), None, period, report.at, synced=False)
+            uid = member.pod.uid
+            period = previous.get(member.pod.uid)
+            interim_reports = [reports[uid] for reports in snapshot.interim_reports if uid in reports]
+            for report in interim_reports:
+                earlier = replace(member, report=report)
+                period = _update_period(earlier, leader=None, previous=period, now=report.at, synced=False)
             period = _update_period(member, leader, period, now, synced=uid in snapshot.synced)
             if period is not None:
                 tracked[uid] = period
@@ -46,15 +49,22 @@ def _update_period(
     Readiness may lag behind the server by a probe period, but losing it ends the period. A query that timed out proves
     nothing, so the previous reply counts for as long as it is fresh.
     """
-    pod, report = member.pod, member.report
+    pod = member.pod
+    report = member.report
     if pod.is_terminating:
         return None
     if not report.has_serving_role:
         timed_out = report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and report.duration >= POLL_TIMEOUT
-        return previous if timed_out and previous is not None and now - previous.last_seen <= EVIDENCE_MAX_AGE else None
-    if previous is not None and report.at - previous.last_seen <= MAX_REPLY_GAP and (pod.ready or not previous.ready):
-        # A member that has caught up stays so, because the leader drops a follower that falls behind.
-        return StablePeriod(previous.since, report.at, pod.ready)
+        is_previous_fresh = previous is not None and now - previous.last_seen <= EVIDENCE_MAX_AGE
+        return previous if timed_out and is_previous_fresh else None
+
+    if previous is not None:
+        is_continuous = report.at - previous.last_seen <= MAX_REPLY_GAP
+        has_lost_readiness = previous.ready and not pod.ready
+        if is_continuous and not has_lost_readiness:
+            # A member that has caught up stays so, because the leader drops a follower that falls behind.
+            return StablePeriod(previous.since, report.at, pod.ready)
+
     if leader is None or not report.is_fresh(now):
         return None
     in_sync = leader.pod.uid == pod.uid or is_caught_up(report, leader, synced_read=synced)
@@ -65,7 +75,8 @@ def has_rejoined(
     snapshot: ClusterSnapshot, tracked: Mapping[str, StablePeriod], uid: str, stabilization: float, now: float
 ) -> bool:
     """Return whether the pod is Ready and serving, and has been continuously caught up for `stabilization` seconds."""
-    period, report = tracked.get(uid), snapshot.reports.get(uid)
+    period = tracked.get(uid)
+    report = snapshot.reports.get(uid)
     return (
         period is not None
         and period.ready
@@ -82,15 +93,19 @@ def _describe_unready(pod: Pod) -> str:
 
 def not_rejoined_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> str:
     """Return why the member has not rejoined yet, as a state that can follow "NAME is"."""
-    report = next(
-        (m.report for m in snapshot.list_members(ensemble) if m.pod.uid == pod.uid and pod.uid in snapshot.reports),
-        None,
-    )
+    report = None
+    if pod.uid in snapshot.reports:
+        report = next((member.report for member in snapshot.list_members(ensemble) if member.pod.uid == pod.uid), None)
+
     if report is not None and report.separate:
         return "in standalone mode, outside the ensemble"
     if not pod.ready:
         return _describe_unready(pod)
-    if report is None or not report.is_serving(now):
-        return describe_mode(report, now) if report is not None else "not queried yet"
+    if report is None:
+        return "not queried yet"
+    if not report.is_serving(now):
+        return describe_mode(report, now)
+
     leader = snapshot.find_leader(ensemble)
-    return f"syncing (zxid {report.zxid}, leader {leader.zxid if leader else 'unknown'})"
+    leader_zxid = leader.zxid if leader else "unknown"
+    return f"syncing (zxid {report.zxid}, leader {leader_zxid})"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod, VolumeClaim
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import find_voters_without_pod
@@ -94,7 +95,7 @@ def _plan_in_service(name: str, snapshot: ClusterSnapshot) -> tuple[Remediation,
 def _require_node(name: str, snapshot: ClusterSnapshot) -> Node:
     if not snapshot.nodes.value:
         raise RemediationRejectedError("nodes-unknown", snapshot.nodes.reason or "no nodes found")
-    node = next((n for n in snapshot.nodes.value if n.name == name), None)
+    node = next((node for node in snapshot.nodes.value if node.name == name), None)
     if node is None:
         raise RemediationRejectedError("node-not-found", f"{name} no longer exists")
     return node
@@ -107,9 +108,12 @@ def build_out_of_service_action(name: str) -> Action:
 
 def find_stranded_claims(pod: Pod, snapshot: ClusterSnapshot) -> tuple[VolumeClaim, ...]:
     """Return the PVCs of an unscheduled pod whose volumes fit no existing node. Return nothing if that is unknown."""
-    claims = snapshot.claims.get(pod.namespace)
-    if pod.node or pod.is_terminating or not snapshot.nodes.value or claims is None or snapshot.volumes.value is None:
+    if pod.node or pod.is_terminating:
         return ()
+    claims = snapshot.claims.get(pod.namespace)
+    if not snapshot.nodes.value or claims is None or snapshot.volumes.value is None:
+        return ()
+
     volumes = {volume.name: volume for volume in snapshot.volumes.value}
     stranded: list[VolumeClaim] = []
     for claim in claims.value or ():
@@ -157,8 +161,8 @@ def _plan_discard(
 def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensemble, now: float) -> None:
     """Require more than the quorum gate does: a copy of the data is deleted only while every other copy is up."""
     members = snapshot.list_members(ensemble)
-    others = [m for m in members if m.pod.uid != pod.uid]
-    down = [m.pod.name for m in others if m.pod.is_terminating or not m.report.is_serving(now)]
+    others = [member for member in members if member.pod.uid != pod.uid]
+    down = [member.pod.name for member in others if member.pod.is_terminating or not member.report.is_serving(now)]
     down += [server.host for server in find_voters_without_pod(members, snapshot.get_config(ensemble))]
     if down:
         raise RemediationRejectedError(
@@ -171,18 +175,43 @@ def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensem
 
 
 def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Remediation, ...]:
-    ensemble = next((e for e in ensembles if f"{e.namespace}/{e.name}" == target), None)
+    ensemble = next((ensemble for ensemble in ensembles if f"{ensemble.namespace}/{ensemble.name}" == target), None)
     if ensemble is None:
         raise RemediationRejectedError("not-an-ensemble", f"{target} is not a known ensemble")
+    _require_no_budget(target, snapshot, ensemble)
+    selector = _require_member_selector(target, snapshot, ensemble)
+
+    min_available = _compute_min_available(ensemble)
+    max_unavailable = "" if min_available else "1"
+    budget = DisruptionBudget(
+        namespace=ensemble.namespace,
+        name=f"{ensemble.name}-pdb",
+        uid="",
+        selector=selector,
+        min_available=min_available,
+        max_unavailable=max_unavailable,
+    )
+    return (CreateBudget(budget),)
+
+
+def _require_no_budget(target: str, snapshot: ClusterSnapshot, ensemble: Ensemble) -> None:
     budgets = snapshot.get_budgets(ensemble.namespace)
     if budgets.value is None:
         raise RemediationRejectedError("budgets-unknown", budgets.reason)
-    covering = {b.name for pod in snapshot.get_member_pods(ensemble) for b in find_pod_budgets(pod, budgets.value)}
+
+    covering: set[str] = set()
+    for pod in snapshot.get_member_pods(ensemble):
+        covering.update(budget.name for budget in find_pod_budgets(pod, budgets.value))
     if covering:
         raise RemediationRejectedError("budget-exists", f"PDB {', '.join(sorted(covering))} already covers {target}")
+
+
+def _require_member_selector(target: str, snapshot: ClusterSnapshot, ensemble: Ensemble) -> Selector:
+    """Return the selector for the ensemble's PDB, or raise `RemediationRejectedError` if it has no suitable one."""
     selector = ensemble.statefulset.selector
     if selector is None or not selector.requirements:
         raise RemediationRejectedError("no-selector", f"{target} has no label selector for a PDB")
+
     matching = [
         pod
         for pod in snapshot.list_bound_pods()
@@ -193,17 +222,7 @@ def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ens
         raise RemediationRejectedError(
             "selector-too-wide", f"a PDB for {target} would also select {non_members[0]}, which is not a member"
         )
-    min_available = _compute_min_available(ensemble)
-    max_unavailable = "" if min_available else "1"
-    budget = DisruptionBudget(
-        ensemble.namespace,
-        f"{ensemble.name}-pdb",
-        "",
-        selector=selector,
-        min_available=min_available,
-        max_unavailable=max_unavailable,
-    )
-    return (CreateBudget(budget),)
+    return selector
 
 
 def _compute_min_available(ensemble: Ensemble) -> str:
@@ -234,6 +253,6 @@ def describe_remediation(change: Remediation) -> str:
 
 
 def _describe_limit(budget: DisruptionBudget) -> str:
-    return (
-        f"minAvailable {budget.min_available}" if budget.min_available else f"maxUnavailable {budget.max_unavailable}"
-    )
+    if budget.min_available:
+        return f"minAvailable {budget.min_available}"
+    return f"maxUnavailable {budget.max_unavailable}"

@@ -77,7 +77,8 @@ def find_restart_gate(
 
     It is final, because an override of this gate would also waive the count of the remaining voters.
     """
-    stop = next((s for s in _iter_stops(snapshot, ensemble, (pod,), restart) if s.code not in acknowledged), None)
+    stops = _iter_stops(snapshot, ensemble, (pod,), restart)
+    stop = next((stop for stop in stops if stop.code not in acknowledged), None)
     if stop is None:
         return None
 
@@ -96,16 +97,29 @@ def _iter_stops(
 ) -> Iterator[Finding]:
     """Yield each kind of stop once. Only the disks hold back a member that is down, whose restart may repair it."""
     up = _list_up(snapshot, ensemble, pods)
-    uids = [pod.uid for pod in pods]
-    unlinked = (find_link_stop(snapshot, ensemble, pod, uids[: uids.index(pod.uid)]) for pod in up)
-    answers = ((d, snapshot.dependencies.get(d)) for d in _list_needed(snapshot, ensemble, up, restart))
-    missing = [dependency for dependency, exists in answers if exists is not None and exists.value is False]
+    missing: list[Dependency] = []
+    for dependency in _list_needed(snapshot, ensemble, up, restart):
+        exists = snapshot.dependencies.get(dependency)
+        if exists is not None and exists.value is False:
+            missing.append(dependency)
+
     stops = (
         find_disk_stop(snapshot, ensemble),
-        next(filter(None, unlinked), None),
+        _find_first_link_stop(snapshot, ensemble, pods, up),
         _describe_missing(FindingLevel.STOP, ensemble, missing),
     )
     return filter(None, stops)
+
+
+def _find_first_link_stop(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, order: Sequence[Pod], up: Sequence[Pod]
+) -> Finding | None:
+    """Judge each pod that is `up` as if the pods before it in the restart `order` had already moved."""
+    uids = [pod.uid for pod in order]
+    for pod in up:
+        if stop := find_link_stop(snapshot, ensemble, pod, moved=uids[: uids.index(pod.uid)]):
+            return stop
+    return None
 
 
 def _list_up(snapshot: ClusterSnapshot, ensemble: Ensemble, pods: Sequence[Pod]) -> list[Pod]:
@@ -116,15 +130,20 @@ def _list_up(snapshot: ClusterSnapshot, ensemble: Ensemble, pods: Sequence[Pod])
 def _list_needed(
     snapshot: ClusterSnapshot, ensemble: Ensemble, pods: Sequence[Pod], restart: Restart
 ) -> list[Dependency]:
-    return list(dict.fromkeys(d for pod in pods for d in list_dependencies(snapshot, ensemble, pod, restart)))
+    needed: list[Dependency] = []
+    for pod in pods:
+        needed += list_dependencies(snapshot, ensemble, pod, restart)
+    return list(dict.fromkeys(needed))
 
 
 def _describe_missing(level: FindingLevel, ensemble: Ensemble, missing: Sequence[Dependency]) -> Finding | None:
-    """A STOP rests on the API server's answer, and a warning only on an Event."""
+    """Report the missing dependencies. A STOP rests on the API server's answer, and a warning only on an Event."""
     if not missing:
         return None
+
     names = join_names(str(required) for _, required in missing)
-    verb, pronoun = ("do", "them") if missing[1:] else ("does", "it")
+    verb = "do" if len(missing) > 1 else "does"
+    pronoun = "them" if len(missing) > 1 else "it"
     text = f"{names} {verb} not exist, so a restarted member cannot start"
     if level is FindingLevel.WARN:
         text = f"a kubelet recently did not find {names} (FailedMount), so a restarted member may not start"
@@ -152,7 +171,9 @@ def check_restarts(
     findings: list[Finding | None] = []
     for pod in pods:
         leaves_node = not _is_pinned(snapshot, pod)
-        stop = check_data_loss(snapshot, ensemble, pod, (), replaces_pod=replaces_pod, leaves_node=leaves_node)
+        stop = check_data_loss(
+            snapshot, ensemble, pod, acknowledged=(), replaces_pod=replaces_pod, leaves_node=leaves_node
+        )
         findings.append(stop or check_data_dirs_known(snapshot, ensemble, pod))
     return tuple(finding for finding in findings if finding is not None)
 
@@ -178,10 +199,12 @@ def describe_restart_cost(members: Sequence[Member], config: EnsembleConfig | No
         return DATA_LOSS_COST
     if not members:
         return ""
+
     quorum = evaluate_quorum(members, config, min(member.report.at for member in members))
+    if quorum.health is QuorumHealth.NO_QUORUM:
+        return "There is no quorum, and a restart prolongs the outage"
     if quorum.health is not QuorumHealth.QUORUM:
-        is_lost = quorum.health is QuorumHealth.NO_QUORUM
-        return "There is no quorum, and a restart prolongs the outage" if is_lost else _UNKNOWN_COST
+        return _UNKNOWN_COST
     if not quorum.failure_tolerance:
         if quorum.serving < quorum.voters:
             return f"Only {quorum.serving}/{quorum.voters} voters are known to be up, so a restart can lose quorum"

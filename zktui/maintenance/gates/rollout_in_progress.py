@@ -24,10 +24,9 @@ def describe_active_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     An undone update has no newer revision than the previous one, so only the pods show that replacements remain.
     """
     is_rolling = statefulset.update_strategy == "RollingUpdate"
-    has_pending_pods = is_rolling and any(
-        parse_ordinal(p.name) >= statefulset.first_ordinal + statefulset.partition
-        for p in _list_outdated_pods(statefulset, pods)
-    )
+    first_updated = statefulset.first_ordinal + statefulset.partition
+    outdated = _list_outdated_pods(statefulset, pods)
+    has_pending_pods = is_rolling and any(parse_ordinal(pod.name) >= first_updated for pod in outdated)
     if not has_pending_pods and not statefulset.is_updating:
         return ""
     return f"Rolling update in progress ({statefulset.updated_replicas}/{statefulset.replicas} updated)"
@@ -38,7 +37,7 @@ def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     outdated = _list_outdated_pods(statefulset, pods)
     if statefulset.update_strategy != "RollingUpdate" or not outdated or describe_active_update(statefulset, pods):
         return ""
-    names = summarize_names(p.name for p in outdated)
+    names = summarize_names(pod.name for pod in outdated)
     return f"Rolling update paused at partition {statefulset.partition} ({names} not updated)"
 
 
@@ -50,24 +49,32 @@ def find_outdated_pods(
     Only an outdated pod proves that an update has begun, because the StatefulSet's counts also change with an eviction.
     One that has begun lasts until the controller completes it. If a read has failed, `was_updating` still holds.
     """
-    observation, statefulset = snapshot.pods.get(ensemble.key), snapshot.get_statefulset(group)
+    observation = snapshot.pods.get(ensemble.key)
+    statefulset = snapshot.get_statefulset(group)
     is_known = group.controller is not None or statefulset.value is not None or statefulset.absent
     if observation is None or observation.value is None or not is_known:
         return [] if was_updating else None
+
     pods = [pod for pod in snapshot.get_member_pods(ensemble) if group.owns(pod)]
     if group.controller is not None:
         return pods if describe_update_in_progress(group, pods) else None
-    if (spec := statefulset.value) is None or spec.update_strategy != "RollingUpdate" or not spec.update_revision:
+
+    spec = statefulset.value
+    if spec is None or spec.update_strategy != "RollingUpdate" or not spec.update_revision:
         return None
     first = spec.first_ordinal + spec.partition
-    outdated = [p for p in pods if p.revision not in ("", spec.update_revision) and parse_ordinal(p.name) >= first]
+    outdated = [
+        pod for pod in pods if pod.revision not in ("", spec.update_revision) and parse_ordinal(pod.name) >= first
+    ]
     is_completing = was_updating and not spec.partition and spec.current_revision != spec.update_revision
     return outdated if outdated or is_completing else None
 
 
 def _list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
     newest = statefulset.update_revision
-    return tuple(p for p in pods if newest and p.revision and p.revision != newest and not p.is_terminating)
+    if not newest:
+        return ()
+    return tuple(pod for pod in pods if pod.revision and pod.revision != newest and not pod.is_terminating)
 
 
 def describe_rollout_holder(snapshot: ClusterSnapshot, ensemble: Ensemble) -> str:
@@ -80,7 +87,9 @@ def describe_rollout_holder(snapshot: ClusterSnapshot, ensemble: Ensemble) -> st
 
 def format_continue_command(verb: str, statefulset: StatefulSet, members: Sequence[Member]) -> str:
     """Return `zktui rollout resume` or `undo`, with the --override that both need while a member is down."""
-    up = sum(m.pod.ready and m.report.has_serving_role and not m.pod.is_terminating for m in members)
+    up = sum(
+        member.pod.ready and member.report.has_serving_role and not member.pod.is_terminating for member in members
+    )
     override = ("--override", statefulset.name) if members and up < statefulset.replicas else ()
     return command_hints.format_zktui("rollout", verb, statefulset.name, *override, namespace=statefulset.namespace)
 
@@ -91,11 +100,15 @@ def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble)
     pods = [pod for pod in snapshot.get_member_pods(ensemble) if group.owns(pod)]
     if group.controller is not None:
         update = describe_update_in_progress(group, pods)
+        if not update:
+            return None
         command = format_rollout_status_command(group)
-        return Finding(FindingLevel.STOP, f"{name}: {update}", command, "updating", command=command) if update else None
+        return Finding(FindingLevel.STOP, f"{name}: {update}", command, code="updating", command=command)
+
     observation = snapshot.get_statefulset(group)
     if observation.value is None:
         return Finding(FindingLevel.STOP, observation.reason, code="statefulset-unknown")
+
     statefulset = observation.value
     active = describe_active_update(statefulset, pods)
     paused = describe_paused_update(statefulset, pods)
@@ -103,17 +116,17 @@ def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble)
     if holder and (active or paused):
         command = command_hints.format_zktui("rollout", "status", statefulset.name, namespace=statefulset.namespace)
         text = f"{name} is being updated: {holder}. The run will wait for the rollout to finish"
-        return Finding(FindingLevel.WARN, text, command, "updating", command=command)
+        return Finding(FindingLevel.WARN, text, command, code="updating", command=command)
     if active:
         text = f"{name} has a rolling update in progress, which deletes pods regardless of PDBs"
         command = command_hints.format_kubectl(
             "rollout", "status", f"sts/{statefulset.name}", namespace=statefulset.namespace
         )
-        return Finding(FindingLevel.STOP, text, command, "updating", command=command)
+        return Finding(FindingLevel.STOP, text, command, code="updating", command=command)
     if paused:
         text = f"{name}: {paused}. Evicted members keep their revision"
         members = [member for member in snapshot.list_members(ensemble) if group.owns(member.pod)]
         resume_command = format_continue_command("resume", statefulset, members)
         undo = "" if statefulset.update_revision == statefulset.current_revision else " (or undo the update)"
-        return Finding(FindingLevel.WARN, text, f"{resume_command}{undo}", "update-held", command=resume_command)
+        return Finding(FindingLevel.WARN, text, f"{resume_command}{undo}", code="update-held", command=resume_command)
     return None

@@ -59,6 +59,7 @@ def evaluate_schedulable_gate(
             status = GateStatus.BLOCKED if observation.denied else GateStatus.WAITING
             reason = observation.reason or describe_stale(subject)
             return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
+
     at = snapshot.nodes.at
     placement = find_placement(pod, build_scheduling_state(snapshot, drained=node))
     data_gate = check_volatile_data(
@@ -66,13 +67,24 @@ def evaluate_schedulable_gate(
     )
     if data_gate is not None:
         return data_gate
-    cordoned = [] if placement.nodes else [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
+
+    cordoned: list[str] = []
+    if not placement.nodes:
+        cordoned = [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
     spares = [] if stays_cordoned else [other for other in cordoned if other in left_cordoned]
     fit = _classify_fit(placement, planned, options, cordoned, spares)
     evidence = _describe_fit(fit, placement, pod.name, node, spares, stays_cordoned=stays_cordoned)
+
     if fit is _Fit.AWAITS_NEW_NODE:
         action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until a node joins")
-        return Gate(name, GateStatus.WAITING, evidence, at, "Waiting for a replacement node to become Ready", action)
+        return Gate(
+            name,
+            GateStatus.WAITING,
+            evidence,
+            at,
+            remedy="Waiting for a replacement node to become Ready",
+            action=action,
+        )
     if fit is _Fit.NEEDS_UNCORDON:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can be scheduled")
         return Gate.blocked_until(action, name, evidence, at)
@@ -85,7 +97,10 @@ def evaluate_schedulable_gate(
 def _classify_fit(
     placement: Placement, planned: PlannedMember | None, options: Options, cordoned: list[str], spares: list[str]
 ) -> _Fit:
-    """`cordoned` are the nodes that would fit if they were uncordoned, and `spares` those that the user left so."""
+    """Decide where the replacement pod goes.
+
+    `cordoned` are the nodes that would fit if they were uncordoned, and `spares` those that the user left so.
+    """
     if placement.nodes:
         return _Fit.OTHER_NODE
     if planned is not None and planned.placement.needs_uncordon:
@@ -104,7 +119,9 @@ def _describe_fit(
     match fit:
         case _Fit.OTHER_NODE:
             first, *more = placement.nodes
-            text = f"Fits on {first}" + (f" and {format_count(len(more), 'other node')}" if more else "")
+            text = f"Fits on {first}"
+            if more:
+                text += f" and {format_count(len(more), 'other node')}"
             return f"{text}; {placement.caveat}" if placement.caveat else text
         case _Fit.PENDING_AS_PLANNED:
             until = "you uncordon a node" if stays_cordoned else f"{node} is uncordoned"
@@ -116,7 +133,8 @@ def _describe_fit(
         case _Fit.NEEDS_UNCORDON:
             return f"No node has room for {pod} any more"
         case _Fit.NOWHERE:
-            text = f"No other node {'is known to fit' if placement.caveat else 'fits'} {pod}{pinned_note}"
+            verb = "is known to fit" if placement.caveat else "fits"
+            text = f"No other node {verb} {pod}{pinned_note}"
             reasons = "; ".join(f"{name}: {reason}" for name, reason in placement.rejections[:3] if name != node)
             return f"{text}. {reasons}" if reasons else text
 
@@ -143,19 +161,20 @@ def check_volatile_data(
     The member resyncs from the leader, so all other members must be serving. As in kubectl drain, deleting an emptyDir
     must be confirmed. If there is no other copy, the loss must have been acknowledged.
     """
-    name, at = GateName.SCHEDULABLE, snapshot.nodes.at
+    name = GateName.SCHEDULABLE
+    at = snapshot.nodes.at
     loses_node = options.until is Until.REPLACED
-    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
-    accepted = data_loss.is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
-    if loss_reason := data_loss.data_loss_reason(
-        snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node
-    ):
+    loss_reason = data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
+    if loss_reason:
         if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):
             return Gate(name, GateStatus.OK, f"{loss_reason} (accepted)", at)
         remedy = f"Abort, then start again with --acknowledge {data_loss.format_data_loss_code(pod)}"
         return Gate(name, GateStatus.BLOCKED, loss_reason, at, remedy=remedy, remedy_kind=RemedyKind.OPTION, final=True)
+
+    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     if not volatile:
         return None
+
     reason = f"{pod.name} loses its data and resyncs from the leader: {data_loss.describe_dirs(volatile)}"
     members = snapshot.list_members(ensemble)
     down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.is_serving(now)]
@@ -163,7 +182,8 @@ def check_volatile_data(
     if down:
         serve_remedy = f"Restore {summarize_names(down)} first. All other members must be up"
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=serve_remedy, final=True)
-    if accepted:
+
+    if data_loss.is_emptydir_deletion_accepted(volatile, ensemble, pod, options):
         return Gate(name, GateStatus.OK, f"{reason}. Accepted by --delete-emptydir-data", at)
     if not data_loss.is_on_scratch_volume(volatile):
         return Gate(name, GateStatus.OK, f"{reason}. All other members are up", at)

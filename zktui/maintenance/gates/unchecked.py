@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathStatus
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.admission import Admission, AdmissionStatus
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation
 from zktui.maintenance.snapshot.paths import list_paths
 from zktui.util.text import group_names, join_names
 
@@ -40,8 +41,12 @@ def find_unchecked_note(
     else:
         failed += _describe_failed_tests(snapshot, ensemble, timed_out=False)
 
-    reads = {required: read for n, required in needed if (read := snapshot.dependencies.get((n, required)))}
-    if kinds := join_names(sorted({f"{required.kind}s" for required, read in reads.items() if read.denied}), ""):
+    reads: dict[RequiredObject, Observation[bool]] = {}
+    for namespace, required in needed:
+        if read := snapshot.dependencies.get((namespace, required)):
+            reads[required] = read
+    if denied_kinds := {f"{required.kind}s" for required, read in reads.items() if read.denied}:
+        kinds = join_names(sorted(denied_kinds))
         denied.append(f"that the pods' {kinds} exist (needs get {kinds.lower()})")
     if unread := [str(required) for required, read in reads.items() if read.value is None and not read.denied]:
         failed.append(f"{join_names(unread)} (the request failed)")
