@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from zktui.core import command_hints
 from zktui.core.cache.store import natural_sort_key
-from zktui.core.kube.objects import Node
+from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerRole
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.remediations import build_out_of_service_action
@@ -71,27 +71,44 @@ def build_plan(
         selections = {name: classify_pods(snapshot, name, ensembles, options) for name in requested}
     except ValueError as error:
         stop = Finding(FindingLevel.STOP, f"--pod-selector: {error}", code="selector")
-        return Plan((), (), options, (stop,), timestamp, evictions=0, elections=0)
-    affected_keys = {e.key for selection in selections.values() for e, _, _ in selection.members}
-    plan_ensembles = tuple(e for e in ensembles if e.key in affected_keys) or tuple(ensembles)
+        return Plan(
+            ensembles=(), nodes=(), options=options, findings=(stop,), timestamp=timestamp, evictions=0, elections=0
+        )
+
+    affected_keys = {ensemble.key for selection in selections.values() for ensemble, _, _ in selection.members}
+    plan_ensembles = tuple(ensemble for ensemble in ensembles if ensemble.key in affected_keys) or tuple(ensembles)
     findings = list(_check_request(requested, options))
-    findings += () if plan_ensembles else (_describe_no_ensemble(snapshot, selections),)
+    if not plan_ensembles:
+        findings.append(_describe_no_ensemble(snapshot, selections))
     findings += _check_cluster(snapshot, plan_ensembles, affected_keys, options)
+
     order = order_nodes(snapshot, requested, plan_ensembles)
     simulation = _find_best_simulation(snapshot, plan_ensembles, options, selections, order)
-    builder = _NodePlanBuilder(snapshot, options, selections, order.names, simulation, plan_ensembles)
+    builder = _NodePlanBuilder(
+        snapshot=snapshot,
+        options=options,
+        selections=selections,
+        order=order.names,
+        simulation=simulation,
+        ensembles=plan_ensembles,
+    )
     nodes = tuple(builder.build(name) for name in order.names)
-    findings += (*_check_repeated_moves(simulation), *check_crowding(simulation), *check_zones(simulation))
+    findings += _check_repeated_moves(simulation)
+    findings += check_crowding(simulation)
+    findings += check_zones(simulation)
+
     moved_uids = {member.pod.uid for node in nodes for member in node.members}
-    moved = [
-        (ensemble, pods)
-        for ensemble in plan_ensembles
-        if (pods := [pod for pod in snapshot.get_member_pods(ensemble) if pod.uid in moved_uids])
-    ]
-    for ensemble, pods in moved:
-        findings += check_sessions(snapshot, ensemble, assess_client_impact(pods, options))
+    moved_pods: list[Pod] = []
+    session_timeouts: list[float] = []
+    for ensemble in plan_ensembles:
+        pods = [pod for pod in snapshot.get_member_pods(ensemble) if pod.uid in moved_uids]
+        if pods:
+            moved_pods += pods
+            findings += check_sessions(snapshot, ensemble, assess_client_impact(pods, options))
+            session_timeouts.append(find_shortest_session_timeout(snapshot, ensemble).seconds)
+
     plan = Plan(
-        ensembles=tuple(e.key for e in plan_ensembles),
+        ensembles=tuple(ensemble.key for ensemble in plan_ensembles),
         nodes=nodes,
         options=options,
         findings=tuple(findings),
@@ -100,23 +117,26 @@ def build_plan(
         elections=count_elections(snapshot, plan_ensembles, simulation.evicted),
         order_reasons=tuple(map(describe_order_reason, order.reasons)),
         steps=tuple(simulation.steps),
-        savings=_describe_savings(simulation, snapshot, plan_ensembles, options, selections, requested),
-        client_impact=assess_client_impact([pod for _, pods in moved for pod in pods], options) if moved else None,
-        session_timeout=min((find_shortest_session_timeout(snapshot, e)[0] for e, _ in moved), default=None),
+        savings=_describe_savings(simulation, requested),
+        client_impact=assess_client_impact(moved_pods, options) if moved_pods else None,
+        session_timeout=min(session_timeouts, default=None),
     )
-    gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, options) if plan.can_start else None
+    if not plan.can_start:
+        return plan
+    gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, options)
     return plan if gate_finding is None else _add_finding(plan, gate_finding)
 
 
 def _add_finding(plan: Plan, finding: Finding) -> Plan:
     """Append the finding, without its remedy if the plan already gives it."""
-    is_repeated = any(other.remedy == finding.remedy for other in plan.findings)
-    return replace(plan, findings=(*plan.findings, replace(finding, remedy="") if is_repeated else finding))
+    if any(other.remedy == finding.remedy for other in plan.findings):
+        finding = replace(finding, remedy="")
+    return replace(plan, findings=(*plan.findings, finding))
 
 
 def _check_request(names: Sequence[str], options: Options) -> Iterable[Finding]:
     if not names:
-        yield Finding(FindingLevel.STOP, "No node is selected", "name at least one node", "no-node")
+        yield Finding(FindingLevel.STOP, "No node is selected", "name at least one node", code="no-node")
     if options.hold.kind is HoldKind.LEAVE and len(names) > 1:
         text = "Only the last node is left cordoned. Each earlier node is held until you uncordon it"
         yield Finding(FindingLevel.INFO, text, code="hold-leave")
@@ -136,23 +156,27 @@ def _check_cluster(
 def _check_repeated_moves(simulation: Simulation) -> Iterable[Finding]:
     if repeated := sum(count > 1 for count in Counter(simulation.evicted).values()):
         text = f"{format_count(repeated, 'member')} will be evicted more than once: no other node has capacity"
-        yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, "moves-twice")
+        yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, code="moves-twice")
 
 
 def _describe_no_ensemble(snapshot: ClusterSnapshot, selections: dict[str, DrainSelection]) -> Finding:
     """Suggest an unguarded drain only if the nodes are known to have no ZooKeeper server."""
-    codes = {f.code for selection in selections.values() for _, verdict in selection.others for f in verdict.findings}
+    codes: set[str] = set()
+    for selection in selections.values():
+        for _, verdict in selection.others:
+            codes.update(finding.code for finding in verdict.findings)
+
     has_server = any(code.startswith(UNKNOWN_SERVER_CODE) for code in codes)
     if has_server or any(snapshot.pods_by_node.get(name, Observation[Pods]()).value is None for name in selections):
         text = "The ensemble is unknown: no server on these nodes reported its voter list"
         status = command_hints.format_zktui("status", "--explain")
-        return Finding(FindingLevel.STOP, text, status, "no-ensemble", command=status)
+        return Finding(FindingLevel.STOP, text, status, code="no-ensemble", command=status)
     if KEEPER_CODE in codes:
         text = "No ZooKeeper ensemble was found, and zktui cannot protect the quorum of ClickHouse Keeper"
         return Finding(FindingLevel.STOP, text, code="no-ensemble")
     text = "No ZooKeeper ensemble was found, so there is no quorum to protect"
     drain = command_hints.format_kubectl("drain", *selections)
-    return Finding(FindingLevel.STOP, text, drain, "no-ensemble", command=drain)
+    return Finding(FindingLevel.STOP, text, drain, code="no-ensemble", command=drain)
 
 
 def _find_best_simulation(
@@ -163,14 +187,17 @@ def _find_best_simulation(
     order: NodeOrder,
 ) -> Simulation:
     """Simulate the run, cordoning nodes ahead to avoid repeat moves as long as that adds to none of its costs."""
-    best = Simulation(snapshot, ensembles, options, selections, order.names).run()
+    best = Simulation(snapshot, ensembles, options, selections, order=order.names).run()
     if not options.cordon_ahead or not best.risky_nodes:
         return best
+
     baseline = best
-    candidate_sets = [best.risky_nodes, *(frozenset({name}) for name in order.names if name in best.risky_nodes)]
+    # Try all risky nodes at once, and then one by one.
+    candidate_sets = [best.risky_nodes]
+    candidate_sets += [frozenset({name}) for name in order.names if name in best.risky_nodes]
     for added in candidate_sets:
         ahead = best.cordon_ahead | added
-        trial = Simulation(snapshot, ensembles, options, selections, order.names, ahead).run()
+        trial = Simulation(snapshot, ensembles, options, selections, order=order.names, cordon_ahead=ahead).run()
         if all(cost <= limit for cost, limit in zip(trial.costs, baseline.costs, strict=True)):
             best = trial
             if ahead >= baseline.risky_nodes:
@@ -178,26 +205,29 @@ def _find_best_simulation(
     return best
 
 
-def _describe_savings(
-    simulation: Simulation,
-    snapshot: ClusterSnapshot,
-    ensembles: Sequence[Ensemble],
-    options: Options,
-    selections: dict[str, DrainSelection],
-    requested: Sequence[str],
-) -> str:
+def _describe_savings(simulation: Simulation, requested: Sequence[str]) -> str:
     """Describe the evictions and elections saved over the requested order with worst-case scheduling, or return ""."""
-    baseline = Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True)
-    moves = len(baseline.run(len(simulation.evicted) + _MAX_COUNTED_SAVINGS).evicted) - len(simulation.evicted)
+    snapshot = simulation.snapshot
+    ensembles = simulation.ensembles
+    baseline = Simulation(
+        snapshot, ensembles, simulation.options, simulation.selections, order=tuple(requested), worst_case=True
+    )
+    baseline.run(max_evictions=len(simulation.evicted) + _MAX_COUNTED_SAVINGS)
+
     is_by_name = list(requested) == sorted(requested, key=natural_sort_key)  # as a selector returns them
     other = "draining by name" if is_by_name else "the listed order"
-    if len(baseline.visits) < len(requested):
+    was_cut_short = len(baseline.visits) < len(requested)
+    if was_cut_short:
         return f"This order can save {_MAX_COUNTED_SAVINGS} or more evictions over {other}"
+
+    saved_evictions = len(baseline.evicted) - len(simulation.evicted)
     baseline_elections = count_elections(snapshot, ensembles, baseline.evicted)
-    elections = baseline_elections - count_elections(snapshot, ensembles, simulation.evicted)
-    saved = [
-        format_count(number, noun) for number, noun in ((moves, "eviction"), (elections, "election")) if number > 0
-    ]
+    saved_elections = baseline_elections - count_elections(snapshot, ensembles, simulation.evicted)
+    saved: list[str] = []
+    if saved_evictions > 0:
+        saved.append(format_count(saved_evictions, "eviction"))
+    if saved_elections > 0:
+        saved.append(format_count(saved_elections, "election"))
     return f"This order saves up to {' and '.join(saved)} over {other}" if saved else ""
 
 
@@ -216,7 +246,7 @@ class _NodePlanBuilder:
 
     def __post_init__(self) -> None:
         # A review evicts nothing, so it is evaluated as of the snapshot's own time. Every gate reads again later.
-        self._now = max((r.at for r in self.snapshot.reports.values()), default=self.snapshot.at)
+        self._now = max((report.at for report in self.snapshot.reports.values()), default=self.snapshot.at)
         self._scheduling = build_scheduling_state(self.snapshot)
 
     def build(self, name: str) -> NodePlan:
@@ -225,17 +255,17 @@ class _NodePlanBuilder:
         visit = self.simulation.visits[name]
         others = tuple(verdict for _, verdict in self.selections[name].others)
         members = tuple(self._plan_member(name, move) for move in visit.moves)
+
+        drained = self._scheduling.drain(name)
+        selection = self.selections[name]
         findings = (
             *self._check_node(name, node, others),
             *_explain_cordon_ahead(visit),
             *self._check_multiple_pending(name, members),
-        )
-        drained, selection = self._scheduling.drain(name), self.selections[name]
-        member_pods = [pod for ensemble in self.ensembles for pod in self.snapshot.get_member_pods(ensemble)]
-        findings += (
             *find_deadlocks(self.snapshot, drained, selection, self.options),
-            *find_preemptions(drained, selection, member_pods),
+            *find_preemptions(drained, selection, self.snapshot.list_member_pods(self.ensembles)),
         )
+
         plan = NodePlan(
             name=name,
             uid=node.uid if node is not None else "",
@@ -248,48 +278,47 @@ class _NodePlanBuilder:
         return replace(plan, findings=(*findings, *explain_members_first(self.snapshot, plan, self.options)))
 
     def _check_node(self, name: str, node: Node | None, others: tuple[PodDrainVerdict, ...]) -> Iterable[Finding]:
-        observation = self.snapshot.target_nodes.get(name)
         if node is None:
-            absent = observation is not None and observation.absent
-            reason = (
-                f"Node {name} does not exist"
-                if absent
-                else (observation.reason if observation else f"Node {name} was not read")
-            )
-            code = "node-not-found" if absent else "node-unknown"
-            command = command_hints.format_kubectl("get", "nodes") if absent else ""
-            yield Finding(FindingLevel.STOP, reason, command, code, command=command)
+            yield _explain_missing_node(name, self.snapshot.target_nodes.get(name))
             return
+
         if node.ready is not True:
             text = f"Node {name} is NotReady. Its kubelet cannot stop pods, so evictions would never complete"
             action = build_out_of_service_action(name)
             remedy = "repair the node, or power it off and mark it out of service"
-            yield Finding(FindingLevel.STOP, text, remedy, "not-ready", action=action)
+            yield Finding(FindingLevel.STOP, text, remedy, code="not-ready", action=action)
+
         if node.unschedulable and (run := get_cordon_run_id(node)):
             text = f"Node {name} was left cordoned by run {run}. Uncordon it yourself, {UNCORDON_CONDITION}"
             uncordon = command_hints.format_kubectl("uncordon", name)
-            yield Finding(FindingLevel.WARN, text, uncordon, "was-cordoned", command=uncordon)
+            yield Finding(FindingLevel.WARN, text, uncordon, code="was-cordoned", command=uncordon)
         elif node.unschedulable:  # The user may be retiring it, as in a move to another node pool.
             yield Finding(FindingLevel.WARN, f"Node {name} is already cordoned, and stays so", code="was-cordoned")
+
         node_pods = self.snapshot.pods_by_node.get(name)
         if node_pods is None or node_pods.value is None:
             reason = node_pods.reason if node_pods else f"The pods on {name} were not read"
             yield Finding(FindingLevel.STOP, reason, code="pods-unknown")
+
         refused = sum(1 for other in others if other.action is DrainAction.REFUSE)
         if refused:
             text = f"{format_count(refused, 'pod')} on {name} cannot be evicted"
-            yield Finding(FindingLevel.INFO, text, "see the finding for each pod", "refused")
+            yield Finding(FindingLevel.INFO, text, "see the finding for each pod", code="refused")
 
     def _plan_member(self, name: str, move: SimulatedMove) -> PlannedMember:
-        member, ensemble = move.member, move.ensemble
-        pod, report = member.pod, member.report
-        verdict = next((v for _, p, v in self.selections[name].members if p.uid == pod.uid), None)
-        findings = [*(verdict.findings if verdict is not None else ())]
+        member = move.member
+        ensemble = move.ensemble
+        pod = member.pod
+        report = member.report
+
+        verdict = next((verdict for _, other, verdict in self.selections[name].members if other.uid == pod.uid), None)
+        findings = list(verdict.findings) if verdict is not None else []
         findings += check_member(self.snapshot, ensemble, member, self.options)
         findings += check_member_data(
             self.snapshot, ensemble, pod, self.options, leaves_node=not move.placement.needs_uncordon
         )
         findings += self._check_placement(name, move)
+
         sessions = self.snapshot.sessions.get(pod.uid)
         detail = report.detail
         planned = PlannedMember(
@@ -311,7 +340,14 @@ class _NodePlanBuilder:
     ) -> tuple[Gate, ...]:
         stays_cordoned = self._stays_cordoned(name)
         request = GateInput(
-            ensemble, member.pod.key, name, self.options, "", leases={}, planned=planned, stays_cordoned=stays_cordoned
+            ensemble=ensemble,
+            pod=member.pod.key,
+            node=name,
+            options=self.options,
+            holder="",
+            leases={},
+            planned=planned,
+            stays_cordoned=stays_cordoned,
         )
         return evaluate_gates(self.snapshot, request, self._now)
 
@@ -322,28 +358,38 @@ class _NodePlanBuilder:
         placement: Placement = move.placement
         if self.snapshot.nodes.value is None:
             return  # The placement is unknown, which the plan reports only once.
-        pod, later_nodes = move.member.pod.name, summarize_names(move.risky_nodes, 2)
+
+        pod = move.member.pod.name
+        later_nodes = summarize_names(move.risky_nodes, limit=2)
         if placement.needs_uncordon:
-            cause = f"Its volume is bound to {name}" if placement.pinned else "No other node fits it"
-            until = "a node" if self._stays_cordoned(name) else name
-            text = f"{pod} will be down (Pending) until {until} is uncordoned. {cause}"
-            remedy = "keep the hold short" if placement.pinned else "add or uncordon a node that fits the pod"
-            if placement.caveat:
-                text = f"{pod} may be down (Pending) until {until} is uncordoned. Its placement is unknown"
-                text += f": {placement.caveat}"
-                remedy = "plan again when that can be read"
-            yield Finding(FindingLevel.WARN, text, remedy, "no-landing")
+            yield self._explain_pending(name, pod, placement)
             return
+
         if placement.caveat:
             text = f"{pod} may stay Pending until {name} is uncordoned: {placement.caveat}"
-            yield Finding(FindingLevel.WARN, text, "check that you can list CSINodes", "landing-unsure")
+            yield Finding(FindingLevel.WARN, text, "check that you can list CSINodes", code="landing-unsure")
         if move.risky_nodes and len(move.risky_nodes) == len(placement.nodes):
             text = f"{pod} will be evicted again. It fits only on nodes that are drained later: {later_nodes}"
-            yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, "moves-twice")
+            yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, code="moves-twice")
         elif move.risky_nodes:
             text = f"{pod} may be evicted again. It can be scheduled on a node that is drained later: {later_nodes}"
             remedy = _ADD_NODE_REMEDY if self.options.cordon_ahead else "omit --no-cordon-ahead"
-            yield Finding(FindingLevel.WARN, text, remedy, "may-move-twice")
+            yield Finding(FindingLevel.WARN, text, remedy, code="may-move-twice")
+
+    def _explain_pending(self, name: str, pod: str, placement: Placement) -> Finding:
+        """Return the warning about a member that no other node is known to fit."""
+        node = "a node" if self._stays_cordoned(name) else name
+        outlook = f"be down (Pending) until {node} is uncordoned"
+        if placement.caveat:
+            text = f"{pod} may {outlook}. Its placement is unknown: {placement.caveat}"
+            remedy = "plan again when that can be read"
+        elif placement.pinned:
+            text = f"{pod} will {outlook}. Its volume is bound to {name}"
+            remedy = "keep the hold short"
+        else:
+            text = f"{pod} will {outlook}. No other node fits it"
+            remedy = "add or uncordon a node that fits the pod"
+        return Finding(FindingLevel.WARN, text, remedy, code="no-landing")
 
     def _check_multiple_pending(self, name: str, members: tuple[PlannedMember, ...]) -> tuple[Finding, ...]:
         """Report ensembles with several members that must wait for this node's uncordon.
@@ -352,20 +398,37 @@ class _NodePlanBuilder:
         """
         findings: list[Finding] = []
         for ensemble in self.ensembles:
-            ensemble_members = (m for m in members if m.ensemble == ensemble.key)
-            pending = [m for m in ensemble_members if m.placement.rejections and m.placement.needs_uncordon]
+            ensemble_members = (member for member in members if member.ensemble == ensemble.key)
+            pending = [
+                member for member in ensemble_members if member.placement.rejections and member.placement.needs_uncordon
+            ]
             if len(pending) > 1:
-                pods = join_names(m.pod.name for m in pending)
+                pods = join_names(member.pod.name for member in pending)
                 text = f"Draining {name} would leave {pods} down together. No other node fits them"
-                if not all(m.placement.is_known for m in pending):
+                if not all(member.placement.is_known for member in pending):
                     text = f"Draining {name} could leave {pods} down together. Their placement is unknown"
-                findings.append(Finding(FindingLevel.STOP, text, "add or uncordon a node that fits", "two-waiting"))
+                findings.append(
+                    Finding(FindingLevel.STOP, text, "add or uncordon a node that fits", code="two-waiting")
+                )
         return tuple(findings)
+
+
+def _explain_missing_node(name: str, observation: Observation[Node] | None) -> Finding:
+    if observation is not None and observation.absent:
+        code = "node-not-found"
+        reason = f"Node {name} does not exist"
+        command = command_hints.format_kubectl("get", "nodes")
+    else:
+        code = "node-unknown"
+        reason = observation.reason if observation is not None else f"Node {name} was not read"
+        command = ""
+    return Finding(FindingLevel.STOP, reason, remedy=command, code=code, command=command)
 
 
 def _explain_cordon_ahead(visit: NodeVisit) -> Iterable[Finding]:
     if visit.cordoned_ahead:
-        pods, nodes = join_names(move.member.pod.name for move in visit.moves), summarize_names(visit.cordoned_ahead, 2)
+        pods = join_names(move.member.pod.name for move in visit.moves)
+        nodes = summarize_names(visit.cordoned_ahead, limit=2)
         text = f"Cordoned ahead to avoid a second eviction of {pods}: {nodes}"
         remedy = "use --no-cordon-ahead to prevent this"
-        yield Finding(FindingLevel.INFO, text, remedy, "cordon-ahead", remedy_kind=RemedyKind.OPTION)
+        yield Finding(FindingLevel.INFO, text, remedy, code="cordon-ahead", remedy_kind=RemedyKind.OPTION)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod
@@ -19,32 +20,44 @@ from zktui.util.text import format_duration
 SESSION_TIMEOUT_CODE = "session-timeout"
 
 
+class SessionTimeout(NamedTuple):
+    seconds: float
+    is_observed: bool
+    """Whether `cons` showed a session that has this timeout."""
+
+
 def assess_client_impact(pods: Sequence[Pod], options: Options) -> ClientImpact:
     """Judge the pods of the members that will be evicted. Names include the namespace if there are several."""
     grace_period = resolve_grace_period(options, is_server=True)
     is_qualified = len({pod.namespace for pod in pods}) > 1
-    reasons = {
-        f"{pod.namespace}/{pod.name}" if is_qualified else pod.name: no_linger_reason(pod, grace_period) for pod in pods
-    }
+    reasons: dict[str, str] = {}
+    for pod in pods:
+        name = f"{pod.namespace}/{pod.name}" if is_qualified else pod.name
+        reasons[name] = no_linger_reason(pod, grace_period)
+
     ordered = sorted(reasons.items())
     return ClientImpact(
-        tuple(name for name, reason in ordered if not reason),
-        tuple((name, reason) for name, reason in ordered if reason),
+        lingering=tuple(name for name, reason in ordered if not reason),
+        not_lingering=tuple((name, reason) for name, reason in ordered if reason),
     )
 
 
-def find_shortest_session_timeout(snapshot: ClusterSnapshot, ensemble: Ensemble) -> tuple[float, bool]:
-    """Return the shortest session timeout in seconds, and whether `cons` showed a session that has it.
+def find_shortest_session_timeout(snapshot: ClusterSnapshot, ensemble: Ensemble) -> SessionTimeout:
+    """Return the shortest session timeout of the ensemble's clients.
 
     If `cons` is disabled, use the lowest negotiable timeout: minSessionTimeout from `conf`, the command or the
     environment. It defaults to 2 x tickTime (ZooKeeper Administrator's Guide).
     """
-    sessions = [snapshot.sessions[p.uid] for p in snapshot.get_member_pods(ensemble) if p.uid in snapshot.sessions]
-    observed = [s.shortest_timeout for s in sessions if s.shortest_timeout is not None]
+    pods = snapshot.get_member_pods(ensemble)
+    reports = [snapshot.sessions[pod.uid] for pod in pods if pod.uid in snapshot.sessions]
+    observed = [report.shortest_timeout for report in reports if report.shortest_timeout is not None]
     if observed:
-        return min(observed) / 1000, True
-    minimums = [s.min_timeout for s in sessions if s.min_timeout is not None and s.min_timeout > 0]
-    return min(minimums) / 1000 if minimums else ensemble.session_timeout_range[0], False
+        return SessionTimeout(min(observed) / 1000, is_observed=True)
+
+    minimums = [report.min_timeout for report in reports if report.min_timeout is not None and report.min_timeout > 0]
+    if minimums:
+        return SessionTimeout(min(minimums) / 1000, is_observed=False)
+    return SessionTimeout(ensemble.session_timeout_range[0], is_observed=False)
 
 
 def check_sessions(snapshot: ClusterSnapshot, ensemble: Ensemble, impact: ClientImpact) -> Iterator[Finding]:

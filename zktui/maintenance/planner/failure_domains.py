@@ -14,7 +14,7 @@ from zktui.core import command_hints
 from zktui.core.crowding import SPREAD_ACTION, find_crowded_nodes
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.quorum_verifier import is_quorum
-from zktui.core.zookeeper.types import Ensemble, VoterView
+from zktui.core.zookeeper.types import VoterView
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.planner.simulation import Simulation
 from zktui.util.structs import replace
@@ -24,6 +24,8 @@ NODE_QUORUM_CODE = "node-quorum"
 ZONE_QUORUM_CODE = "zone-quorum"
 ZONE_UNKNOWN_CODE = "zone-unknown"
 _ZONE_LABELS = ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")
+_MAX_RISK = 2
+"""The highest result of `_Voters.count_risks`."""
 
 
 class _Voters(Struct, frozen=True):
@@ -38,7 +40,9 @@ class _Voters(Struct, frozen=True):
     def count_risks(self, uids: Collection[str]) -> int:
         """Return 2 if these voters form a quorum, 1 if the others merely cannot, and 0 if their loss is tolerated."""
         ids = {self.ids[uid] for uid in uids}
-        return is_quorum(self.view, ids) + (not is_quorum(self.view, self.view.voters - ids))
+        are_quorum = is_quorum(self.view, ids)
+        are_needed = not is_quorum(self.view, self.view.voters - ids)
+        return int(are_quorum) + int(are_needed)
 
     def list_in_zone(self, zone: str) -> set[str]:
         return {uid for uid in self.ids if self.zones[uid] == zone}
@@ -66,11 +70,12 @@ def check_crowding(simulation: Simulation) -> Iterator[Finding]:
     snapshot = simulation.snapshot
     for ensemble in simulation.ensembles:
         name = f"{ensemble.namespace}/{ensemble.name}"
-        now = find_crowded_nodes(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
+        crowded_now = find_crowded_nodes(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
         moves = [move for move in simulation.moves if move.ensemble.key == ensemble.key]
-        if now and not moves:
-            command = now[0].format_command(command_hints.get_connection_flags())
-            text = f"{name}: {now[0].describe()}"
+
+        if crowded_now and not moves:
+            command = crowded_now[0].format_command(command_hints.get_connection_flags())
+            text = f"{name}: {crowded_now[0].describe()}"
             yield Finding(FindingLevel.WARN, text, f"to {SPREAD_ACTION}: {command}", NODE_QUORUM_CODE, command=command)
         elif crowded := next((move.crowded[0] for move in reversed(moves) if move.crowded), None):
             when = "after" if moves[-1].crowded else "during"
@@ -78,7 +83,9 @@ def check_crowding(simulation: Simulation) -> Iterator[Finding]:
                 f"{len(crowded.pods)} of {crowded.voters} voters of {name} will be on the same node {when} the run. "
                 "Losing that node would then lose quorum"
             )
-            remedy = "add a spare node first" + (", or spread them as the run's last lines show" * (when == "after"))
+            remedy = "add a spare node first"
+            if moves[-1].crowded:
+                remedy += ", or spread them as the run's last lines show"
             yield Finding(FindingLevel.WARN, text, remedy, NODE_QUORUM_CODE)
 
 
@@ -90,39 +97,66 @@ def check_zones(simulation: Simulation) -> Iterator[Finding]:
         config = snapshot.get_config(ensemble)
         if config is None:
             continue
-        view, members = VoterView(config.servers), snapshot.list_members(ensemble)
-        ids = {m.pod.uid: m.myid for m in members if m.myid is not None and m.myid in view.voters}
-        voters = _Voters(view, ids, {m.pod.uid: zones.get(m.pod.node, "") for m in members})
-        if any(voters.zones.values()) and voters.risk < 2 and (finding := _check(simulation, ensemble, voters, zones)):
+
+        view = VoterView(config.servers)
+        members = snapshot.list_members(ensemble)
+        ids = {
+            member.pod.uid: member.myid for member in members if member.myid is not None and member.myid in view.voters
+        }
+        voters = _Voters(view, ids, zones={member.pod.uid: zones.get(member.pod.node, "") for member in members})
+        can_get_worse = any(voters.zones.values()) and voters.risk < _MAX_RISK
+        if not can_get_worse:
+            continue
+
+        name = f"{ensemble.namespace}/{ensemble.name}"
+        if worst := _find_worst_concentration(simulation, voters, zones):
+            yield _explain_concentration(name, voters, worst)
+        elif finding := _check_zone_labels(simulation, name, voters, zones):
             yield finding
 
 
 def _get_zone(node: Node) -> str:
-    return next(filter(None, map(node.labels.get, _ZONE_LABELS)), "")
+    for label in _ZONE_LABELS:
+        if zone := node.labels.get(label):
+            return zone
+    return ""
 
 
-def _check(simulation: Simulation, ensemble: Ensemble, voters: _Voters, zones: Mapping[str, str]) -> Finding | None:
-    name, moves = f"{ensemble.namespace}/{ensemble.name}", simulation.moves
+def _find_worst_concentration(
+    simulation: Simulation, voters: _Voters, zones: Mapping[str, str]
+) -> _Concentration | None:
     # With zonal volumes no member can leave its zone, and nothing has to be simulated.
-    reachable = {
-        zones[n] for move in moves for n in move.placement.nodes if zones[n] != zones.get(move.member.pod.node)
-    }
-    results = [found for zone in sorted(reachable - {""}) if (found := _concentrate(simulation, voters, zones, zone))]
-    if results:
-        worst = max(results, key=lambda result: (result.is_certain, result.is_lasting))
-        duration = "" if worst.is_lasting else " during the run"
-        text = (
-            f"Moving {worst.pod} {'will' if worst.is_certain else 'may'} put {worst.voters} of "
-            f"{len(voters.view.voters)} voters of {name} in zone {worst.zone}{duration}. "
-            "An outage of that zone would then lose quorum"
-        )
-        remedy = "keep a spare node in each zone, and require zone spread for the pods"
-        return Finding(FindingLevel.WARN, text, remedy, ZONE_QUORUM_CODE)
-    for move in (move for move in moves if voters.zones.get(move.member.pod.uid) and move.member.pod.uid in voters.ids):
+    reachable: set[str] = set()
+    for move in simulation.moves:
+        own_zone = zones.get(move.member.pod.node)
+        reachable.update(zones[node] for node in move.placement.nodes if zones[node] != own_zone)
+
+    results = [_concentrate(simulation, voters, zones, zone) for zone in sorted(reachable - {""})]
+    return max(filter(None, results), key=lambda result: (result.is_certain, result.is_lasting), default=None)
+
+
+def _explain_concentration(name: str, voters: _Voters, concentration: _Concentration) -> Finding:
+    verb = "will" if concentration.is_certain else "may"
+    duration = "" if concentration.is_lasting else " during the run"
+    text = (
+        f"Moving {concentration.pod} {verb} put {concentration.voters} of "
+        f"{len(voters.view.voters)} voters of {name} in zone {concentration.zone}{duration}. "
+        "An outage of that zone would then lose quorum"
+    )
+    remedy = "keep a spare node in each zone, and require zone spread for the pods"
+    return Finding(FindingLevel.WARN, text, remedy, ZONE_QUORUM_CODE)
+
+
+def _check_zone_labels(simulation: Simulation, name: str, voters: _Voters, zones: Mapping[str, str]) -> Finding | None:
+    """Warn about the first voter that may move from a zone to a node without a zone label."""
+    for move in simulation.moves:
+        pod = move.member.pod
+        if pod.uid not in voters.ids or not voters.zones.get(pod.uid):
+            continue
         if unlabeled := [node for node in move.placement.nodes if not zones[node]]:
             text = (
-                f"The zone spread of {name} cannot be verified. {move.member.pod.name} may move to a node without a "
-                f"zone label: {summarize_names(unlabeled, 2)}"
+                f"The zone spread of {name} cannot be verified. {pod.name} may move to a node without a "
+                f"zone label: {summarize_names(unlabeled, limit=2)}"
             )
             return Finding(FindingLevel.WARN, text, f"set the node label {_ZONE_LABELS[0]}", ZONE_UNKNOWN_CODE)
     return None
@@ -134,23 +168,37 @@ def _concentrate(base: Simulation, voters: _Voters, zones: Mapping[str, str], zo
     def is_preferred(pod: Pod, node: str) -> bool:
         return (zones[node] == zone) == (pod.uid in voters.ids)
 
-    arguments = (base.snapshot, base.ensembles, base.options, base.selections, base.order, base.cordon_ahead)
-    simulation = Simulation(*arguments, is_preferred=is_preferred).run()
+    simulation = Simulation(
+        base.snapshot,
+        base.ensembles,
+        base.options,
+        base.selections,
+        order=base.order,
+        cordon_ahead=base.cordon_ahead,
+        is_preferred=is_preferred,
+    ).run()
+
     risk_before = voters.risk
     inside = voters.list_in_zone(zone)
-    forced = set(inside)
+    forced = set(inside)  # the voters that are in the zone whichever node the scheduler chooses
     found: _Concentration | None = None
     for move in simulation.moves:
         pod = move.member.pod
         if pod.uid not in voters.ids or move.placement.needs_uncordon:
             continue
+
         inside.discard(pod.uid)
         forced.discard(pod.uid)
         if zones[move.target] == zone:
             inside.add(pod.uid)
         if all(zones[node] == zone for node in move.placement.nodes):
             forced.add(pod.uid)
+
         is_certain = voters.count_risks(forced) > risk_before
-        if voters.count_risks(inside) > risk_before and (found is None or is_certain > found.is_certain):
+        is_worst_so_far = found is None or (is_certain and not found.is_certain)
+        if voters.count_risks(inside) > risk_before and is_worst_so_far:
             found = _Concentration(pod.name, zone, len(inside), is_certain)
-    return found and replace(found, is_lasting=voters.count_risks(inside) > risk_before)
+
+    if found is None:
+        return None
+    return replace(found, is_lasting=voters.count_risks(inside) > risk_before)

@@ -6,7 +6,8 @@ what the run itself will have done by then: it holds the Lease, and the members 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TypeVar
 
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
@@ -33,6 +34,9 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
 from zktui.util.structs import replace
 
+K = TypeVar("K")
+T = TypeVar("T")
+
 LATER_GATE_CLOSED_CODE = "later-gate-closed"
 _SIMULATED_HOLDER = "this run"
 
@@ -48,6 +52,7 @@ def find_closed_gate(
     snapshot = _assume_leases(snapshot, ensembles)
     # These have stops of their own, so no run starts unless they are acknowledged or gone.
     options = replace(options, acknowledged=options.acknowledged | RESTART_CODES)
+
     moved: set[str] = set()
     recovering: set[str] = set()
     for node in nodes:
@@ -62,17 +67,18 @@ def find_closed_gate(
             continue
         if not moved:
             return wait
-        remedy = "; or ".join(filter(None, (wait.remedy, f"--acknowledge {LATER_GATE_CLOSED_CODE}")))
+        flag = f"--acknowledge {LATER_GATE_CLOSED_CODE}"
+        remedy = f"{wait.remedy}; or {flag}" if wait.remedy else flag
         return Finding.to_acknowledge(FindingLevel.WARN, wait.text, remedy, LATER_GATE_CLOSED_CODE)
     return None
 
 
 def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble]) -> Finding | None:
-    reasons = (reason for ensemble in ensembles for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()))
-    if (reason := next(reasons, None)) is None:
-        return None
-    text = f"The run would pause at {node.name}: {reason.text}"
-    return Finding(FindingLevel.WARN, text, "wait for the other disruption to end", GATE_CLOSED_CODE)
+    for ensemble in ensembles:
+        if reasons := find_foreign_disruptions(snapshot, ensemble, evicted=frozenset()):
+            text = f"The run would pause at {node.name}: {reasons[0].text}"
+            return Finding(FindingLevel.WARN, text, "wait for the other disruption to end", GATE_CLOSED_CODE)
+    return None
 
 
 def _find_blocked_pod(
@@ -113,21 +119,23 @@ def _evict_members(
 ) -> Finding | None:
     """Add the node's members to `moved` as the run would evict them: always the first whose gates are all open."""
     by_key = {ensemble.key: ensemble for ensemble in ensembles}
-    terminating = {
-        pod.uid for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble) if pod.is_terminating
-    }
+    terminating = {pod.uid for pod in snapshot.list_member_pods(ensembles) if pod.is_terminating}
     remaining = [member for member in node.members if member.pod.uid not in moved | terminating]
     leaving = {member.pod.uid for member in node.members} & terminating
+
     while remaining:
         current = _assume_recovered(snapshot, ensembles, moved | leaving)
         closed = [
             _find_closed_member_gate(current, by_key[member.ensemble], member, node.name, options)
             for member in remaining
         ]
-        if (gate := closed[0]) is not None and None not in closed:
+        gate = closed[0]
+        if gate is not None and None not in closed:
             text = f"The run would wait before evicting {remaining[0].pod.name}. {gate.summary}"
             return Finding(FindingLevel.WARN, text, gate.remedy, GATE_CLOSED_CODE, remedy_kind=gate.remedy_kind)
-        moved.add(remaining.pop(closed.index(None)).pod.uid)
+        first_open = remaining.pop(closed.index(None))
+        moved.add(first_open.pod.uid)
+
     moved.update(leaving)
     return None
 
@@ -137,8 +145,16 @@ def _find_closed_member_gate(
 ) -> Gate | None:
     leases = {namespace: lease.value for namespace, lease in snapshot.leases.items() if lease.value is not None}
     # The simulation has already placed the member. The snapshot does not show the capacity that earlier moves free.
-    placed = replace(member, placement=Placement(()))
-    request = GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases=leases, planned=placed)
+    placed = replace(member, placement=Placement(nodes=()))
+    request = GateInput(
+        ensemble=ensemble,
+        pod=member.pod,
+        node=node,
+        options=options,
+        holder=_SIMULATED_HOLDER,
+        leases=leases,
+        planned=placed,
+    )
     # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
     gates = evaluate_gates(snapshot, request, snapshot.at)
     closed = [gate for gate in gates if not gate.is_open]
@@ -152,7 +168,7 @@ def _assume_leases(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> 
     leases = {namespace: lease for namespace, lease in snapshot.leases.items() if namespace in namespaces}
     for namespace, lease in leases.items():
         if lease.absent or (lease.value is not None and lease.value.is_expired(snapshot.timestamp)):
-            leases[namespace] = Observation(lease.at, Lease(namespace, LEASE_NAME, holder=_SIMULATED_HOLDER), "")
+            leases[namespace] = Observation(lease.at, Lease(namespace, LEASE_NAME, holder=_SIMULATED_HOLDER), reason="")
     return replace(snapshot, leases=leases)
 
 
@@ -160,31 +176,27 @@ def _assume_recovered(
     snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str]
 ) -> ClusterSnapshot:
     """Assume that the moved members are healthy on other nodes, and that minReadySeconds has passed."""
-    pods = [pod for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble) if pod.uid in moved]
+    moved_pods = [pod for pod in snapshot.list_member_pods(ensembles) if pod.uid in moved]
+    configs = {key: replace(read, value=_recover_config(read.value, moved)) for key, read in snapshot.configs.items()}
     return replace(
         snapshot,
-        pods={
-            key: replace(
-                observation, value=observation.value and tuple(_recover_pod(pod, moved) for pod in observation.value)
-            )
-            for key, observation in snapshot.pods.items()
-        },
+        pods=_change_objects(snapshot.pods, lambda pod: _recover_pod(pod, moved)),
         reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in snapshot.reports.items()},
-        configs={
-            key: replace(observation, value=_recover_config(observation.value, moved))
-            for key, observation in snapshot.configs.items()
-        },
-        budgets={
-            namespace: replace(
-                observation, value=observation.value and tuple(_recover_budget(b, pods) for b in observation.value)
-            )
-            for namespace, observation in snapshot.budgets.items()
-        },
-        statefulsets={
-            namespace: replace(sets, value=sets.value and tuple(replace(s, min_ready_seconds=0) for s in sets.value))
-            for namespace, sets in snapshot.statefulsets.items()
-        },
+        configs=configs,
+        budgets=_change_objects(snapshot.budgets, lambda budget: _recover_budget(budget, moved_pods)),
+        statefulsets=_change_objects(snapshot.statefulsets, lambda owner: replace(owner, min_ready_seconds=0)),
     )
+
+
+def _change_objects(
+    lists: Mapping[K, Observation[tuple[T, ...]]], change: Callable[[T], T]
+) -> dict[K, Observation[tuple[T, ...]]]:
+    """Apply the change to every listed object. A failed read stays as it is."""
+    changed = dict(lists)
+    for key, read in lists.items():
+        if read.value is not None:
+            changed[key] = replace(read, value=tuple(map(change, read.value)))
+    return changed
 
 
 def _recover_pod(pod: Pod, moved: Collection[str]) -> Pod:
@@ -205,9 +217,8 @@ def _recover_config(config: EnsembleConfig | None, moved: Collection[str]) -> En
     """Give the moved members the current membership, which a restarted server reads."""
     if config is None or config.voter_views is None:
         return config
-    return replace(
-        config, voter_views={**config.voter_views, **dict.fromkeys(moved, VoterView(config.servers, config.source))}
-    )
+    new_views = dict.fromkeys(moved, VoterView(config.servers, config.source))
+    return replace(config, voter_views={**config.voter_views, **new_views})
 
 
 def _recover_budget(budget: DisruptionBudget, moved: Sequence[Pod]) -> DisruptionBudget:

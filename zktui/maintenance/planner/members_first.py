@@ -38,7 +38,7 @@ def explain_members_first(snapshot: ClusterSnapshot, node: NodePlan, options: Op
     if not pods:
         return
 
-    names = summarize_names((pod.key.qualified_name for pod in pods), 2)
+    names = summarize_names((pod.key.qualified_name for pod in pods), limit=2)
     condition = f"If nothing but {names} holds up {node.name} for {format_age(MEMBERS_FIRST_AFTER)}"
     stranded = [member.pod.name for member in node.members if member.placement.needs_uncordon]
     if stranded and node.was_cordoned:

@@ -47,7 +47,7 @@ class _NodeMembers(Struct, frozen=True):
 
     name: str
     pods: list[Pod]
-    """In the order of their eviction, with the leaders last."""
+    """The members' pods in the order of their eviction, with the leaders last."""
     leaders: list[str]
     blocking_leaders: list[str]
     """The leaders whose voter view blocks the removal of all other members."""
@@ -72,14 +72,14 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
     """
 
     def compute_cost(order: Sequence[_NodeMembers]) -> tuple[int, int, int]:
-        return (
-            sum(position for position, node in enumerate(order) if node.is_degraded),
-            sum(position for position, node in enumerate(order) if node.blocking_leaders),
-            count_elections(snapshot, ensembles, [pod.uid for node in order for pod in node.pods]),
-        )
+        degraded_delay = sum(position for position, node in enumerate(order) if node.is_degraded)
+        blocking_delay = sum(position for position, node in enumerate(order) if node.blocking_leaders)
+        evicted = [pod.uid for node in order for pod in node.pods]
+        return degraded_delay, blocking_delay, count_elections(snapshot, ensembles, evicted)
 
     nodes = sorted(_iter_node_members(snapshot, names, ensembles), key=lambda node: node.sort_key)
-    empty, occupied = [node for node in nodes if not node.pods], [node for node in nodes if node.pods]
+    empty = [node for node in nodes if not node.pods]
+    occupied = [node for node in nodes if node.pods]
     if 1 < len(occupied) <= MAX_PERMUTED_NODES and any(map(snapshot.find_leader, ensembles)):
         occupied = list(min(permutations(occupied), key=compute_cost))
     return NodeOrder(tuple(node.name for node in empty + occupied), tuple(_iter_reasons(empty, occupied)))
@@ -88,37 +88,45 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
 def _iter_node_members(
     snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequence[Ensemble]
 ) -> Iterator[_NodeMembers]:
-    now = max((r.at for r in snapshot.reports.values()), default=snapshot.at)
+    now = max((report.at for report in snapshot.reports.values()), default=snapshot.at)
     leaders = {leader.pod.uid for leader in map(snapshot.find_leader, ensembles) if leader is not None}
-    blocking = {m.pod.uid for e in ensembles if (m := snapshot.find_blocking_leader(e, now)) is not None}
+    blocking_leaders = (snapshot.find_blocking_leader(ensemble, now) for ensemble in ensembles)
+    blocking = {leader.pod.uid for leader in blocking_leaders if leader is not None}
     members = [member for ensemble in ensembles for member in snapshot.list_members(ensemble)]
+
     for name in names:
-        pods = [m.pod for m in members if m.pod.node == name and not m.pod.is_finished]
+        on_node = [member for member in members if member.pod.node == name]
+        pods = [member.pod for member in on_node if not member.pod.is_finished]
         yield _NodeMembers(
             name,
             sorted(pods, key=lambda pod: pod.uid in leaders),
             leaders=[pod.name for pod in pods if pod.uid in leaders],
             blocking_leaders=[pod.name for pod in pods if pod.uid in blocking],
-            down=[m for m in members if m.pod.node == name and not m.report.has_serving_role],
+            down=[member for member in on_node if not member.report.has_serving_role],
         )
 
 
 def _iter_reasons(empty: Sequence[_NodeMembers], occupied: Sequence[_NodeMembers]) -> Iterator[OrderReason]:
     if empty and occupied:
         yield OrderReason(OrderRule.EMPTY_FIRST, [node.name for node in empty])
+
     degraded = [node for node in occupied if node.is_degraded]
     if 0 < len(degraded) < len(occupied):
         is_unknown = any(member.is_unknown for node in degraded for member in node.down)
-        yield OrderReason(OrderRule.UNKNOWN_FIRST if is_unknown else OrderRule.DOWN_FIRST, [n.name for n in degraded])
+        rule = OrderRule.UNKNOWN_FIRST if is_unknown else OrderRule.DOWN_FIRST
+        yield OrderReason(rule, [node.name for node in degraded])
+
     for node in occupied:
         if node.blocking_leaders:
             yield OrderReason(OrderRule.BLOCKING_LEADER_FIRST, [node.name], node.blocking_leaders)
+
     if len(empty) + len(occupied) > 1 and any(node.leaders and not node.blocking_leaders for node in occupied):
         yield OrderReason(OrderRule.LEADERS_LAST, leaders=[leader for node in occupied for leader in node.leaders])
 
 
 def describe_order_reason(reason: OrderReason) -> str:
-    nodes, leaders = summarize_names(reason.nodes, 2), ", ".join(reason.leaders)
+    nodes = summarize_names(reason.nodes, limit=2)
+    leaders = ", ".join(reason.leaders)
     match reason.rule:
         case OrderRule.EMPTY_FIRST if len(reason.nodes) == 1:
             return f"{nodes} first: it is empty, so each member moves only once"
@@ -147,29 +155,42 @@ def count_elections(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], ev
     A leader that loses its majority with a follower steps down, and is elected again when the follower rejoins. With
     two voters, each eviction therefore costs an election (observed on ZooKeeper 3.9.4).
     """
-    count = 0
-    leader_uids: dict[EnsembleKey, str] = {}
-    ensemble_by_uid: dict[str, tuple[Ensemble, tuple[Member, ...]]] = {}
+    leader_uids: dict[EnsembleKey, str | None] = {}
+    ensemble_by_uid: dict[str, tuple[Ensemble, tuple[Member, ...], int | None]] = {}
     for ensemble in ensembles:
-        voters = tuple(m for m in snapshot.list_members(ensemble) if m.report.mode is not ServerMode.OBSERVER)
-        ensemble_by_uid.update((member.pod.uid, (ensemble, voters)) for member in voters)
+        voters = tuple(
+            member for member in snapshot.list_members(ensemble) if member.report.mode is not ServerMode.OBSERVER
+        )
+        ensemble_by_uid.update((member.pod.uid, (ensemble, voters, member.myid)) for member in voters)
         leader = snapshot.find_leader(ensemble)
         if leader is not None:
             leader_uids[ensemble.key] = leader.pod.uid
+
+    count = 0
     for uid in evicted:
         if uid not in ensemble_by_uid:
             continue
-        ensemble, members = ensemble_by_uid[uid]
-        leader, config = leader_uids.get(ensemble.key), snapshot.get_config(ensemble)
-        others = [m for m in members if m.pod.uid != uid and m.myid is not None and m.report.has_serving_role]
+        ensemble, members, myid = ensemble_by_uid[uid]
+        leader = leader_uids.get(ensemble.key)
+        config = snapshot.get_config(ensemble)
         if leader == uid:
-            eligible = [m for m in others if m.server is None or m.server.group is None or m.server.weight]
-            leader_uids[ensemble.key] = max(eligible, key=lambda m: m.myid or 0).pod.uid if eligible else ""
+            leader_uids[ensemble.key] = _predict_next_leader(members, uid)
             count += 1
-        elif (
-            leader
-            and config is not None
-            and is_indispensable(config, next(m.myid for m in members if m.pod.uid == uid))
-        ):
+        elif leader and config is not None and is_indispensable(config, myid):
             count += 1
     return count
+
+
+def _predict_next_leader(voters: Sequence[Member], evicted_uid: str) -> str | None:
+    """Return the pod UID of the voter that wins the election, or None if there is no candidate."""
+    others = [voter for voter in voters if voter.pod.uid != evicted_uid]
+    serving = [voter for voter in others if voter.myid is not None and voter.report.has_serving_role]
+    eligible = [voter for voter in serving if _has_weight(voter)]
+    if not eligible:
+        return None
+    return max(eligible, key=lambda voter: voter.myid or 0).pod.uid
+
+
+def _has_weight(voter: Member) -> bool:
+    """Return whether the voter's vote counts. Weights apply only to servers in a group."""
+    return voter.server is None or voter.server.group is None or bool(voter.server.weight)

@@ -58,7 +58,7 @@ def _find_forced_destinations(
     node.
     """
     names: set[str] = set()
-    for pod in (p for e in ensembles for p in snapshot.get_member_pods(e)):
+    for pod in snapshot.list_member_pods(ensembles):
         if pod.node in member_nodes and not pod.is_finished:
             names |= _find_sole_destination(pod, snapshot, member_nodes)
     return names
@@ -67,7 +67,9 @@ def _find_forced_destinations(
 def _find_sole_destination(pod: Pod, snapshot: ClusterSnapshot, member_nodes: frozenset[str]) -> set[str]:
     state = build_scheduling_state(snapshot, drained=pod.node)
     others = state.nodes.keys() - find_unfit_nodes(pod, state) - member_nodes
-    return others & set(find_placement(pod, state).nodes) if len(others) == 1 else set()
+    if len(others) != 1:
+        return set()
+    return others & set(find_placement(pod, state).nodes)
 
 
 async def _list_matching_nodes(cluster: KubeClient, selector: str) -> set[str]:
@@ -76,9 +78,11 @@ async def _list_matching_nodes(cluster: KubeClient, selector: str) -> set[str]:
     except ValueError as error:
         command = command_hints.format_kubectl("get", "nodes", "--show-labels")
         raise NoNodesError(f"--selector: {error}.", f"To list the labels: {command}") from error
+
     reply = await cluster.list_nodes()
     if not isinstance(reply, Success):
         raise NoNodesError(f"Cannot list nodes: {failure_reason(reply)}.")
+
     names = {node.name for node in reply.value if parsed.matches(node.labels)}
     if not names:
         command = command_hints.format_kubectl("get", "nodes", "--show-labels")

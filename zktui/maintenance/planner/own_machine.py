@@ -19,13 +19,14 @@ class OwnMachine(Struct, frozen=True):
     """Where this process runs. Each value is empty if it is unknown."""
 
     boot_id: str = ""
-    """The kernel's, which a pod shares with its node."""
+    """The kernel's boot ID, which a pod shares with its node."""
     namespace: str = ""
-    """That of the pod's service account."""
+    """The namespace of the pod's service account."""
     hostname: str = ""
 
     def is_in(self, pod: Pod) -> bool:
-        """The kubelet shortens a long name, and setHostnameAsFQDN appends a domain."""
+        """Return whether this process runs in the pod."""
+        # The kubelet shortens a long name, and setHostnameAsFQDN appends a domain.
         hostname = (pod.hostname or pod.name)[:MAX_HOSTNAME_LENGTH].rstrip("-.")
         has_name = self.hostname == hostname or self.hostname.startswith(f"{hostname}.")
         return has_name and pod.namespace == self.namespace and not pod.is_finished
@@ -43,18 +44,25 @@ def check_own_machine(
     own_node = machine.find_node(snapshot)
     for node in nodes:
         own_pods = [pod for pod in snapshot.pods_by_node[node.name].value or () if machine.is_in(pod)]
-        leaving = {m.pod for m in node.members} | {o.pod for o in node.others if o.action is not DrainAction.SKIP}
+        if not own_pods and node.name != own_node:
+            continue
+
+        leaving = {member.pod for member in node.members}
+        leaving |= {other.pod for other in node.others if other.action is not DrainAction.SKIP}
+        evicted = next((pod for pod in own_pods if pod.key in leaving), None)
         remedy = f"maintain {node.name} in a run of its own, from another node or from outside the cluster"
-        if pod := next((pod for pod in own_pods if pod.key in leaving), None):
-            text = f"zktui runs in pod {pod.namespace}/{pod.name} on {node.name}. Its eviction would end the run"
-        elif not own_pods and node.name != own_node:
-            continue
+        if evicted is not None:
+            pod_name = f"{evicted.namespace}/{evicted.name}"
+            text = f"zktui runs in pod {pod_name} on {node.name}. Its eviction would end the run with the node cordoned"
+            yield _require_acknowledgment(text, remedy)
         elif options.until is not None:
-            text = f"zktui runs on {node.name}. When that is {options.until}, the run would end"
-        else:
-            if options.exec is not None:
-                text = f"zktui runs on {node.name}. If the command shuts it down, the run ends with the node cordoned"
-                yield Finding(FindingLevel.WARN, text, remedy, OWN_MACHINE_CODE)
-            continue
-        remedy = f"{remedy}; or --acknowledge {OWN_MACHINE_CODE}"
-        yield Finding.to_acknowledge(FindingLevel.WARN, f"{text} with the node cordoned", remedy, OWN_MACHINE_CODE)
+            text = f"zktui runs on {node.name}. When that is {options.until}, the run would end with the node cordoned"
+            yield _require_acknowledgment(text, remedy)
+        elif options.exec is not None:
+            text = f"zktui runs on {node.name}. If the command shuts it down, the run ends with the node cordoned"
+            yield Finding(FindingLevel.WARN, text, remedy, OWN_MACHINE_CODE)
+
+
+def _require_acknowledgment(text: str, remedy: str) -> Finding:
+    remedy = f"{remedy}; or --acknowledge {OWN_MACHINE_CODE}"
+    return Finding.to_acknowledge(FindingLevel.WARN, text, remedy, OWN_MACHINE_CODE)

@@ -23,10 +23,10 @@ def find_deadlocks(
     snapshot: ClusterSnapshot, state: SchedulingState, selection: DrainSelection, options: Options
 ) -> Iterator[Finding]:
     """Report each PDB that would block the drain of `state.drained_node` after some of its pods are already down."""
-    others = sorted(
-        (pod for pod, verdict in selection.others if verdict.action is DrainAction.EVICT), key=lambda p: p.key
-    )
+    others = [pod for pod, verdict in selection.others if verdict.action is DrainAction.EVICT]
+    others.sort(key=lambda pod: pod.key)
     members = [pod for _, pod, verdict in selection.members if verdict.action is DrainAction.EVICT]
+
     for namespace in sorted({pod.namespace for pod in others}):
         for budget in snapshot.get_budgets(namespace).value or ():
             covered = [pod for pod in (*others, *members) if _is_counted(pod, budget)]
@@ -42,21 +42,27 @@ def find_deadlocks(
 
 def find_preemptions(state: SchedulingState, selection: DrainSelection, members: Sequence[Pod]) -> Iterator[Finding]:
     """Warn of each pod that fits only in a member's place. The scheduler preempts even if a PDB forbids it."""
-    verdicts = (*selection.others, *((pod, verdict) for _, pod, verdict in selection.members))
+    if state.node_errors:
+        return
+
+    verdicts = list(selection.others)
+    verdicts += [(pod, verdict) for _, pod, verdict in selection.members]
     evicted = [pod for pod, verdict in verdicts if verdict.action is DrainAction.EVICT and may_preempt(pod, members)]
     uids = {member.uid for member in members}
-    for pod in evicted if not state.node_errors else ():
+    for pod in evicted:
         if node := find_first_node(pod, state, uids):
             state = state.move(pod, node)
         elif not pod.spec.tolerates_cordon and (nodes := set(iter_preemption_nodes(pod, state))):
-            present = {other.uid for name in nodes for other in state.pods_by_node[name]}  # some have just moved there
-            victims = [m.name for m in members if m.uid in present and m.spec.priority < pod.spec.priority]
-            target = f"one of {summarize_names(victims)}" if victims[1:] else victims[0]
-            text = (
-                f"{pod.namespace}/{pod.name} fits on another node only by preempting {target}, whatever the PDB allows"
-            )
-            remedy = "free capacity on another node, or give the members a higher priority"
-            yield Finding(FindingLevel.WARN, text, remedy, PREEMPTION_CODE)
+            yield _build_preemption_warning(pod, nodes, state, members)
+
+
+def _build_preemption_warning(pod: Pod, nodes: set[str], state: SchedulingState, members: Sequence[Pod]) -> Finding:
+    present = {other.uid for name in nodes for other in state.pods_by_node[name]}  # some have just moved there
+    victims = [member.name for member in members if member.uid in present and member.spec.priority < pod.spec.priority]
+    target = f"one of {summarize_names(victims)}" if len(victims) > 1 else victims[0]
+    text = f"{pod.namespace}/{pod.name} fits on another node only by preempting {target}, whatever the PDB allows"
+    remedy = "free capacity on another node, or give the members a higher priority"
+    return Finding(FindingLevel.WARN, text, remedy, PREEMPTION_CODE)
 
 
 def _is_counted(pod: Pod, budget: DisruptionBudget) -> bool:
@@ -84,12 +90,14 @@ def _is_fully_read(pods: Sequence[Pod], state: SchedulingState) -> bool:
 def _build_finding(
     budget: DisruptionBudget, node: str, stuck: Sequence[Pod], limit: int, options: Options, *, is_certain: bool
 ) -> Finding:
-    names, allows = summarize_names(pod.name for pod in stuck), format_count(limit, "disruption")
+    names = summarize_names(pod.name for pod in stuck)
+    allows = format_count(limit, "disruption")
     name = f"{budget.namespace}/{budget.name}"
     code = f"{DEADLOCK_CODE}:{name}"
     if not is_certain:
         text = f"Draining {node} may deadlock. {names} may not fit on another node, and PDB {name} allows {allows}"
         return Finding(FindingLevel.WARN, text, "check that these pods fit on another node", code)
+
     text = f"Draining {node} would deadlock. {names} cannot run on another node, and PDB {name} allows only {allows}"
     if code in options.acknowledged:
         return Finding(FindingLevel.WARN, text, code=code, needs_acknowledgment=True)

@@ -9,7 +9,7 @@ from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.member_storage import find_data_size
-from zktui.core.zookeeper.quorum import QuorumHealth, describe_voter_conflicts, is_indispensable
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, describe_voter_conflicts, is_indispensable
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.gates import data_loss
@@ -37,51 +37,75 @@ def check_ensemble(
     """Yield the blockers and warnings for this ensemble. `has_moves` is whether any of its members must be evicted."""
     name = f"{ensemble.namespace}/{ensemble.name}"
     yield from _check_quorum(snapshot, ensemble, options, name)
-    yield from (finding for group in ensemble.parts if (finding := check_update(snapshot, ensemble, group)) is not None)
+    for group in ensemble.parts:
+        if finding := check_update(snapshot, ensemble, group):
+            yield finding
     yield from list_recreation_findings(ensemble)
     for namespace in sorted({part.namespace for part in ensemble.parts}):
         yield from _check_budgets(snapshot, ensemble, namespace, has_moves=has_moves)
+
     pods = snapshot.get_member_pods(ensemble)
-    for term in (pods[0].spec if pods else ensemble.statefulset.template).anti_affinity:
-        if pods and not any(term.selector is not None and term.selector.matches(p.labels) for p in pods):
+    yield from _check_anti_affinity(pods, name)
+    yield from _check_lost_volumes(snapshot, pods)
+    yield from _check_disruptions(snapshot, ensemble, name)
+    yield from _check_lease(snapshot, ensemble.namespace)
+
+
+def _check_anti_affinity(pods: Sequence[Pod], name: str) -> Iterator[Finding]:
+    if not pods:
+        return
+    for term in pods[0].spec.anti_affinity:
+        if not any(term.selector is not None and term.selector.matches(pod.labels) for pod in pods):
             text = f"The anti-affinity of {name} has no effect: its selector ({term.selector}) matches no member"
-            yield Finding(FindingLevel.WARN, text, "make the selector match the pods' labels", "anti-affinity")
+            yield Finding(FindingLevel.WARN, text, "make the selector match the pods' labels", code="anti-affinity")
+
+
+def _check_lost_volumes(snapshot: ClusterSnapshot, pods: Sequence[Pod]) -> Iterator[Finding]:
     for pod in pods:
         action = find_discard_action(pod, snapshot)
         if action is not None:
             text = f"{pod.name} is Pending: its volume is bound to a deleted node"
-            yield Finding(FindingLevel.WARN, text, action.text, "lost-volume", action=action)
-    for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()):
-        yield Finding(FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", "stranger")
-    for reason in find_disruption_notices(snapshot, (pod.node for pod in pods)):
+            yield Finding(FindingLevel.WARN, text, action.text, code="lost-volume", action=action)
+
+
+def _check_disruptions(snapshot: ClusterSnapshot, ensemble: Ensemble, name: str) -> Iterator[Finding]:
+    for reason in find_foreign_disruptions(snapshot, ensemble, evicted=frozenset()):
+        yield Finding(
+            FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", code="stranger"
+        )
+
+    hosts = (pod.node for pod in snapshot.get_member_pods(ensemble))
+    for reason in find_disruption_notices(snapshot, hosts):
         if reason.code == "kured":
             yield Finding(FindingLevel.INFO, f"{name}: {reason.text}", code=reason.code)
-    lease = snapshot.leases.get(ensemble.namespace)
-    if lease is not None and lease.value is not None and lease.value.holder:
-        text = f"{lease.value.holder} holds Lease {ensemble.namespace}/{lease.value.name}"
+
+
+def _check_lease(snapshot: ClusterSnapshot, namespace: str) -> Iterator[Finding]:
+    lease = snapshot.leases.get(namespace)
+    if lease is None:
+        return
+    if lease.value is not None and lease.value.holder:
+        text = f"{lease.value.holder} holds Lease {namespace}/{lease.value.name}"
         yield Finding(FindingLevel.WARN, f"This run would wait for another operation: {text}", code="lease")
-    elif lease is not None and lease.denied:
-        yield Finding(
-            FindingLevel.STOP,
-            lease.reason,
-            "ask for permission to get leases.coordination.k8s.io",
-            "permission",
-            remedy_kind=RemedyKind.PERMISSION,
-        )
+    elif lease.denied:
+        remedy = "ask for permission to get leases.coordination.k8s.io"
+        yield Finding(FindingLevel.STOP, lease.reason, remedy, code="permission", remedy_kind=RemedyKind.PERMISSION)
 
 
 def check_autoscalers(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], options: Options) -> Iterator[Finding]:
     """Yield at most one note for the whole plan, on the nodes that an autoscaler may delete and on their protection."""
-    hosts = (pod.node for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble))
+    hosts = (pod.node for pod in snapshot.list_member_pods(ensembles))
     candidates = [reason.subject for reason in find_disruption_notices(snapshot, hosts) if reason.code == "candidate"]
     notes = [f"The cluster autoscaler may delete {summarize_names(candidates)}"] if candidates else []
     if options.protects_nodes and not options.keep_node:
         notes.append("Each cordoned node is protected from autoscalers until its reboot is verified")
+    if not notes:
+        return
+
     is_exposed = not options.protects_nodes and options.until is not Until.REPLACED
     remedy = "use --keep-node to protect drained nodes" if is_exposed else ""
-    if notes:
-        code = "candidate" if candidates else PROTECTION_CODE
-        yield Finding(FindingLevel.INFO, ". ".join(notes), remedy, code, remedy_kind=RemedyKind.OPTION)
+    code = "candidate" if candidates else PROTECTION_CODE
+    yield Finding(FindingLevel.INFO, ". ".join(notes), remedy, code, remedy_kind=RemedyKind.OPTION)
 
 
 def _get_evaluation_time(snapshot: ClusterSnapshot) -> float:
@@ -99,8 +123,11 @@ def should_read_again(snapshot: ClusterSnapshot, ensemble: Ensemble) -> bool:
     response takes seconds, and so does reading a file in a distant container.
     """
     config = snapshot.configs.get(ensemble.key)
-    if config is not None and (config.value.has_pending_views if config.value is not None else config.pending):
-        return True
+    if config is not None:
+        is_pending = config.value.has_pending_views if config.value is not None else config.pending
+        if is_pending:
+            return True
+
     now = _get_evaluation_time(snapshot)
     reports = [snapshot.reports[pod.uid] for pod in snapshot.get_member_pods(ensemble) if pod.uid in snapshot.reports]
     late = any(
@@ -110,96 +137,113 @@ def should_read_again(snapshot: ClusterSnapshot, ensemble: Ensemble) -> bool:
 
 
 def _check_quorum(snapshot: ClusterSnapshot, ensemble: Ensemble, options: Options, name: str) -> Iterator[Finding]:
-    config = snapshot.configs.get(ensemble.key)
-    quorum = snapshot.evaluate_quorum(ensemble, _get_evaluation_time(snapshot))
+    now = _get_evaluation_time(snapshot)
     members = snapshot.list_members(ensemble)
-    quorum = allow_for_unseen_voters(
-        quorum, ensemble, members, snapshot.get_config(ensemble), _get_evaluation_time(snapshot)
-    )
+    config = snapshot.get_config(ensemble)
+    quorum = snapshot.evaluate_quorum(ensemble, now)
+    quorum = allow_for_unseen_voters(quorum, ensemble, members, config, now)
+
     if quorum.health is QuorumHealth.UNKNOWN:
-        reason = config.reason if config is not None and config.value is None else quorum.reason
+        config_read = snapshot.configs.get(ensemble.key)
+        reason = config_read.reason if config_read is not None and config is None else quorum.reason
         reason = describe_separate_servers(members) or reason
         yield Finding(FindingLevel.STOP, f"Quorum of {name} is unknown: {reason}", code="quorum-unknown")
         return
     if quorum.health is QuorumHealth.NO_QUORUM:
         text = f"{name} has no quorum: {quorum.reason}"
-        yield Finding(FindingLevel.STOP, text, "restore quorum before you evict a member", "no-quorum")
-    differing = describe_voter_conflicts(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
-    if differing:
+        yield Finding(FindingLevel.STOP, text, "restore quorum before you evict a member", code="no-quorum")
+
+    if differing := describe_voter_conflicts(members, config):
         text = f"The members of {name} have different voter lists: {'; '.join(differing)}"
         remedy = "check the configuration; each member reloads it when it restarts"
-        yield Finding(FindingLevel.WARN, text, remedy, "counts-differ")
+        yield Finding(FindingLevel.WARN, text, remedy, code="counts-differ")
+
     if quorum.voters in (1, 2) and quorum.weighted is None:
         text = f"{name} has only {format_count(quorum.voters, 'voter')}. Each eviction causes an outage of 5s to 40s"
-        level = FindingLevel.WARN if options.accept_outage else FindingLevel.STOP
-        remedy = "" if options.accept_outage else "use --accept-outage"
-        yield Finding(level, text, remedy, "outage", remedy_kind=RemedyKind.OPTION)
+        yield _build_outage_finding(text, options)
     elif quorum.health is QuorumHealth.QUORUM and quorum.serving < quorum.voters:
-        tolerance = format_count(quorum.failure_tolerance, "more failure")
-        outlook = f"Tolerates {tolerance}" if quorum.failure_tolerance else "One more failure can lose quorum"
-        text, remedy = (
-            f"{name} is degraded: {quorum.serving}/{quorum.voters} up. {outlook}",
-            "bring all members up first",
-        )
-        command = ""
-        if unknown := [member.pod.name for member in members if member.is_unknown]:
-            text = f"The state of {summarize_names(unknown)} is unknown. {name} has {quorum.serving}/{quorum.voters} up"
-            remedy = "plan again when all members respond"
-        elif leftovers := find_leftover_voters(ensemble, members, snapshot.get_config(ensemble)):
-            remedy, command = describe_removal(ensemble, leftovers)
-        yield Finding(FindingLevel.WARN, text, remedy, "degraded", command=command)
+        yield _build_degraded_finding(snapshot, ensemble, quorum, name)
+
+
+def _build_outage_finding(text: str, options: Options) -> Finding:
+    if options.accept_outage:
+        return Finding(FindingLevel.WARN, text, code="outage", remedy_kind=RemedyKind.OPTION)
+    return Finding(FindingLevel.STOP, text, "use --accept-outage", code="outage", remedy_kind=RemedyKind.OPTION)
+
+
+def _build_degraded_finding(snapshot: ClusterSnapshot, ensemble: Ensemble, quorum: QuorumStatus, name: str) -> Finding:
+    members = snapshot.list_members(ensemble)
+    if unknown := [member.pod.name for member in members if member.is_unknown]:
+        text = f"The state of {summarize_names(unknown)} is unknown. {name} has {quorum.serving}/{quorum.voters} up"
+        return Finding(FindingLevel.WARN, text, "plan again when all members respond", code="degraded")
+
+    tolerance = format_count(quorum.failure_tolerance, "more failure")
+    outlook = f"Tolerates {tolerance}" if quorum.failure_tolerance else "One more failure can lose quorum"
+    text = f"{name} is degraded: {quorum.serving}/{quorum.voters} up. {outlook}"
+    if leftovers := find_leftover_voters(ensemble, members, snapshot.get_config(ensemble)):
+        remedy, command = describe_removal(ensemble, leftovers)
+        return Finding(FindingLevel.WARN, text, remedy, code="degraded", command=command)
+    return Finding(FindingLevel.WARN, text, "bring all members up first", code="degraded")
 
 
 def _check_budgets(
     snapshot: ClusterSnapshot, ensemble: Ensemble, namespace: str, *, has_moves: bool
 ) -> Iterator[Finding]:
-    name = f"{namespace}/{next(part for part in (ensemble, *ensemble.parts) if part.namespace == namespace).name}"
+    local_part = next(part for part in (ensemble, *ensemble.parts) if part.namespace == namespace)
+    name = f"{namespace}/{local_part.name}"
     budgets = snapshot.get_budgets(namespace)
     if budgets.value is None:
         yield Finding(FindingLevel.STOP, budgets.reason, code="budgets-unknown")
         return
+
     pods = [pod for pod in snapshot.get_member_pods(ensemble) if pod.namespace == namespace]
-    covering = {b.name: b for p in pods for b in find_pod_budgets(p, budgets.value)}
+    covering = {budget.name: budget for pod in pods for budget in find_pod_budgets(pod, budgets.value)}
     if pods and not covering:
         text = f"{name} has no PDB. Other tools can evict several members at once"
         description = f"create a PodDisruptionBudget with {describe_proposed_limit(ensemble)} for {name}"
         action = Action(ActionKind.CREATE_BUDGET, name, description)
         remedy = f"{description}; or --acknowledge no-budget"
         yield replace(Finding.to_acknowledge(FindingLevel.WARN, text, remedy, "no-budget"), action=action)
+
+    closed_level = FindingLevel.STOP if has_moves else FindingLevel.WARN
     for budget in covering.values():
         if budget.error:
             text = f"PDB {budget.name} allows 0 disruptions: {budget.error}"
             remedy = f"set an integer minAvailable on {budget.name}, which works with any controller"
-            yield Finding(FindingLevel.STOP if has_moves else FindingLevel.WARN, text, remedy, "budget-closed")
+            yield Finding(closed_level, text, remedy, code="budget-closed")
             continue
         if budget.unhealthy_policy == "AlwaysAllow":
             text = f"PDB {budget.name} does not protect members that are not Ready (AlwaysAllow)"
-            yield Finding(FindingLevel.WARN, text, "set unhealthyPodEvictionPolicy: IfHealthyBudget", "always-allow")
+            yield Finding(
+                FindingLevel.WARN, text, "set unhealthyPodEvictionPolicy: IfHealthyBudget", code="always-allow"
+            )
         if budget.is_current and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
             requirement = f"{budget.expected_pods} pods, minimum {budget.desired_healthy}"
             text = f"PDB {budget.name} of {name} never allows a disruption ({requirement})"
             remedy = f"set {describe_proposed_limit(ensemble)} on {budget.name}"
-            yield Finding(FindingLevel.STOP if has_moves else FindingLevel.WARN, text, remedy, "budget-closed")
+            yield Finding(closed_level, text, remedy, code="budget-closed")
 
 
 def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, options: Options) -> Iterator[Finding]:
     """Yield what the member's gates will require before it is evicted."""
-    pod, config = member.pod, snapshot.get_config(ensemble)
+    pod = member.pod
+    config = snapshot.get_config(ensemble)
     if config is not None and config.is_hierarchical and is_indispensable(config, member.myid):
         text = f"Evicting {pod.name} causes an outage of 5s to 40s. The groups and weights allow no quorum without it"
-        level = FindingLevel.WARN if options.accept_outage else FindingLevel.STOP
-        remedy = "" if options.accept_outage else "use --accept-outage"
-        yield Finding(level, text, remedy, "outage", remedy_kind=RemedyKind.OPTION)
+        yield _build_outage_finding(text, options)
+
     group = ensemble.get_owner_group(pod)
     owner = snapshot.get_statefulset(group).value
     if owner is not None:
-        missing = unready_ordinals_reason(owner, [p for p in snapshot.get_member_pods(ensemble) if group.owns(p)], pod)
+        group_pods = [other for other in snapshot.get_member_pods(ensemble) if group.owns(other)]
+        missing = unready_ordinals_reason(owner, group_pods, pod)
         if missing:
-            yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", "ordered")
+            yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", code="ordered")
         revision = get_next_revision(owner, pod)
         if pod.revision and revision and pod.revision != revision:
             text = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
-            yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, "upgrade")
+            yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, code="upgrade")
+
     yield from _check_data_size(snapshot, ensemble, pod)
 
 
@@ -212,6 +256,7 @@ def check_member_data(
     loss = data_loss.check_data_loss(
         snapshot, ensemble, pod, options.acknowledged, leaves_node=leaves_node, loses_node=loses_node
     )
+
     if (
         loss is not None
         and loss.level is FindingLevel.STOP
@@ -226,7 +271,7 @@ def check_member_data(
         in_statefulset = ensemble.get_owner_group(pod).controller is None
         needs_confirmation = in_statefulset and data_loss.is_on_scratch_volume(volatile)
         remedy = _CONFIRM_REMEDY if needs_confirmation else "the run evicts it only while all other members are up"
-        yield Finding(FindingLevel.WARN, text, remedy, "emptydir-data")
+        yield Finding(FindingLevel.WARN, text, remedy, code="emptydir-data")
     elif unknown := data_loss.check_data_dirs_known(snapshot, ensemble, pod):
         yield unknown
 
@@ -241,14 +286,16 @@ def _check_data_size(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) ->
     limit = ensemble.init_limit * ensemble.tick_time / 1000
     if size / SNAPSHOT_BYTES_PER_SECOND > limit:
         text = f"{pod.name} may not rejoin: syncing {size / 1e6:.0f} MB can exceed initLimit ({format_duration(limit)})"
-        yield Finding(FindingLevel.WARN, text, "increase initLimit", "init-limit")
+        yield Finding(FindingLevel.WARN, text, "increase initLimit", code="init-limit")
 
 
 def check_permissions(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for permission, observation in snapshot.permissions.items():
         if observation.value is False:
             text = f"Missing permission: {permission}"
-            yield Finding(FindingLevel.STOP, text, "ask your cluster administrator for this permission", "permission")
+            yield Finding(
+                FindingLevel.STOP, text, "ask your cluster administrator for this permission", code="permission"
+            )
         elif observation.value is None:
             text = f"Cannot verify the permission to {permission}. {observation.reason}"
             yield Finding(FindingLevel.WARN, text, code="permission-unknown")

@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -39,6 +40,14 @@ class SimulatedMove(Struct, frozen=True):
     """The node on which the simulation schedules the replacement pod."""
     crowded: tuple[CrowdedNode, ...] = ()
     """The ensemble's crowded nodes after the move."""
+
+
+class SimulationCosts(NamedTuple):
+    evictions: int
+    pending_pods: int
+    """The number of pods that stay Pending until an uncordon."""
+    crowding_moves: int
+    """The number of moves that leave a crowded node."""
 
 
 class NodeVisit(Struct, frozen=True):
@@ -89,14 +98,15 @@ class Simulation:
         for budgets in self.snapshot.budgets.values():
             self._disruptions_allowed.update((budget.uid, budget.disruptions_allowed) for budget in budgets.value or ())
         for ensemble in self.ensembles:
-            self._serving[ensemble.key] = {m.pod.uid for m in self._list_voters(ensemble) if m.report.has_serving_role}
+            voters = self._list_voters(ensemble)
+            self._serving[ensemble.key] = {voter.pod.uid for voter in voters if voter.report.has_serving_role}
+
         for name in self.order:
             if len(self.evicted) >= max_evictions:
                 break
             observation = self.snapshot.target_nodes.get(name)
-            self.visits[name] = (
-                self._visit_node(name) if observation is not None and observation.value is not None else NodeVisit()
-            )
+            is_known = observation is not None and observation.value is not None
+            self.visits[name] = self._visit_node(name) if is_known else NodeVisit()
             self._done_nodes.add(name)
         return self
 
@@ -105,10 +115,12 @@ class Simulation:
         return [move for visit in self.visits.values() for move in visit.moves]
 
     @property
-    def costs(self) -> tuple[int, ...]:
-        """The numbers of evictions, of pods that stay Pending until an uncordon, and of moves that leave a crowd."""
-        pending = sum(move.placement.needs_uncordon for move in self.moves)
-        return len(self.evicted), pending, sum(bool(move.crowded) for move in self.moves)
+    def costs(self) -> SimulationCosts:
+        return SimulationCosts(
+            evictions=len(self.evicted),
+            pending_pods=sum(move.placement.needs_uncordon for move in self.moves),
+            crowding_moves=sum(bool(move.crowded) for move in self.moves),
+        )
 
     @property
     def risky_nodes(self) -> frozenset[str]:
@@ -116,21 +128,26 @@ class Simulation:
 
     def _list_voters(self, ensemble: Ensemble) -> tuple[Member, ...]:
         members = self.snapshot.list_members(ensemble)
-        return tuple(m for m in members if m.server is not None and m.server.role is ServerRole.PARTICIPANT)
+        return tuple(
+            member for member in members if member.server is not None and member.server.role is ServerRole.PARTICIPANT
+        )
 
     def _visit_node(self, name: str) -> NodeVisit:
         members = self._list_members_to_evict(name)
         risky = {node for _, member in members for node in self._find_risky_nodes(name, member.pod)}
-        ahead = tuple(sorted(risky & self.cordon_ahead - self._cordoned, key=self.order.index))
+        ahead = tuple(sorted((risky & self.cordon_ahead) - self._cordoned, key=self.order.index))
         for node in ahead:
             self._add_node_step(node, PlanStepKind.CORDON_AHEAD)
         self._cordoned.update(ahead)
+
         target = self.snapshot.target_nodes[name].value
         was_cordoned = target is not None and target.unschedulable
         if not was_cordoned and name not in self._cordoned:
             self._add_node_step(name, PlanStepKind.CORDON)
+
         self._evict_other_pods(name)
         moves = tuple(self._move_member(name, ensemble, member) for ensemble, member in members)
+
         stays_cordoned = name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
         self._add_node_step(name, PlanStepKind.HOLD)
         if not stays_cordoned:
@@ -167,12 +184,16 @@ class Simulation:
         )
 
     def _build_state(self, name: str) -> SchedulingState:
+        """Return the scheduling state during this node's drain, after the moves so far."""
         state = self._scheduling
-        for pod in (pod for ensemble in self.ensembles for pod in self.snapshot.get_member_pods(ensemble)):
+        for pod in self.snapshot.list_member_pods(self.ensembles):
             if pod.uid in self._current_nodes:
                 state = state.move(pod, self._current_nodes[pod.uid])
+
         ahead = self.cordon_ahead - self._done_nodes - {name}
-        nodes = {n: replace(node, unschedulable=True) if n in ahead else node for n, node in state.nodes.items()}
+        nodes = dict(state.nodes)
+        for cordoned in ahead & nodes.keys():
+            nodes[cordoned] = replace(nodes[cordoned], unschedulable=True)
         return replace(state, nodes=nodes).drain(name)
 
     def _find_placement(self, name: str, pod: Pod) -> Placement:
@@ -195,16 +216,26 @@ class Simulation:
         risky = tuple(node for node in placement.nodes if node in later)
         before = self._evict(name, pod, ensemble)
         self.evicted.append(pod.uid)
+
         safe_nodes = [node for node in placement.nodes if node not in later]
         candidates = [*risky, *safe_nodes] if self.worst_case else [*safe_nodes, *risky]
         members = self.snapshot.list_members(ensemble)
-        fellows = Counter(self._current_nodes.get(m.pod.uid, m.pod.node) for m in members)
+        fellows = Counter(self._current_nodes.get(other.pod.uid, other.pod.node) for other in members)
         target = min(candidates, key=lambda node: (not self.is_preferred(pod, node), fellows[node]), default=name)
         self._current_nodes[pod.uid] = target
+
         if not placement.needs_uncordon:
             self._rejoin(ensemble, member, target)
         crowded = find_crowded_nodes(members, self.snapshot.get_config(ensemble), self._current_nodes)
-        return SimulatedMove(ensemble, member, placement, risky, before, target=target, crowded=crowded)
+        return SimulatedMove(
+            ensemble=ensemble,
+            member=member,
+            placement=placement,
+            risky_nodes=risky,
+            disruptions_allowed=before,
+            target=target,
+            crowded=crowded,
+        )
 
     # -- the effect of each step on the PDB and the quorum --
 
@@ -231,12 +262,15 @@ class Simulation:
             after = max(0, self._disruptions_allowed[budget.uid])
         if ensemble is not None:
             self._serving[ensemble.key].discard(pod.uid)
-        self._add_pod_step(name, PlanStepKind.EVICT, pod, ensemble, (before, after), waits=waits)
+        self._add_pod_step(
+            name, PlanStepKind.EVICT, pod, ensemble, allowed_before=before, allowed_after=after, waits=waits
+        )
         return before
 
     def _rejoin(self, ensemble: Ensemble, member: Member, node: str) -> None:
         """Record that the member is serving again and its PDB has recovered, as the "settled" gate requires."""
-        pod, budget = member.pod, self._find_budget(member.pod)
+        pod = member.pod
+        budget = self._find_budget(member.pod)
         before = after = None
         if budget is not None:
             before = max(0, self._disruptions_allowed[budget.uid])
@@ -245,7 +279,7 @@ class Simulation:
             after = max(0, self._disruptions_allowed[budget.uid])
         if any(voter.pod.uid == pod.uid for voter in self._list_voters(ensemble)):
             self._serving[ensemble.key].add(pod.uid)
-        self._add_pod_step(node, PlanStepKind.REJOIN, pod, ensemble, (before, after))
+        self._add_pod_step(node, PlanStepKind.REJOIN, pod, ensemble, allowed_before=before, allowed_after=after)
 
     def _add_pod_step(
         self,
@@ -253,12 +287,14 @@ class Simulation:
         kind: PlanStepKind,
         pod: Pod,
         ensemble: Ensemble | None,
-        allowed: tuple[int | None, int | None],
         *,
+        allowed_before: int | None,
+        allowed_after: int | None,
         waits: bool = False,
     ) -> None:
         serving = required = None
-        weighted, voters = False, 0
+        weighted = False
+        voters = 0
         if ensemble is not None:
             config = self.snapshot.get_config(ensemble)
             weighted = config is not None and config.is_hierarchical
@@ -266,6 +302,7 @@ class Simulation:
             is_known = self.snapshot.evaluate_quorum(ensemble, self.snapshot.at).health is not QuorumHealth.UNKNOWN
             serving = len(self._serving[ensemble.key]) if is_known else None
             required = self._count_required_voters(ensemble)
+
         step = PlanStep(
             node=node,
             kind=kind,
@@ -273,8 +310,8 @@ class Simulation:
             namespace=pod.namespace,
             member=ensemble is not None,
             ensemble=ensemble.key if ensemble is not None else None,
-            allowed_before=allowed[0],
-            allowed_after=allowed[1],
+            allowed_before=allowed_before,
+            allowed_after=allowed_after,
             serving=serving,
             majority=required,
             waits_for_pdb=waits,
@@ -288,19 +325,20 @@ class Simulation:
         config = self.snapshot.get_config(ensemble)
         if config is None:
             return None
-        serving = [m for m in self._list_voters(ensemble) if m.pod.uid in self._serving[ensemble.key]]
-        views = [view for m in serving if (view := resolve_voter_view(m, config)).servers]
-        ids = {m.myid for m in serving if m.myid is not None}
-        return max(
-            (len(ids) - compute_margin(view, ids) for view in views), default=min_quorum_size(VoterView(config.servers))
-        )
+
+        serving = [voter for voter in self._list_voters(ensemble) if voter.pod.uid in self._serving[ensemble.key]]
+        views = [resolve_voter_view(voter, config) for voter in serving]
+        ids = {voter.myid for voter in serving if voter.myid is not None}
+        required = (len(ids) - compute_margin(view, ids) for view in views if view.servers)
+        return max(required, default=min_quorum_size(VoterView(config.servers)))
 
     def _evict_other_pods(self, name: str) -> None:
         """Evict the non-member pods. PDBs that cover no member are assumed to recover before the next node."""
         allowed_before = dict(self._disruptions_allowed)
         for pod, verdict in sorted(self.selections[name].others, key=lambda item: item[0].key):
             if verdict.action is DrainAction.EVICT:
-                self._evict(name, pod, None)
+                self._evict(name, pod, ensemble=None)
+
         member_budget_uids = {budget.uid for budget in self._iter_member_budgets()}
         self._disruptions_allowed.update(
             (uid, allowed) for uid, allowed in allowed_before.items() if uid not in member_budget_uids

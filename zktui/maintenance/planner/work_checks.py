@@ -14,7 +14,7 @@ from zktui.maintenance.gates.node_checks import (
     list_control_plane,
 )
 from zktui.maintenance.gates.workload_check import list_workloads
-from zktui.maintenance.model.node_checks import CheckStatus
+from zktui.maintenance.model.node_checks import CheckStatus, Workload
 from zktui.maintenance.model.options import NodeCheck, Options, Until
 from zktui.maintenance.model.plan import (
     CONTROL_PLANE_WAIT_CODE,
@@ -43,15 +43,18 @@ def build_review_scope(snapshot: ClusterSnapshot, options: Options) -> CheckScop
 
     One workload of each kind and namespace shows whether the run will be able to read them.
     """
-    needs_control_plane = NodeCheck.CONTROL_PLANE in options.node_checks and _list_targeted_control_plane(snapshot)
-    pods = (pod for name in snapshot.target_nodes for pod in snapshot.pods_by_node[name].value or ())
-    workloads = list_workloads(pods) if NodeCheck.WORKLOADS in options.node_checks else ()
-    # A workload without a count would also have its pods listed.
-    samples = {(w.namespace, w.kind): replace(w, ready=0) for w in workloads if w.is_replicated}
-    return CheckScope(
-        frozenset(node.name for node in list_control_plane(snapshot) if needs_control_plane),
-        frozenset(samples.values()),
-    )
+    control_plane: list[Node] = []
+    if NodeCheck.CONTROL_PLANE in options.node_checks and _list_targeted_control_plane(snapshot):
+        control_plane = list_control_plane(snapshot)
+
+    samples: dict[tuple[str, str], Workload] = {}
+    if NodeCheck.WORKLOADS in options.node_checks:
+        pods = (pod for name in snapshot.target_nodes for pod in snapshot.pods_by_node[name].value or ())
+        for workload in list_workloads(pods):
+            if workload.is_replicated:
+                # A workload without a count would also have its pods listed.
+                samples[workload.namespace, workload.kind] = replace(workload, ready=0)
+    return CheckScope(pods_on=frozenset(node.name for node in control_plane), workloads=frozenset(samples.values()))
 
 
 def _list_targeted_control_plane(snapshot: ClusterSnapshot) -> list[str]:
@@ -80,36 +83,62 @@ def add_work_findings(
 def _check_control_plane(snapshot: ClusterSnapshot, names: Sequence[str], options: Options) -> Iterator[Finding]:
     if not names:
         return
-    is_only = len(list_control_plane(snapshot)) == 1
-    role = "are control-plane nodes" if names[1:] else f"is {'the only' if is_only else 'a'} control-plane node"
-    text = f"{summarize_names(names)} {role}"
+
+    text = _describe_control_plane_nodes(snapshot, names)
     waits = NodeCheck.CONTROL_PLANE in options.node_checks
     needed = [name for name in names if is_needed_for_api(snapshot, name, assume_ready=waits)]
     if options.until is Until.REPLACED:
-        subject = "it" if not names[1:] else "any of them" if len(needed) == len(names) else summarize_names(needed)
-        effect = f"Deleting {subject} can destroy the cluster" if needed else "A deleted machine stays an etcd voter"
-        remedy = f"remove each old member from etcd before the next node; or --acknowledge {CONTROL_PLANE_CODE}"
-        remedy = remedy if not needed else f"--acknowledge {CONTROL_PLANE_CODE}"
-        yield Finding(
-            FindingLevel.WARN, f"{text}. {effect}", remedy, CONTROL_PLANE_CODE, True, remedy_kind=RemedyKind.OPTION
-        )
+        effect = _describe_deletion(names, needed)
+        remedy = f"--acknowledge {CONTROL_PLANE_CODE}"
+        if not needed:
+            remedy = f"remove each old member from etcd before the next node; or {remedy}"
+        yield Finding.to_acknowledge(FindingLevel.WARN, f"{text}. {effect}", remedy, CONTROL_PLANE_CODE)
     else:
         effect = "The Kubernetes API is unavailable" if needed else "The control plane has one node less"
         some = f" of {summarize_names(needed)}" if 0 < len(needed) < len(names) else ""
         yield Finding(FindingLevel.WARN, f"{text}. {effect} during the maintenance{some}", code=CONTROL_PLANE_CODE)
-    results = ((name, check_control_plane(snapshot, name)) for name in names)
-    unmet = ((name, result) for name, result in results if result is not None and result.status is CheckStatus.UNMET)
-    if waits and (first := next(unmet, None)) is not None:
-        text = f"The run would wait before {first[0]}: {first[1].detail}"
-        yield Finding(FindingLevel.WARN, text, "repair the control plane first", CONTROL_PLANE_WAIT_CODE)
+
+    if waits:
+        yield from _check_control_plane_ready(snapshot, names)
+
+
+def _check_control_plane_ready(snapshot: ClusterSnapshot, names: Sequence[str]) -> Iterator[Finding]:
+    """Warn about the first node before which the run would wait for the rest of the control plane."""
+    for name in names:
+        result = check_control_plane(snapshot, name)
+        if result is not None and result.status is CheckStatus.UNMET:
+            text = f"The run would wait before {name}: {result.detail}"
+            yield Finding(FindingLevel.WARN, text, "repair the control plane first", CONTROL_PLANE_WAIT_CODE)
+            return
+
+
+def _describe_control_plane_nodes(snapshot: ClusterSnapshot, names: Sequence[str]) -> str:
+    if len(names) > 1:
+        return f"{summarize_names(names)} are control-plane nodes"
+    if len(list_control_plane(snapshot)) == 1:
+        return f"{names[0]} is the only control-plane node"
+    return f"{names[0]} is a control-plane node"
+
+
+def _describe_deletion(names: Sequence[str], needed: Sequence[str]) -> str:
+    """Describe the effect of deleting these control-plane nodes. The API depends on each of the `needed` ones."""
+    if not needed:
+        return "A deleted machine stays an etcd voter"
+    if len(names) == 1:
+        subject = "it"
+    elif len(needed) == len(names):
+        subject = "any of them"
+    else:
+        subject = summarize_names(needed)
+    return f"Deleting {subject} can destroy the cluster"
 
 
 def _check_workload_access(snapshot: ClusterSnapshot) -> Iterator[Finding]:
-    if denied := [
-        f"{kind}s in {namespace}" for (namespace, kind, _), read in snapshot.replica_counts.items() if read.denied
-    ]:
+    reads = snapshot.replica_counts
+    denied = [f"{kind}s in {namespace}" for (namespace, kind, _), read in reads.items() if read.denied]
+    if denied:
         text = f"Not checked by the workloads check, for lack of permission: {summarize_names(denied)}"
-        yield Finding(FindingLevel.WARN, text, "ask for permission to get them", "workloads-not-checked")
+        yield Finding(FindingLevel.WARN, text, "ask for permission to get them", code="workloads-not-checked")
 
 
 def check_default_cluster(options: Options, default_server: str) -> Iterator[Finding]:
@@ -121,17 +150,19 @@ def check_default_cluster(options: Options, default_server: str) -> Iterator[Fin
         effect = f"reaches {default_server}, not" if default_server else "has no current context, and does not reach"
         text = f"A plain kubectl in the command {effect} the cluster of this run ({context.server})"
         remedy = 'in the command, use KUBECONFIG="$ZKTUI_KUBECONFIG" kubectl --context "$ZKTUI_CONTEXT"'
-        yield Finding(FindingLevel.WARN, text, remedy, "exec-other-cluster")
+        yield Finding(FindingLevel.WARN, text, remedy, code="exec-other-cluster")
 
 
 def _check_options(options: Options, *, can_exec: bool) -> Iterator[Finding]:
     if options.exec is not None and not can_exec:
-        yield Finding(FindingLevel.STOP, EXEC_UNAVAILABLE_REASON, "run zktui in a terminal", "exec-unavailable")
+        yield Finding(FindingLevel.STOP, EXEC_UNAVAILABLE_REASON, "run zktui in a terminal", code="exec-unavailable")
+
     if options.exec is not None and options.until is None:
         text = "Without --until, zktui will not wait for a reboot. It may uncordon a node that is about to shut down"
         yield Finding(
-            FindingLevel.WARN, text, "use --until rebooted", "exec-without-until", remedy_kind=RemedyKind.OPTION
+            FindingLevel.WARN, text, "use --until rebooted", code="exec-without-until", remedy_kind=RemedyKind.OPTION
         )
+
     if not options.has_work and options.hold_timeout != Options().hold_timeout:
         effect = "limits only the wait for agents, not the hold," if options.node_checks else "has no effect"
         text = f"--hold-timeout {effect} without --exec or --until"
@@ -139,7 +170,7 @@ def _check_options(options: Options, *, can_exec: bool) -> Iterator[Finding]:
             FindingLevel.WARN,
             text,
             "use --hold DURATION to limit the hold",
-            "hold-timeout-unused",
+            code="hold-timeout-unused",
             remedy_kind=RemedyKind.OPTION,
         )
 
@@ -150,11 +181,15 @@ def _check_node(
     node = snapshot.target_nodes[planned.name].value
     if node is None:
         return
+
     if options.until is Until.REBOOTED and not node.info.boot_id:
         text = f"{node.name} reports no boot ID (status.nodeInfo.bootID), so its reboot cannot be verified"
-        yield Finding(FindingLevel.STOP, text, "omit --until rebooted", "no-boot-id", remedy_kind=RemedyKind.OPTION)
+        yield Finding(
+            FindingLevel.STOP, text, "omit --until rebooted", code="no-boot-id", remedy_kind=RemedyKind.OPTION
+        )
     if options.exec is not None:
         yield from _check_exec_can_start(node, snapshot, ensembles, options)
+
     pinned = [member.pod.name for member in planned.members if member.placement.pinned]
     if options.until is Until.REPLACED and pinned:
         text = f"The volume of {', '.join(pinned)} is bound to {node.name}, and may be lost when that node is replaced"
@@ -169,11 +204,12 @@ def _check_exec_can_start(
         command = command_hints.format_kubectl("uncordon", node.name)
         text = f"{node.name} is already cordoned, and --exec runs only on a node that this run has cordoned"
         text += f". Uncordon it {UNCORDON_CONDITION}"
-        yield Finding(FindingLevel.STOP, text, command, "exec-foreign-cordon", command=command)
+        yield Finding(FindingLevel.STOP, text, command, code="exec-foreign-cordon", command=command)
+
     selection = classify_pods(snapshot, node.name, ensembles, options)
     servers = [(pod, verdict) for _, pod, verdict in selection.members]
     servers += [(pod, verdict) for pod, verdict in selection.others if find_server_evidence(pod)]
     for pod, verdict in servers:
         if verdict.action is DrainAction.SKIP and not pod.is_finished:
             text = f"{pod.name} would stay on {node.name}, and --exec runs only on a node without ZooKeeper servers"
-            yield Finding(FindingLevel.STOP, text, "move that pod, or omit --exec", "exec-server-stays")
+            yield Finding(FindingLevel.STOP, text, "move that pod, or omit --exec", code="exec-server-stays")

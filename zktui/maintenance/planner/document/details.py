@@ -59,16 +59,13 @@ _STEP_COLUMNS = (
 def build_details(plan: Plan) -> Document:
     """Build the sections that the review folds away. Long lists of nodes are summarized: the JSON has them all."""
     steps = tuple(_build_step_row(number, group, plan) for number, group in enumerate(_group_steps(plan.steps), 1))
-    return (
-        build_section("Simulation", Table(_STEP_COLUMNS, steps)),
-        *(
-            build_section(f"Eviction of {plan.name_pod(member.pod)}", _describe_member(node, member))
-            for node in plan.nodes
-            for member in node.members
-        ),
-        build_section("Other pods", *map(_describe_other_pods, plan.nodes)),
-        build_section("Probe", Paragraph(PROBE_LIMITS) if plan.client_impact is not None else None),
-    )
+    sections = [build_section("Simulation", Table(_STEP_COLUMNS, steps))]
+    for node in plan.nodes:
+        for member in node.members:
+            sections.append(build_section(f"Eviction of {plan.name_pod(member.pod)}", _describe_member(node, member)))
+    sections.append(build_section("Other pods", *map(_describe_other_pods, plan.nodes)))
+    sections.append(build_section("Probe", Paragraph(PROBE_LIMITS) if plan.client_impact is not None else None))
+    return tuple(sections)
 
 
 def format_missing_budget(plan: Plan) -> Styled:
@@ -96,13 +93,29 @@ def _build_step_row(number: int, group: Sequence[PlanStep], plan: Plan) -> tuple
     label = _STEP_LABELS[step.kind]
     if step.kind is PlanStepKind.HOLD and plan.options.has_work:
         label = "run command" if plan.options.exec is not None else "wait for node"
+
+    if len(group) > 1:
+        pod = format_count(len(group), "other pod")
+    elif step.member:
+        pod = plan.name_pod(PodKey(step.namespace, step.pod, uid=""))
+    else:
+        pod = step.pod
+
     style = TextStyle.STRONG if step.member else TextStyle.PLAIN
-    name = plan.name_pod(PodKey(step.namespace, step.pod, "")) if step.member else step.pod
-    pod = format_count(len(group), "other pod") if len(group) > 1 else name
-    spare = step.spare or 0
-    quorum = Styled(step.quorum_summary, TextStyle.BAD if spare < 0 else TextStyle.GOOD if spare else TextStyle.WARNING)
-    position = Styled(str(number), TextStyle.MUTED)
-    return position, Styled(label, style), Styled(pod, style), step.node, _format_step_budget(step, plan), quorum
+    return (
+        Styled(str(number), TextStyle.MUTED),
+        Styled(label, style),
+        Styled(pod, style),
+        step.node,
+        _format_step_budget(step, plan),
+        Styled(step.quorum_summary, _choose_spare_style(step.spare)),
+    )
+
+
+def _choose_spare_style(spare: int | None) -> TextStyle:
+    if not spare:
+        return TextStyle.WARNING
+    return TextStyle.GOOD if spare > 0 else TextStyle.BAD
 
 
 def _format_step_budget(step: PlanStep, plan: Plan) -> Text:
@@ -110,35 +123,45 @@ def _format_step_budget(step: PlanStep, plan: Plan) -> Text:
         return Styled("waits", TextStyle.WARNING)
     if not step.member:
         return ""
-    return (
-        format_missing_budget(plan) if step.allowed_before is None else f"{step.allowed_before} → {step.allowed_after}"
-    )
+    if step.allowed_before is None:
+        return format_missing_budget(plan)
+    return f"{step.allowed_before} → {step.allowed_after}"
 
 
 def _describe_member(node: NodePlan, member: PlannedMember) -> Iterator[Block]:
     placement = member.placement
     fallback = "no other node" if placement.is_known else "unknown"
     rows: list[tuple[str, Text]] = [
-        ("Role", f"{member.mode.label}{'' if member.voter else ', not a voter'}"),
+        ("Role", member.mode.label if member.voter else f"{member.mode.label}, not a voter"),
         ("Clients", _describe_clients(member)),
         ("From", node.name),
         ("Fits on", summarize_names(placement.nodes) if placement.nodes else fallback),
     ]
-    names_by_reason: dict[str, list[str]] = {}
-    for name, reason in placement.rejections:
-        if name != node.name:
-            names_by_reason.setdefault(reason, []).append(name)
-    rejections = [f"{summarize_names(names, 2)}: {reason}" for reason, names in names_by_reason.items()]
-    if hidden := sum(map(len, list(names_by_reason.values())[MAX_REASONS:])):
-        rejections[MAX_REASONS:] = [f"{format_count(hidden, 'more node')}, for other reasons"]
-    rows += [("" if index else "Not on", text) for index, text in enumerate(rejections)]
+    for index, text in enumerate(_describe_rejections(node, member)):
+        label = "Not on" if index == 0 else ""
+        rows.append((label, text))
     yield Fields(tuple(rows))
+
     if member.gates:
         yield Paragraph(Styled("Pre-eviction checks, as of now:", TextStyle.MUTED))
     for gate in member.gates:
-        yield Paragraph(gate.summary, _GATE_MARKS[gate.status], 1)
+        yield Paragraph(gate.summary, _GATE_MARKS[gate.status], indent=1)
         if gate.remedy and not gate.is_open:
-            yield Paragraph(gate.remedy, "→", 2)
+            yield Paragraph(gate.remedy, "→", indent=2)
+
+
+def _describe_rejections(node: NodePlan, member: PlannedMember) -> list[str]:
+    """Return a line for each reason why other nodes cannot take the member."""
+    names_by_reason: dict[str, list[str]] = {}
+    for name, reason in member.placement.rejections:
+        if name != node.name:
+            names_by_reason.setdefault(reason, []).append(name)
+
+    groups = list(names_by_reason.items())
+    lines = [f"{summarize_names(names, limit=2)}: {reason}" for reason, names in groups[:MAX_REASONS]]
+    if hidden := sum(len(names) for _, names in groups[MAX_REASONS:]):
+        lines.append(f"{format_count(hidden, 'more node')}, for other reasons")
+    return lines
 
 
 def _describe_clients(member: PlannedMember) -> str:
@@ -159,9 +182,12 @@ def _describe_other_pods(node: NodePlan) -> Iterator[Block]:
     for action, label in ((DrainAction.REFUSE, "Refused"), (DrainAction.EVICT, "Evicted")):
         if names := [f"{other.pod.namespace}/{other.pod.name}" for other in node.others if other.action is action]:
             yield Paragraph(f"{label}: {', '.join(names)}", BULLET)
+
     for other in node.others:
         name = f"{other.pod.namespace}/{other.pod.name}"
-        notes = [PlanFinding(f, name).sentence for f in other.findings if f.level is FindingLevel.INFO]
+        notes = [
+            PlanFinding(finding, name).sentence for finding in other.findings if finding.level is FindingLevel.INFO
+        ]
         if other.action is DrainAction.SKIP and not notes:
             notes = [f"Pod {name} stays on the node."]
         yield from (Paragraph(note, BULLET) for note in notes)

@@ -13,6 +13,7 @@ from zktui.util.document import Styled, Table, TableColumn, Text, TextStyle, to_
 MAX_EMPTY_ROWS = 6
 """The most consecutive nodes without members that are all listed. Of more, only the first two are."""
 _NO_MEMBER = Styled("none", TextStyle.MUTED)
+_EMPTY_MEMBER_CELLS = ("", "", "", "")
 _COLUMNS = (
     TableColumn("#", align_right=True),
     TableColumn("Node"),
@@ -31,13 +32,17 @@ def build_order_table(plan: Plan, *, complete: bool) -> Table:
     rows: list[tuple[Text, ...]] = []
     for is_empty, group in groupby(enumerate(plan.nodes, 1), key=lambda item: _is_empty(item[1])):
         nodes = list(group)
-        count = 2 if is_empty and not complete and len(nodes) > MAX_EMPTY_ROWS else len(nodes)
-        rows += [row for number, node in nodes[:count] for row in _build_node_rows(number, node, plan)]
-        if hidden := [node for _, node in nodes[count:]]:
-            start = Styled("…", TextStyle.MUTED), f"{len(hidden)} more nodes", ""
-            rows.append((*start, _NO_MEMBER, "", "", "", "", _count_other_pods(hidden)))
+        is_folded = is_empty and not complete and len(nodes) > MAX_EMPTY_ROWS
+        shown = 2 if is_folded else len(nodes)
+        for number, node in nodes[:shown]:
+            rows += _build_node_rows(number, node, plan)
+        if is_folded:
+            rows.append(_build_folded_row([node for _, node in nodes[shown:]]))
+
     used = [index for index in range(len(_COLUMNS)) if any(to_raw_text(row[index]) for row in rows)]
-    return Table(tuple(_COLUMNS[index] for index in used), tuple(tuple(row[index] for index in used) for row in rows))
+    columns = tuple(_COLUMNS[index] for index in used)
+    rows = [tuple(row[index] for index in used) for row in rows]
+    return Table(columns, tuple(rows))
 
 
 def _is_empty(node: NodePlan) -> bool:
@@ -45,31 +50,54 @@ def _is_empty(node: NodePlan) -> bool:
     return not node.members and all(finding.level is FindingLevel.INFO for finding in node.findings)
 
 
+def _build_folded_row(nodes: Sequence[NodePlan]) -> tuple[Text, ...]:
+    position = Styled("…", TextStyle.MUTED)
+    return position, f"{len(nodes)} more nodes", "", _NO_MEMBER, *_EMPTY_MEMBER_CELLS, _count_other_pods(nodes)
+
+
 def _build_node_rows(number: int, node: NodePlan, plan: Plan) -> Iterator[tuple[Text, ...]]:
+    """Yield a row for each member, or one row if there is none. Only the first has the node's own cells."""
     members = [(plan.name_pod(member.pod), *_build_member_cells(member, plan)) for member in node.members]
-    first, *more = members or [(_NO_MEMBER if node.has_known_pods else UNKNOWN_CELL, "", "", "", "")]
-    position, name = Styled(str(number), TextStyle.MUTED), Styled(node.name, TextStyle.STRONG)
+    placeholder = _NO_MEMBER if node.has_known_pods else UNKNOWN_CELL
+    first, *more = members or [(placeholder, *_EMPTY_MEMBER_CELLS)]
+
+    position = Styled(str(number), TextStyle.MUTED)
+    name = Styled(node.name, TextStyle.STRONG)
     scheduling = Styled("Cordoned" if node.was_cordoned else "", TextStyle.WARNING)
     yield position, name, scheduling, *first, _count_other_pods([node])
     yield from (("", "", "", *cells, "") for cells in more)
 
 
 def _build_member_cells(member: PlannedMember, plan: Plan) -> tuple[Text, Text, Text, Text]:
-    """Build the role, the destination, the PDB's allowed disruptions before and after, and the connections."""
-    style = TextStyle.PLAIN if member.mode.is_serving else TextStyle.BAD
-    role = Styled(member.mode.label, TextStyle.LEADER if member.mode is ServerMode.LEADER else style)
-    nodes, allowed = member.placement.nodes, member.allowed_before
+    return _format_role(member), _format_destination(member), _format_budget(member, plan), _format_connections(member)
+
+
+def _format_role(member: PlannedMember) -> Text:
+    if member.mode is ServerMode.LEADER:
+        return Styled(member.mode.label, TextStyle.LEADER)
+    return Styled(member.mode.label, TextStyle.PLAIN if member.mode.is_serving else TextStyle.BAD)
+
+
+def _format_destination(member: PlannedMember) -> Text:
+    nodes = member.placement.nodes
     if not nodes:
-        destination = Styled("stays Pending", TextStyle.WARNING) if member.placement.is_known else UNKNOWN_CELL
-    else:
-        destination = nodes[0] if len(nodes) == 1 else f"one of {len(nodes)} nodes"
-    if allowed is None:
-        budget = format_missing_budget(plan)
-    else:
-        budget = Styled(f"{allowed} → {max(0, allowed - 1)}", TextStyle.GOOD if allowed else TextStyle.BAD)
+        return Styled("stays Pending", TextStyle.WARNING) if member.placement.is_known else UNKNOWN_CELL
+    return nodes[0] if len(nodes) == 1 else f"one of {len(nodes)} nodes"
+
+
+def _format_budget(member: PlannedMember, plan: Plan) -> Text:
+    """Format the PDB's allowed disruptions before and after the eviction."""
+    before = member.allowed_before
+    if before is None:
+        return format_missing_budget(plan)
+    after = max(0, before - 1)
+    return Styled(f"{before} → {after}", TextStyle.GOOD if before else TextStyle.BAD)
+
+
+def _format_connections(member: PlannedMember) -> Text:
     if member.connections is None:
-        return role, destination, budget, UNKNOWN_CELL if member.mode.is_serving else ""
-    return role, destination, budget, str(member.connections)
+        return UNKNOWN_CELL if member.mode.is_serving else ""
+    return str(member.connections)
 
 
 def _count_other_pods(nodes: Sequence[NodePlan]) -> Text:

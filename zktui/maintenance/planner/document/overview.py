@@ -29,7 +29,9 @@ from zktui.util.document import (
 )
 from zktui.util.text import format_duration, summarize_names, to_sentence
 
-DETAILS_KEY, OPTIONS_KEY, CORDON_AHEAD_KEY = "v", "o", "c"
+DETAILS_KEY = "v"
+OPTIONS_KEY = "o"
+CORDON_AHEAD_KEY = "c"
 MAX_COMMANDS = 4
 _DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for")
 """The options that are described in words or beside their findings, rather than as flags."""
@@ -40,7 +42,8 @@ def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
     *overview, options = build_overview(plan, explain=explain)
     summary = Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG))
     verdict = build_section("", summary, Paragraph(describe_cost(plan)), options.blocks)  # saves two lines
-    return (verdict, *overview, *(build_details(plan) if explain else ()))
+    details = build_details(plan) if explain else ()
+    return (verdict, *overview, *details)
 
 
 def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> Document:
@@ -48,15 +51,21 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> D
 
     What would read the same for every cluster is left to `explain`.
     """
-    names = [node.name for node in plan.nodes]
     # The notes on nodes and other pods repeat the table, and the details have them.
     notes = [item for item in list_findings(plan, FindingLevel.INFO) if item.noun in ("", "member")]
-    notes = [item for item in notes if explain or item.finding.code != PROTECTION_CODE]
-    unfold = (
-        None if explain or not plan.steps else Hint("show the simulation and all details", DETAILS_KEY, "--explain")
-    )
-    work = build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS)
-    work_title = "After each drain" + (" (the command runs on this machine)" if plan.options.exec is not None else "")
+    if not explain:
+        notes = [item for item in notes if item.finding.code != PROTECTION_CODE]
+
+    unfold = None
+    if plan.steps and not explain:
+        unfold = Hint("show the simulation and all details", DETAILS_KEY, "--explain")
+
+    names = [node.name for node in plan.nodes]
+    work = build_work_blocks(plan.options, names, limit=None if explain else MAX_COMMANDS)
+    work_title = "After each drain"
+    if plan.options.exec is not None:
+        work_title += " (the command runs on this machine)"
+
     checks = describe_node_checks(plan)
     return (
         _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
@@ -83,19 +92,21 @@ def _describe_order(plan: Plan) -> Iterator[Block]:
     if plan.cordon_ahead:
         yield Paragraph(f"Cordoned ahead, so that no member moves there: {summarize_names(plan.cordon_ahead)}.", BULLET)
         yield Hint("cordon each node only at its turn", CORDON_AHEAD_KEY, "--no-cordon-ahead", indent=1)
-    elif not plan.options.cordon_ahead and plan.nodes[1:]:
+    elif not plan.options.cordon_ahead and len(plan.nodes) > 1:
         yield Hint("cordon later nodes early, so that members move only once", CORDON_AHEAD_KEY)
 
 
 def _describe_clients(plan: Plan) -> Iterator[Block]:
     """Advise on the pods that do not linger. There is no advice if all do."""
-    if (impact := plan.client_impact) is None or not impact.not_lingering:
+    impact = plan.client_impact
+    if impact is None or not impact.not_lingering:
         return
     yield Paragraph(impact.describe())
     if all(finding.code != SESSION_TIMEOUT_CODE for finding in plan.findings):  # That finding has the same remedy.
         yield Paragraph("To see whether they can linger, and how:")
         namespaces = sorted({member.pod.namespace for node in plan.nodes for member in node.members})
-        yield from (Command(command_hints.format_zktui("check", "process-failure", namespace=n), 1) for n in namespaces)
+        for namespace in namespaces:
+            yield Command(command_hints.format_zktui("check", "process-failure", namespace=namespace), indent=1)
 
 
 def format_hold(hold: Hold) -> str:
@@ -111,9 +122,14 @@ def format_hold(hold: Hold) -> str:
 def _describe_options(options: Options) -> Paragraph | None:
     """List the hold and the options that differ from their defaults, unless they are described elsewhere."""
     values = {name: value for name, value in options_to_json(options).items() if name not in _DESCRIBED_OPTIONS}
-    parts = [f"Timeout: {format_duration(options.timeout)}"] if options.timeout else []
-    parts += [] if options.grace_period is None else [f"Grace period: {format_duration(options.grace_period)}"]
+    parts: list[str] = []
+    if options.timeout:
+        parts.append(f"Timeout: {format_duration(options.timeout)}")
+    if options.grace_period is not None:
+        parts.append(f"Grace period: {format_duration(options.grace_period)}")
     if options.has_work and options.hold == NO_HOLD and not parts and not values:
         return None
+
+    text = " · ".join((f"Hold: {format_hold(options.hold)}", *parts))
     flags = "".join(f" · {flag}" for flag in format_option_flags(values))
-    return Paragraph((" · ".join((f"Hold: {format_hold(options.hold)}", *parts)), Styled(flags, TextStyle.WARNING)))
+    return Paragraph((text, Styled(flags, TextStyle.WARNING)))

@@ -29,16 +29,17 @@ class PlanVerdict(Struct, frozen=True):
 def build_verdict(plan: Plan, *, can_confirm: bool = False) -> PlanVerdict:
     """Judge the plan. With `can_confirm`, a gate that only waits for the user's decision is no obstacle."""
     if not plan.can_start:
-        return PlanVerdict(
-            VerdictKind.BLOCKED, f"Blocked: {format_count(count_problems(plan, FindingLevel.STOP), 'problem')}"
-        )
+        problems = count_problems(plan, FindingLevel.STOP)
+        return PlanVerdict(VerdictKind.BLOCKED, f"Blocked: {format_count(problems, 'problem')}")
     if pending := plan.unacknowledged:
-        return PlanVerdict(
-            VerdictKind.UNACKNOWLEDGED, f"Blocked: {format_count(len(pending), 'warning')} to acknowledge"
-        )
-    if (closed := plan.closed_gate) is not None and not (can_confirm and closed.remedy_kind.is_user_choice):
+        summary = f"Blocked: {format_count(len(pending), 'warning')} to acknowledge"
+        return PlanVerdict(VerdictKind.UNACKNOWLEDGED, summary)
+
+    closed = plan.closed_gate
+    if closed is not None and not (can_confirm and closed.remedy_kind.is_user_choice):
         cause = "for the control plane" if closed.code == CONTROL_PLANE_WAIT_CODE else "before it evicts a member"
         return PlanVerdict(VerdictKind.WOULD_WAIT, f"Blocked for now: the run would wait {cause}")
+
     if warnings := count_problems(plan, FindingLevel.WARN):
         return PlanVerdict(VerdictKind.READY_WITH_WARNINGS, f"OK to drain, with {format_count(warnings, 'warning')}")
     return PlanVerdict(VerdictKind.READY, "OK to drain")
@@ -51,7 +52,7 @@ def count_problems(plan: Plan, level: FindingLevel) -> int:
 
 def describe_cost(plan: Plan) -> str:
     """Return a phrase such as "4 nodes (3 member evictions, 1 election)". Unknown counts are left out."""
-    nodes = f"{len(plan.nodes)} node{'' if len(plan.nodes) == 1 else 's'}"
+    nodes = "1 node" if len(plan.nodes) == 1 else f"{len(plan.nodes)} nodes"
     if not all(node.has_known_pods for node in plan.nodes):
         return nodes
     return f"{nodes} ({format_count(plan.evictions, 'member eviction')}, {format_count(plan.elections, 'election')})"

@@ -25,17 +25,28 @@ def build_work_blocks(options: Options, nodes: Sequence[str], limit: int | None)
         yield from (Command(redact_command(command)) for command in commands[:limit])
         if hidden := len(commands) - len(commands[:limit]):
             yield Paragraph(Styled(f"and likewise for {format_count(hidden, 'more node')}", TextStyle.MUTED), indent=1)
-    until, timeout = options.until, options.hold_timeout
-    meaning = f": {_CONDITIONS[until]}" if until and limit is None else ""
-    wait = f"Wait until {until}{meaning}." if until else "zktui will not wait for a reboot."
-    yield Paragraph(f"{wait} Time limit: {format_age(timeout)} per node." if timeout else f"{wait} No time limit.")
+    yield Paragraph(_describe_wait(options, with_condition=limit is None))
+
+
+def _describe_wait(options: Options, *, with_condition: bool) -> str:
+    if options.until is None:
+        wait = "zktui will not wait for a reboot."
+    elif with_condition:
+        wait = f"Wait until {options.until}: {_CONDITIONS[options.until]}."
+    else:
+        wait = f"Wait until {options.until}."
+
+    if options.hold_timeout:
+        return f"{wait} Time limit: {format_age(options.hold_timeout)} per node."
+    return f"{wait} No time limit."
 
 
 def describe_node_checks(plan: Plan) -> Iterator[Paragraph]:
     """Yield one line on the node checks that apply, and on those that are turned off."""
     off = [check for check in NodeCheck if check in plan.options.no_wait_for]
     if plan.node_checks or off:
-        text = f"Node checks: {', '.join(plan.node_checks) or 'none'}."
-        yield Paragraph((text, Styled(f" Turned off: {', '.join(off)}." if off else "", TextStyle.WARNING)))
-    if NodeCheck.CAPACITY in plan.node_checks and plan.nodes[1:]:
+        names = ", ".join(plan.node_checks) or "none"
+        off_note = f" Turned off: {', '.join(off)}." if off else ""
+        yield Paragraph((f"Node checks: {names}.", Styled(off_note, TextStyle.WARNING)))
+    if NodeCheck.CAPACITY in plan.node_checks and len(plan.nodes) > 1:
         yield Paragraph("Each deleted node needs a new one. To move to an existing pool, add --no-wait-for capacity.")
