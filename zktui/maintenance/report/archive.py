@@ -74,7 +74,7 @@ def list_runs(state_dir: Path, limit: int = 200) -> tuple[PastRun, ...]:
 def find_runs(state_dir: Path, name: str) -> tuple[PastRun, ...]:
     """Return the runs whose id starts with `name`, newest first. `last` selects the newest run. Never raises."""
     if name == "last":
-        return list_runs(state_dir, 1)
+        return list_runs(state_dir, limit=1)
     return tuple(_load_run(run_id, paths) for run_id, paths in group_journals(state_dir) if run_id.startswith(name))
 
 
@@ -95,7 +95,7 @@ def save_report(journal: Path) -> str:
 
     Return an error message, or "" on success.
     """
-    run_id = (parse_journal_name(journal) or (journal.stem, 1))[0]
+    run_id, _ = parse_journal_name(journal) or (journal.stem, 1)
     paths = dict(group_journals(journal.parent.parent)).get(run_id, (journal,))
     report, problem = load_report(paths)
     if report is None:
@@ -115,7 +115,14 @@ def record_uncordon(paths: Sequence[Path], node: str, timestamp: float) -> None:
         return
     data = {"node": node, "unschedulable": False, AFTER_RUN_KEY: True}
     with contextlib.suppress(OSError):  # The uncordon is in a journal of its own.
-        event = JournalEvent(0, timestamp, JournalKind.UNCORDON, f"{node} uncordoned after the run", node, data=data)
+        event = JournalEvent(
+            seq=0,
+            timestamp=timestamp,
+            kind=JournalKind.UNCORDON,
+            text=f"{node} uncordoned after the run",
+            node=node,
+            data=data,
+        )
         append_after_end(paths[-1], event)
         save_report(paths[-1])
 
@@ -135,8 +142,10 @@ def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:
     for path in paths:
         journal_events, problem = salvage_events(path)
         events += journal_events
-        problems += [problem] if problem else []
-    return (build_report(events) if events else None), " ".join(problems)
+        if problem:
+            problems.append(problem)
+    report = build_report(events) if events else None
+    return report, " ".join(problems)
 
 
 def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
@@ -152,17 +161,21 @@ def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
             events, problem = _parse_events(iter(lambda: file.readline(MAX_JOURNAL_BYTES + 1), b""))
     except OSError as error:
         return (), f"Cannot read {path.name}: {error.strerror}."
-    return tuple(events), problem and f"{path.name} {problem}."
+    if problem:
+        problem = f"{path.name} {problem}."
+    return tuple(events), problem
 
 
 def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
     events: list[JournalEvent] = []
-    size, last_state = 0, None
+    size = 0
+    last_state: tuple[int, int] | None = None  # the index and line length of the latest event with the run's state
     for number, line in enumerate(lines, 1):
         if size + len(line) > MAX_JOURNAL_BYTES:
             return [], f"is too large to read (over {MAX_JOURNAL_BYTES // 1_000_000} MB)"
         if not line.endswith(b"\n"):
             break
+
         try:
             parsed = cast(JsonValue, json.loads(line))
             event = from_json(parsed if isinstance(parsed, dict) else {})
@@ -170,6 +183,7 @@ def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
             return events, f"is corrupted at line {number}"
         if event.seq != number:
             return events, f"is corrupted: line {number} has sequence number {event.seq}"
+
         size += len(line)
         if isinstance(event.data.get("state"), dict):
             if last_state is not None:
@@ -178,14 +192,20 @@ def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
                 size -= max(0, length - _STATE_EVENT_BYTES)
             last_state = len(events), len(line)
         events.append(event)
-    return events, "" if events else "is empty"
+
+    if not events:
+        return events, "is empty"
+    return events, ""
 
 
 def _load_run(run_id: str, paths: Sequence[Path]) -> PastRun:
     report, problem = load_report(paths)
     if report is None:
-        return PastRun(run_id, tuple(paths), STATUS_BROKEN, None, problem)
-    report = report if report.run_id else replace(report, run_id=run_id)
+        return PastRun(id=run_id, paths=tuple(paths), status=STATUS_BROKEN, report=None, problem=problem)
+
+    if not report.run_id:
+        report = replace(report, run_id=run_id)
     if report.status == STATUS_UNATTENDED and any(path.is_file() and has_live_writer(path) for path in paths):
         report = replace(report, in_progress=True, message="Run in progress. This report covers it so far.")
-    return PastRun(run_id, tuple(paths), STATUS_RUNNING if report.in_progress else report.status, report, problem)
+    status = STATUS_RUNNING if report.in_progress else report.status
+    return PastRun(id=run_id, paths=tuple(paths), status=status, report=report, problem=problem)

@@ -63,13 +63,15 @@ def _iter_lines(report: RunReport) -> Iterator[JsonObject]:
 
 
 def _encode_summary(report: RunReport) -> JsonObject:
+    context = parse_context(report.plan)
+    has_poll_count = report.poll_count and report.all_polls_counted
     fully_probed = not report.unprobed and not report.remote_parts
-    fully_polled = report.poll_count and report.all_polls_counted and not report.unwatched
+    fully_polled = has_poll_count and not report.unwatched
     return {
         "kind": "Report",
         "run": report.run_id,
         "who": report.user,
-        "context": context.context if (context := parse_context(report.plan)) is not None else None,
+        "context": context.context if context is not None else None,
         "status": report.status,
         "message": report.message,
         "began": report.started_at,
@@ -87,7 +89,7 @@ def _encode_summary(report: RunReport) -> JsonObject:
         # This is unknown if part of the run was not probed. `probe` has the figures for the rest.
         "longestGap": round(report.probe.longest_gap, 3) if report.probe and fully_probed else None,
         "probeLimits": PROBE_LIMITS if report.probe else None,
-        "readings": report.poll_count or None if report.all_polls_counted else None,
+        "readings": report.poll_count if has_poll_count else None,
         "widestStep": report.max_poll_interval if fully_polled else None,
         **report.outcome.to_json(),
     }
@@ -129,7 +131,10 @@ def _encode_evidence(evidence: NodeEvidence) -> JsonObject:
         "bootIdChanged": evidence.boot_id_changed,
         "before": node_info_to_json(evidence.before) if evidence.before is not None else None,
         "after": node_info_to_json(evidence.after) if evidence.after is not None else None,
-        "checks": [{"check": r.check.value, "status": r.status.value, "detail": r.detail} for r in evidence.checks],
+        "checks": [
+            {"check": result.check.value, "status": result.status.value, "detail": result.detail}
+            for result in evidence.checks
+        ],
     }
 
 
@@ -235,4 +240,8 @@ def _encode_gap(gap: ProbeGap) -> JsonObject:
 
 def _encode_message(message: JournalEvent) -> JsonObject:
     document: JsonObject = {"time": message.timestamp, "kind": message.kind, "text": message.text}
-    return {**document, **{key: value for key, value in (("node", message.node), ("pod", message.pod)) if value}}
+    if message.node:
+        document["node"] = message.node
+    if message.pod:
+        document["pod"] = message.pod
+    return document

@@ -47,21 +47,23 @@ def _find_ending(part: Sequence[JournalEvent]) -> str:
 
 def find_unprobed_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[BlindSpot]:
     """Yield the periods that the client probe's results do not cover."""
-    last = parts[0][0].timestamp
+    covered_until = parts[0][0].timestamp
     for part in parts:
         probed_until = next((event.timestamp for event in part if isinstance(event.data.get("probe"), dict)), None)
         if probed_until is not None:
-            if part[0].timestamp > last:
-                yield BlindSpot(last, part[0].timestamp)
-            last = probed_until
+            if part[0].timestamp > covered_until:
+                yield BlindSpot(covered_until, part[0].timestamp)
+            covered_until = probed_until
         elif part is parts[-1]:
-            yield BlindSpot(last, part[-1].timestamp)
+            yield BlindSpot(covered_until, part[-1].timestamp)
 
 
 def count_remote_parts(parts: Sequence[Sequence[JournalEvent]]) -> int:
     """Return how many processes executed the run before the first of these journals, on other machines."""
     number = next((event.data.get("part") for event in parts[0] if "resumes" in event.data), None)
-    return number - 1 if isinstance(number, int) and not isinstance(number, bool) and number > 1 else 0
+    if not isinstance(number, int) or isinstance(number, bool):
+        return 0
+    return max(0, number - 1)
 
 
 def sum_seconds(spots: Sequence[BlindSpot]) -> float:
@@ -70,8 +72,12 @@ def sum_seconds(spots: Sequence[BlindSpot]) -> float:
 
 def format_coverage_caveat(spots: Sequence[BlindSpot], remote_parts: int = 0, verb: str = "monitored") -> str:
     """Return the caveat for a figure that omits these periods and the parts on other machines, or ""."""
-    caveats = [f"{format_duration(sum_seconds(spots))} not {verb}"] if spots else []
-    return ", ".join([*caveats, *(["excludes other machines"] if remote_parts else [])])
+    caveats: list[str] = []
+    if spots:
+        caveats.append(f"{format_duration(sum_seconds(spots))} not {verb}")
+    if remote_parts:
+        caveats.append("excludes other machines")
+    return ", ".join(caveats)
 
 
 def format_period(spot: BlindSpot) -> str:

@@ -48,54 +48,78 @@ def describe_work(report: RunReport) -> Paragraph | None:
 def build_results_section(report: RunReport) -> Section:
     rows = [_build_row(report, node) for node in report.nodes]
     used = [index for index in range(len(_COLUMNS)) if any(row[index] for row in rows)]
-    table = Table(tuple(_COLUMNS[i] for i in used), tuple(tuple(row[i] or EMPTY_CELL for i in used) for row in rows))
-    return build_section("Nodes", describe_work(report), table if rows else None)
+    columns = tuple(_COLUMNS[index] for index in used)
+    rows = [tuple(row[index] or EMPTY_CELL for index in used) for row in rows]
+    return build_section("Nodes", describe_work(report), Table(columns, tuple(rows)) if rows else None)
 
 
 def _build_row(report: RunReport, node: NodeTimeline) -> tuple[Text, ...]:
-    moves, evidence = [move for move in report.moves if move.node == node.name], node.evidence
-    before, after = (evidence.before, evidence.after) if evidence is not None else (None, None)
-    start, end = node.cordoned_at, node.uncordoned_at
+    moves = [move for move in report.moves if move.node == node.name]
+    other_pods = sum(not move.is_member and move.deleted_at is not None for move in moves)
     return (
         node.name,
         _describe_result(report, node),
         ", ".join(_describe_move(report, move) for move in moves if move.is_member),
-        str(sum(not move.is_member and move.deleted_at is not None for move in moves) or ""),
-        format_duration(end - start) if start is not None and end is not None and start <= end else "",
-        ", ".join(describe_versions(before, after, only_changed=True)) if before and after else "",
+        str(other_pods) if other_pods else "",
+        _format_cordon_duration(node),
+        _describe_upgrades(node),
     )
 
 
+def _format_cordon_duration(node: NodeTimeline) -> str:
+    start = node.cordoned_at
+    end = node.uncordoned_at
+    if start is not None and end is not None and start <= end:
+        return format_duration(end - start)
+    return ""
+
+
+def _describe_upgrades(node: NodeTimeline) -> str:
+    evidence = node.evidence
+    if evidence is None or evidence.before is None or evidence.after is None:
+        return ""
+    return ", ".join(describe_versions(evidence.before, evidence.after, only_changed=True))
+
+
 def _describe_result(report: RunReport, node: NodeTimeline) -> Styled:
-    evidence, is_finished = node.evidence, node.name in report.outcome.finished or node.verified_at is not None
-    if evidence is not None and (evidence.gone or evidence.boot_id_changed):
-        parts = ["deleted" if evidence.gone else "rebooted"]
+    evidence = node.evidence
+    is_finished = node.name in report.outcome.finished or node.verified_at is not None
+    is_cordoned = node.name in report.cordoned
+
+    if evidence is not None and evidence.gone:
+        result = "deleted"
+    elif evidence is not None and evidence.boot_id_changed:
+        result = "rebooted"
     elif node.drained_at is not None:
-        parts = ["drained"]
+        result = "drained"
     elif is_finished or report.remote_parts:  # Another run, or a part on another machine, has the journal.
-        parts = ["finished elsewhere" if is_finished else "not recorded"]
+        result = "finished elsewhere" if is_finished else "not recorded"
     else:
-        return Styled("not drained" + ", cordoned" * (node.name in report.cordoned), TextStyle.WARNING)
-    if node.name in report.cordoned:
-        parts.append("cordoned")
-    elif not is_finished:
-        parts.append("not finished")
-    elif evidence is not None and evidence.needs_attention:
-        parts.append("with a warning")
-    return Styled(", ".join(parts), TextStyle.WARNING if parts[1:] else TextStyle.GOOD)
+        return Styled("not drained, cordoned" if is_cordoned else "not drained", TextStyle.WARNING)
+
+    if is_cordoned:
+        return Styled(f"{result}, cordoned", TextStyle.WARNING)
+    if not is_finished:
+        return Styled(f"{result}, not finished", TextStyle.WARNING)
+    if evidence is not None and evidence.needs_attention:
+        return Styled(f"{result}, with a warning", TextStyle.WARNING)
+    return Styled(result, TextStyle.GOOD)
 
 
 def _describe_move(report: RunReport, move: EvictionRecord) -> str:
     name = report.qualify_name(move.namespace, move.pod)
     if move.rejoined_at is None:
-        return f"{name} ({'eviction' if move.deleted_at is None else 'rejoin'} unconfirmed)"
+        stage = "eviction" if move.deleted_at is None else "rejoin"
+        return f"{name} ({stage} unconfirmed)"
     return f"{name} → {move.new_node}" if move.new_node else name
 
 
 def build_unusual_section(report: RunReport) -> Section:
     items = list(_iter_unusual(report))
-    if items[MAX_UNUSUAL:]:
-        items[MAX_UNUSUAL - 1 :] = [Paragraph(f"and {len(items) - MAX_UNUSUAL + 1} more", BULLET)]
+    if len(items) > MAX_UNUSUAL:
+        shown = items[: MAX_UNUSUAL - 1]
+        hidden = len(items) - len(shown)
+        items = [*shown, Paragraph(f"and {hidden} more", BULLET)]
     return build_section("Warnings and events", items)
 
 
@@ -103,10 +127,12 @@ def _iter_unusual(report: RunReport) -> Iterator[Paragraph]:
     for node in report.nodes:
         if node.evidence is not None and (node.evidence.needs_attention or node.evidence.attempts > 1):
             yield Paragraph(f"{node.name}: {describe_evidence(node.evidence)}", WARNING)
+
     events = [event for event in report.messages if _is_unusual(report, event)]
     replies = (reply for reply in report.replies if not reply.is_routine)
     events += [reply for reply in replies if reply.data.get("outcome") not in (None, EvictionOutcome.GRANTED)]
     yield from describe_events(sorted(events, key=lambda event: event.timestamp))
+
     for text in _iter_review_warnings(report):
         yield Paragraph(f"From the review: {text}", BULLET)
 

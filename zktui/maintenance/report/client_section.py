@@ -39,36 +39,36 @@ def iter_session_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
     if not counts:
         yield "Sessions expired", "unknown (not recorded)"
     for count in counts:
-        name = f" in {count.ensemble}" if counts[1:] else ""
-        yield (
-            f"Sessions expired{name}",
-            Styled(count.describe_expired(with_steps=False), TextStyle.WARNING if count.expired else TextStyle.PLAIN),
-        )
+        name = f" in {count.ensemble}" if len(counts) > 1 else ""
+        style = TextStyle.WARNING if count.expired else TextStyle.PLAIN
+        yield f"Sessions expired{name}", Styled(count.describe_expired(with_steps=False), style)
         yield f"Ephemeral znodes{name}", count.describe_ephemerals()
 
 
 def build_session_section(report: RunReport) -> Section:
     counts = report.outcome.sessions
-    rows = tuple(
-        (to_time_cell(step.timestamp, TextStyle.MUTED), str(step.count), step.describe_step() + name)
-        for count in counts
-        for name in (f", in {count.ensemble}" if counts[1:] else "",)
-        for step in count.steps
-    )
+    rows: list[tuple[Text, ...]] = []
+    for count in counts:
+        name = f", in {count.ensemble}" if len(counts) > 1 else ""
+        for step in count.steps:
+            rows.append((to_time_cell(step.timestamp, TextStyle.MUTED), str(step.count), step.describe_step() + name))
+
     # Journals of zktui 0.1 do not record whether the pods lingered.
     has_advice = get_text(report.plan, "clients", "linger") not in ("", LingerCoverage.ALL)
     return build_section(
         "Client sessions",
-        (Table(_STEP_COLUMNS, rows), Paragraph(Styled(_SCOPE, TextStyle.MUTED))) if rows else (),
+        (Table(_STEP_COLUMNS, tuple(rows)), Paragraph(Styled(_SCOPE, TextStyle.MUTED))) if rows else (),
         Paragraph(f"From the review: {get_text(report.plan, 'clients', 'message')}") if has_advice else None,
     )
 
 
 def build_probe_section(report: RunReport) -> Section:
-    title, probe = "Client probe", report.probe
+    title = "Client probe"
+    probe = report.probe
     if probe is None or not probe.sessions:
         reason = "Results are recorded when the run ends." if report.in_progress else "Not measured, or not recorded."
         return build_section(title, Paragraph(reason))
+
     gaps = [
         replace(
             gap,
@@ -77,7 +77,9 @@ def build_probe_section(report: RunReport) -> Section:
         )
         for gap in probe.gaps
     ]
-    sessions = (replace(s, home=report.qualify_name(s.namespace, s.home)) for s in probe.sessions)
+    sessions = (
+        replace(session, home=report.qualify_name(session.namespace, session.home)) for session in probe.sessions
+    )
     groups = group_repeats(gaps, lambda gap: (gap.lost_member, gap.next_member, mask_durations(gap.error)))
     return build_section(
         title,
@@ -90,27 +92,29 @@ def build_probe_section(report: RunReport) -> Section:
 
 def _describe_gaps(gaps: Sequence[ProbeGap]) -> Paragraph:
     """Describe gaps with the same members and the same error."""
-    gap, count = gaps[0], len(gaps)
+    gap = gaps[0]
+    count = len(gaps)
     longest = format_duration(max(gap.seconds for gap in gaps))
     mark = to_time_cell(min(gap.timestamp for gap in gaps), TextStyle.MUTED)
+
     # A gap in which no request failed has no error of its own. Every version of the probe calls it slow.
     if gap.next_member and gap.next_member == gap.lost_member and "slow" in gap.error.lower():
-        member = gap.next_member
-        text = (
-            f"{count} slow reads on {member}: longest {longest}" if count > 1 else f"Slow read on {member}: {longest}"
-        )
-        return Paragraph(text, mark)
+        if count > 1:
+            return Paragraph(f"{count} slow reads on {gap.next_member}: longest {longest}", mark)
+        return Paragraph(f"Slow read on {gap.next_member}: {longest}", mark)
+
     if not gap.next_member:
-        duration, outcome = f"at least {longest}", "Still no response when the probe stopped."
+        duration = f"at least {longest}"
+        outcome = "Still no response when the probe stopped."
     else:
         duration = f"up to {longest}" if count > 1 else longest
         outcome = "Reconnected." if gap.next_member == gap.lost_member else f"Moved to {gap.next_member}."
-    text = f"No response from {gap.lost_member or 'any member'} for {duration} ({gap.error}). {outcome}"
+    member = gap.lost_member or "any member"
+    text = f"No response from {member} for {duration} ({gap.error}). {outcome}"
     return Paragraph((text, format_repeats(count, max(gap.timestamp for gap in gaps))), mark)
 
 
 def _build_session_row(session: ProbeSession) -> tuple[Text, ...]:
-    writes = session.refused or (f"{session.writes}, {session.lost_writes} lost" if session.writes else "")
     return (
         session.home,
         session.through or "none",
@@ -118,5 +122,14 @@ def _build_session_row(session: ProbeSession) -> tuple[Text, ...]:
         Styled(str(session.failures), TextStyle.WARNING if session.failures else TextStyle.PLAIN),
         format_duration(session.longest_gap),
         Styled(str(session.expired), TextStyle.BAD if session.expired else TextStyle.PLAIN),
-        Styled(writes, TextStyle.BAD if session.lost_writes else TextStyle.PLAIN) if writes else EMPTY_CELL,
+        _format_writes(session),
     )
+
+
+def _format_writes(session: ProbeSession) -> Styled:
+    style = TextStyle.BAD if session.lost_writes else TextStyle.PLAIN
+    if session.refused:
+        return Styled(session.refused, style)
+    if session.writes:
+        return Styled(f"{session.writes}, {session.lost_writes} lost", style)
+    return EMPTY_CELL

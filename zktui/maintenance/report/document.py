@@ -42,18 +42,22 @@ _MAX_UNWATCHED_ROWS = 3
 
 def format_report_title(report: RunReport) -> str:
     nodes = get_strings(report.plan, "nodes")
-    subject = nodes[0] if len(nodes) == 1 else f"{len(nodes) or 'unknown'} nodes"
-    status = f"{report.status}, ensemble degraded" if report.outcome.is_degraded else report.status
-    return f"Maintenance of {subject}: {'running' if report.in_progress else status}"
+    count = len(nodes) or "unknown"
+    subject = nodes[0] if len(nodes) == 1 else f"{count} nodes"
+
+    if report.in_progress:
+        status = "running"
+    elif report.outcome.is_degraded:
+        status = f"{report.status}, ensemble degraded"
+    else:
+        status = report.status
+    return f"Maintenance of {subject}: {status}"
 
 
 def build_report_document(report: RunReport, *, verbose: bool = True) -> Document:
     """Build the report. Repeated events are counted here, and listed one by one only in the JSON report."""
-    style = TextStyle.STRONG if report.in_progress else _STATUS_STYLES.get(report.status, TextStyle.WARNING)
-    interrupted = f"Run interrupted before it finished. {report.outcome.describe_progress()}".strip()
-    message = interrupted if report.message == NO_END_MESSAGE else strip_session_counts(report.message)
     verdict = (
-        build_section("", Paragraph(Styled(message, TextStyle.BAD if report.outcome.is_degraded else style))),
+        build_section("", Paragraph(_format_headline(report))),
         build_section("Summary", Fields(tuple(_iter_summary_rows(report, verbose=verbose)))),
         build_section("Next steps", _iter_next_steps(report)),
     )
@@ -75,42 +79,39 @@ def build_report_document(report: RunReport, *, verbose: bool = True) -> Documen
     )
 
 
+def _format_headline(report: RunReport) -> Styled:
+    if report.message == NO_END_MESSAGE:
+        message = f"Run interrupted before it finished. {report.outcome.describe_progress()}".strip()
+    else:
+        message = strip_session_counts(report.message)
+
+    if report.outcome.is_degraded:
+        return Styled(message, TextStyle.BAD)
+    if report.in_progress:
+        return Styled(message, TextStyle.STRONG)
+    return Styled(message, _STATUS_STYLES.get(report.status, TextStyle.WARNING))
+
+
 def list_report_names(report: RunReport) -> tuple[list[str], list[str]]:
     """Return the nodes and the members that the report names. The cluster may no longer have them."""
-    nodes = {
-        *get_strings(report.plan, "nodes"),
-        *report.cordoned,
-        *(name for move in report.moves for name in (move.node, move.new_node)),
-    }
-    members = {
-        *(move.pod for move in report.member_moves),
-        *(period.leader for period in report.quorums),
-        *(session.home for session in (report.probe.sessions if report.probe is not None else ())),
-    }
+    nodes = {*get_strings(report.plan, "nodes"), *report.cordoned}
+    for move in report.moves:
+        nodes.update((move.node, move.new_node))
+
+    members = {move.pod for move in report.member_moves}
+    members.update(period.leader for period in report.quorums)
+    if report.probe is not None:
+        members.update(session.home for session in report.probe.sessions)
     return sorted(nodes - {""}), sorted(members - {""})
 
 
 def _iter_summary_rows(report: RunReport, *, verbose: bool) -> Iterator[tuple[str, Text]]:
     yield "Members moved", _compare_with_plan(len(report.member_moves), report, "evictions")
     yield "Elections", _compare_with_plan(len(report.elections), report, "elections")
-    without_quorum, without_leader = (_describe_outage_total(report, kind) for kind in (BELOW_MAJORITY, LEADERLESS))
-    yield OUTAGE_LABELS[BELOW_MAJORITY], without_quorum
-    if verbose or (without_leader != without_quorum and report.list_outages(LEADERLESS)):
-        yield OUTAGE_LABELS[LEADERLESS], without_leader
-    if report.list_outages(QUORUM_UNKNOWN):
-        yield OUTAGE_LABELS[QUORUM_UNKNOWN], _describe_outage_total(report, QUORUM_UNKNOWN)
-    if report.unwatched:
-        periods = summarize_names(map(describe_unwatched, report.unwatched), _MAX_UNWATCHED_ROWS)
-        yield "Not monitored", Styled(periods, TextStyle.WARNING)
+    yield from _iter_outage_rows(report, verbose=verbose)
     yield from iter_session_rows(report)
-    if (probe := report.probe) is not None and probe.sessions:
-        unprobed = format_coverage_caveat(report.unprobed, report.remote_parts, "measured")
-        yield "Probe's longest gap", "; ".join(filter(None, (describe_longest_gap(probe), unprobed)))
-        style = TextStyle.WARNING if probe.failures else TextStyle.GOOD
-        yield "Probe's failed requests", Styled(f"{probe.failures} of {probe.operations}", style)
-        if writes := sum(session.writes for session in probe.sessions):
-            lost = sum(session.lost_writes for session in probe.sessions)
-            yield "Probe's lost writes", Styled(f"{lost} of {writes}", TextStyle.BAD if lost else TextStyle.GOOD)
+    yield from _iter_probe_rows(report)
+
     label = "Cordoned" if report.in_progress else "Left cordoned"
     if not verbose:
         yield from _iter_brief_run_rows(report)
@@ -118,6 +119,39 @@ def _iter_summary_rows(report: RunReport, *, verbose: bool) -> Iterator[tuple[st
         yield label, Styled(summarize_names(report.cordoned), TextStyle.WARNING)
     else:
         yield label, Styled("none", TextStyle.GOOD)
+
+
+def _iter_outage_rows(report: RunReport, *, verbose: bool) -> Iterator[tuple[str, Text]]:
+    without_quorum = _describe_outage_total(report, BELOW_MAJORITY)
+    yield OUTAGE_LABELS[BELOW_MAJORITY], without_quorum
+
+    without_leader = _describe_outage_total(report, LEADERLESS)
+    if verbose or (without_leader != without_quorum and report.list_outages(LEADERLESS)):
+        yield OUTAGE_LABELS[LEADERLESS], without_leader
+
+    if report.list_outages(QUORUM_UNKNOWN):
+        yield OUTAGE_LABELS[QUORUM_UNKNOWN], _describe_outage_total(report, QUORUM_UNKNOWN)
+    if report.unwatched:
+        periods = summarize_names(map(describe_unwatched, report.unwatched), _MAX_UNWATCHED_ROWS)
+        yield "Not monitored", Styled(periods, TextStyle.WARNING)
+
+
+def _iter_probe_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
+    probe = report.probe
+    if probe is None or not probe.sessions:
+        return
+
+    longest_gap = describe_longest_gap(probe)
+    if unprobed := format_coverage_caveat(report.unprobed, report.remote_parts, verb="measured"):
+        longest_gap += f"; {unprobed}"
+    yield "Probe's longest gap", longest_gap
+
+    style = TextStyle.WARNING if probe.failures else TextStyle.GOOD
+    yield "Probe's failed requests", Styled(f"{probe.failures} of {probe.operations}", style)
+
+    if writes := sum(session.writes for session in probe.sessions):
+        lost = sum(session.lost_writes for session in probe.sessions)
+        yield "Probe's lost writes", Styled(f"{lost} of {writes}", TextStyle.BAD if lost else TextStyle.GOOD)
 
 
 def _compare_with_plan(number: int, report: RunReport, key: str) -> Text:
@@ -136,12 +170,13 @@ def _describe_outage_total(report: RunReport, kind: str) -> Text:
 
 
 def _iter_next_steps(report: RunReport) -> Iterator[Block]:
+    if report.in_progress:
+        return
+
     # The report can be read anywhere, so the commands must select the cluster explicitly.
     flags = to_connection_flags(parse_context(report.plan))
     keep_node = get_nested(report.plan, "options", "keep_node") is True
-    for step in (
-        () if report.in_progress else list_next_steps(report.run_id, report.outcome, flags, keep_node=keep_node)
-    ):
+    for step in list_next_steps(report.run_id, report.outcome, flags, keep_node=keep_node):
         yield Paragraph(f"To {step.action}:")
         yield Command(step.command)
 
@@ -150,9 +185,11 @@ def _iter_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
     yield "ID", report.run_id or "unknown"
     yield "User", parse_holder(report.user).identity or "unknown"
     yield "Started", _format_date(report.started_at)
-    is_open = report.status == STATUS_UNATTENDED
+
+    end_label = "Last entry" if report.status == STATUS_UNATTENDED else "Ended"
     duration = format_duration(report.ended_at - report.started_at)
-    yield "Last entry" if is_open else "Ended", f"{_format_date(report.ended_at)} (after {duration})"
+    yield end_label, f"{_format_date(report.ended_at)} (after {duration})"
+
     if (context := parse_context(report.plan)) is not None:
         yield "Context", context.context
         yield "Server", context.server
@@ -168,8 +205,12 @@ def _iter_remark_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
 
 
 def _iter_brief_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
-    context, user = parse_context(report.plan), parse_holder(report.user).identity
-    yield "Run", " ".join(filter(None, (report.run_id, user and f"by {user}", context and f"in {context.context}")))
+    parts = [report.run_id] if report.run_id else []
+    if user := parse_holder(report.user).identity:
+        parts.append(f"by {user}")
+    if context := parse_context(report.plan):
+        parts.append(f"in {context.context}")
+    yield "Run", " ".join(parts)
     yield "Time", f"{format_duration(report.ended_at - report.started_at)} from {_format_date(report.started_at)}"
     yield from _iter_remark_rows(report)
 
@@ -196,20 +237,20 @@ def _build_nodes_section(report: RunReport) -> Section:
         TableColumn("Uncordoned"),
         TableColumn("Verified", drop_priority=1),
     )
-    rows = tuple(
-        (n.name, *map(to_time_cell, (n.cordoned_at, n.drained_at, n.held_at, n.uncordoned_at, n.verified_at)))
-        for n in report.nodes
-    )
-    return build_section("Nodes", Table(columns, rows) if rows else None)
+    rows: list[tuple[Text, ...]] = []
+    for node in report.nodes:
+        times = (node.cordoned_at, node.drained_at, node.held_at, node.uncordoned_at, node.verified_at)
+        rows.append((node.name, *map(to_time_cell, times)))
+    return build_section("Nodes", Table(columns, tuple(rows)) if rows else None)
 
 
 def _build_evidence_section(report: RunReport) -> Section:
     """Build a paragraph for each node, because kernel versions and real node names do not fit into one table row."""
-    paragraphs = (
-        Paragraph(f"{node.name}: {describe_evidence(evidence)}", WARNING if evidence.needs_attention else BULLET)
-        for node in report.nodes
-        if (evidence := node.evidence) is not None
-    )
+    paragraphs: list[Paragraph] = []
+    for node in report.nodes:
+        if node.evidence is not None:
+            mark = WARNING if node.evidence.needs_attention else BULLET
+            paragraphs.append(Paragraph(f"{node.name}: {describe_evidence(node.evidence)}", mark))
     return build_section("Node maintenance", paragraphs)
 
 
@@ -217,6 +258,7 @@ def _build_evictions_section(report: RunReport) -> Section:
     title = "Evicted pods"
     if not report.moves:
         return build_section(title)
+
     columns = (
         *map(TableColumn, ("Pod", "From", "To")),
         TableColumn("Evicted", drop_priority=1),
@@ -227,11 +269,11 @@ def _build_evictions_section(report: RunReport) -> Section:
     rows: list[tuple[Text, ...]] = []
     for move in report.moves:
         unknown = Styled("unconfirmed", TextStyle.BAD) if move.is_member else Styled("not a member", TextStyle.MUTED)
-        name = Styled(
-            report.qualify_name(move.namespace, move.pod), TextStyle.STRONG if move.is_member else TextStyle.MUTED
-        )
+        style = TextStyle.STRONG if move.is_member else TextStyle.MUTED
+        name = Styled(report.qualify_name(move.namespace, move.pod), style)
         times = map(to_time_cell, (move.evicted_at, move.deleted_at, move.rejoined_at))
         rows.append((name, move.node, move.new_node or EMPTY_CELL, *times, report.format_downtime(move) or unknown))
+
     legend = "Down: from the pod's deletion until its replacement was Ready and in sync for the stabilization period."
     return build_section(title, Table(columns, tuple(rows)), Paragraph(Styled(legend, TextStyle.MUTED)))
 

@@ -34,18 +34,28 @@ def escape_markdown(text: Text) -> str:
 def _render_block(block: Block) -> list[str]:
     match block:
         case Paragraph():
-            mark = "" if block.mark == BULLET else "Warning:" if block.mark == WARNING else escape_markdown(block.mark)
-            return [" ".join(filter(None, ("-", mark, escape_markdown(block.text))))]
+            parts = ("-", _render_mark(block), escape_markdown(block.text))
+            return [" ".join(filter(None, parts))]
         case Fields():
             return [f"- {escape_markdown(label)}: {escape_markdown(value)}" for label, value in block.rows]
         case Table():
             header = [escape_markdown(column.title) for column in block.columns]
-            rows = [header, ["---"] * len(header), *([*map(escape_markdown, row)] for row in block.rows)]
+            rows = [header, ["---"] * len(header)]
+            for cells in block.rows:
+                rows.append([escape_markdown(cell) for cell in cells])
             return [f"| {' | '.join(row)} |" for row in rows]
         case Command():
             return _render_command(block.line)
         case Hint():
             return [f"To {escape_markdown(block.action)}:", *_render_command(block.command)] if block.command else []
+
+
+def _render_mark(paragraph: Paragraph) -> str:
+    if paragraph.mark == BULLET:
+        return ""
+    if paragraph.mark == WARNING:
+        return "Warning:"
+    return escape_markdown(paragraph.mark)
 
 
 def _render_command(line: str) -> list[str]:

@@ -149,9 +149,12 @@ class RunReport(Struct, frozen=True):
         """
         if move.deleted_at is None or move.rejoined_at is None:
             return ""
-        spots = [s for s in self.unwatched if move.evicted_at <= s.ended_at and s.started_at < move.rejoined_at]
+        spots = [
+            spot for spot in self.unwatched if move.evicted_at <= spot.ended_at and spot.started_at < move.rejoined_at
+        ]
         if not spots:
             return format_duration(move.rejoined_at - move.deleted_at)
+
         end = next((spot.started_at for spot in spots if move.deleted_at <= spot.started_at), move.rejoined_at)
         seconds = end - move.deleted_at
         return f"at least {format_bound(seconds, upper=False)}" if seconds >= 1 else "not monitored"
@@ -164,7 +167,9 @@ class RunReport(Struct, frozen=True):
         outages = self.list_outages(kind)
         upper_bounds = [outage.max_seconds for outage in outages if outage.max_seconds is not None]
         is_bounded = len(upper_bounds) == len(outages) and not self.unwatched and not self.remote_parts
-        return sum(outage.min_seconds for outage in outages), sum(upper_bounds) if is_bounded else None
+        lower = sum(outage.min_seconds for outage in outages)
+        upper = sum(upper_bounds) if is_bounded else None
+        return lower, upper
 
     def qualify_name(self, namespace: str, name: str) -> str:
         """Return the name of a pod or a PDB, with its namespace if the run's ensembles are in several."""
@@ -183,7 +188,9 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
     """
     if not events:
         raise ValueError("the run's journal is empty")
-    all_events, events = events, [event for event in events if not is_after_run(event)] or events
+
+    all_events = events
+    events = [event for event in all_events if not is_after_run(event)] or all_events
     plans = [event for event in events if event.kind == JournalKind.PLAN]
     plan: Mapping[str, JsonValue] = plans[0].data if plans else {}
     parts = tuple(split_parts(events))
@@ -192,6 +199,7 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
     status, outcome = _find_outcome(all_events)
     probe_summary = _merge_probe_results(summaries)
     members = frozenset(member for event in plans for member in _iter_member_names(event.data))
+
     return RunReport(
         run_id=get_string(plan, "run"),
         user=get_string(plan, "who"),
@@ -236,37 +244,47 @@ def _only_discards(part: Sequence[JournalEvent]) -> bool:
 
 def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
     """Return the final status and the outcome. Only the newest part can end the run."""
-    inferred, uncordoned = _infer_outcome(events), list[str]()
+    inferred = _infer_outcome(events)
+    uncordoned: list[str] = []
     for event in reversed(events):
-        data = event.data
-        uncordoned += [event.node] if is_after_run(event) else []
+        if is_after_run(event):
+            uncordoned.append(event.node)
         if event.is_outcome or event.kind in (JournalKind.DONE, JournalKind.FAILED):
             status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
-            outcome = replace(
-                inferred,
-                headline=event.text,
-                is_degraded=data.get("degraded") is True,
-                not_back=get_strings(data, "notBack"),
-                crowded=tuple(map(_read_crowded_node, get_objects(data, "crowdedNodes"))),
-                is_resumable=data.get("resumable", inferred.is_resumable and status != RunStatus.DONE) is True,
-                # Earlier releases recorded only the cordoned nodes, or none of these.
-                cordoned=get_strings(data, "cordoned") if "cordoned" in data else inferred.cordoned,
-                finished=get_strings(data, "finished") if "finished" in data else inferred.finished,
-                remaining=get_strings(data, "remaining") if "remaining" in data else inferred.remaining,
-            )
-            return status, _drop_cordons(outcome, uncordoned, get_string(data, "cordonText"))
+            outcome = _read_outcome(event, status, inferred)
+            return status, _drop_cordons(outcome, uncordoned, get_string(event.data, "cordonText"))
         if event.kind == JournalKind.PLAN:
             break
     return STATUS_UNATTENDED, inferred
+
+
+def _read_outcome(event: JournalEvent, status: str, inferred: RunOutcome) -> RunOutcome:
+    """Return the outcome that the event records, with the `inferred` values for what it lacks."""
+    data = event.data
+    seems_resumable = inferred.is_resumable and status != RunStatus.DONE
+    return replace(
+        inferred,
+        headline=event.text,
+        is_degraded=data.get("degraded") is True,
+        not_back=get_strings(data, "notBack"),
+        crowded=tuple(map(_read_crowded_node, get_objects(data, "crowdedNodes"))),
+        is_resumable=data.get("resumable", seems_resumable) is True,
+        # Earlier releases recorded only the cordoned nodes, or none of these.
+        cordoned=get_strings(data, "cordoned") if "cordoned" in data else inferred.cordoned,
+        finished=get_strings(data, "finished") if "finished" in data else inferred.finished,
+        remaining=get_strings(data, "remaining") if "remaining" in data else inferred.remaining,
+    )
 
 
 def _drop_cordons(outcome: RunOutcome, names: Sequence[str], cordon_text: str) -> RunOutcome:
     """Return the outcome after these nodes were uncordoned. `cordon_text` is its sentence on the cordons, if known."""
     if not names:
         return outcome
+
     left = tuple(name for name in outcome.cordoned if name not in names)
-    groups = (("Uncordoned after the run", sorted(names)), ("Still cordoned", left if cordon_text else ()))
-    text = " ".join(f"{label}: {summarize_names(nodes, MAX_LISTED_NODES)}." for label, nodes in groups if nodes)
+    text = f"Uncordoned after the run: {summarize_names(sorted(names), MAX_LISTED_NODES)}."
+    if left and cordon_text:
+        text += f" Still cordoned: {summarize_names(left, MAX_LISTED_NODES)}."
     headline = outcome.headline.replace(cordon_text, text) if cordon_text else f"{outcome.headline} {text}"
     return replace(outcome, headline=headline, cordoned=left)
 
@@ -290,25 +308,28 @@ _STATUS_BY_EVENT_KIND = {
 
 def _infer_outcome(events: Sequence[JournalEvent]) -> RunOutcome:
     """Return the outcome of a killed process by its last recorded state. A cordon that it announced counts as made."""
-    state = next((state for event in reversed(events) if isinstance(state := event.data.get("state"), dict)), None)
+    newest_first = (event.data.get("state") for event in reversed(events))
+    state = next((state for state in newest_first if isinstance(state, dict)), None)
     if state is None:
         return RunOutcome(NO_END_MESSAGE)
+
     nodes = get_objects(state, "nodes")
     cordoned = [get_string(node, "node") for node in nodes if node.get("cordoned") is True]
     pending_action = get_strings(state, "doing")
     if len(pending_action) == 2 and pending_action[0] == "cordon":
         cordoned.append(pending_action[1])
+
     steps = {get_string(node, "node"): get_string(node, "step") for node in nodes}
     finished = tuple(name for name, step in steps.items() if step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED))
     remaining = tuple(name for name, step in steps.items() if name not in finished and step != NodeStep.SKIPPED)
-    namespaces = (get_string(event.data, "namespace") for event in events if "state" in event.data)
+    namespace = next(get_string(event.data, "namespace") for event in events if "state" in event.data)
     return RunOutcome(
-        NO_END_MESSAGE,
-        finished,
-        remaining,
-        tuple(dict.fromkeys(cordoned)),
+        headline=NO_END_MESSAGE,
+        finished=finished,
+        remaining=remaining,
+        cordoned=tuple(dict.fromkeys(cordoned)),
         is_resumable=bool(remaining),
-        namespace=next(namespaces),
+        namespace=namespace,
     )
 
 
@@ -335,13 +356,21 @@ def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]
             name = get_string(event.data, "node") if "unschedulable" in event.data else ""
         if event.kind in _NODE_STEP_KINDS and name:
             times_by_node.setdefault(name, {})[event.kind] = event.timestamp
+
     evidence = collect_evidence(events)
     return tuple(_build_timeline(name, times, evidence.get(name)) for name, times in times_by_node.items())
 
 
 def _build_timeline(name: str, times: Mapping[str, float], evidence: NodeEvidence | None) -> NodeTimeline:
-    cordoned, drained, held, uncordoned, verified = (times.get(kind) for kind in _NODE_STEP_KINDS)
-    return NodeTimeline(name, cordoned, drained, held, uncordoned, verified_at=verified, evidence=evidence)
+    return NodeTimeline(
+        name=name,
+        cordoned_at=times.get(JournalKind.CORDON),
+        drained_at=times.get(JournalKind.DRAINED),
+        held_at=times.get(JournalKind.HOLD),
+        uncordoned_at=times.get(JournalKind.UNCORDON),
+        verified_at=times.get(JournalKind.VERIFIED),
+        evidence=evidence,
+    )
 
 
 def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[str]) -> tuple[EvictionRecord, ...]:
@@ -354,7 +383,14 @@ def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[s
             if event.kind == JournalKind.EVICT:
                 namespace = get_string(event.data, "namespace")
                 is_member = f"{namespace}/{event.pod}" in members
-                moves[uid] = EvictionRecord(namespace, event.pod, event.node, is_member, uid, event.timestamp)
+                moves[uid] = EvictionRecord(
+                    namespace=namespace,
+                    pod=event.pod,
+                    node=event.node,
+                    is_member=is_member,
+                    uid=uid,
+                    evicted_at=event.timestamp,
+                )
         elif event.kind == JournalKind.REPLY:
             moves[uid] = replace(move, replies=(*move.replies, event.text))
         elif event.kind == JournalKind.DELETED:
@@ -367,9 +403,16 @@ def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[s
 
 
 def _parse_budget_point(event: JournalEvent) -> BudgetPoint:
-    numbers = (int(get_float(event.data, key)) for key in ("allowed", "current", "desired", "expected"))
-    name, namespace = get_string(event.data, "budget"), get_string(event.data, "namespace")
-    return BudgetPoint(event.timestamp, name, *numbers, namespace=namespace)
+    data = event.data
+    return BudgetPoint(
+        timestamp=event.timestamp,
+        budget=get_string(data, "budget"),
+        allowed=int(get_float(data, "allowed")),
+        current=int(get_float(data, "current")),
+        desired=int(get_float(data, "desired")),
+        expected=int(get_float(data, "expected")),
+        namespace=get_string(data, "namespace"),
+    )
 
 
 # --- client probe ---
@@ -377,20 +420,22 @@ def _parse_budget_point(event: JournalEvent) -> BudgetPoint:
 
 def _merge_probe_results(summaries: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
     """Merge the probe results of all parts. Return None if no process both probed and finished."""
-    results = [result for data in summaries if isinstance(result := data.get("probe"), dict)]
+    recorded = (data.get("probe") for data in summaries)
+    results = [result for result in recorded if isinstance(result, dict)]
     if not results:
         return None
+
     sessions = tuple(_parse_session(document) for result in results for document in get_objects(result, "sessions"))
     by_member: dict[str, float] = {}
     for session in sessions:
         by_member[session.home] = max(session.longest_gap, by_member.get(session.home, 0.0))
     return ProbeSummary(
-        sum(session.operations for session in sessions),
-        sum(session.failures for session in sessions),
-        max(by_member.values(), default=0.0),
-        by_member,
-        sessions,
-        tuple(_parse_gap(document) for result in results for document in get_objects(result, "gaps")),
+        operations=sum(session.operations for session in sessions),
+        failures=sum(session.failures for session in sessions),
+        longest_gap=max(by_member.values(), default=0.0),
+        by_member=by_member,
+        sessions=sessions,
+        gaps=tuple(_parse_gap(document) for result in results for document in get_objects(result, "gaps")),
     )
 
 
@@ -410,5 +455,12 @@ def _parse_session(document: Document) -> ProbeSession:
 
 
 def _parse_gap(document: Document) -> ProbeGap:
-    fields = (get_string(document, key) for key in ("session", "lost", "found", "why", "namespace"))
-    return ProbeGap(get_float(document, "wall"), get_float(document, "seconds"), *fields)
+    return ProbeGap(
+        timestamp=get_float(document, "wall"),
+        seconds=get_float(document, "seconds"),
+        session=get_string(document, "session"),
+        lost_member=get_string(document, "lost"),
+        next_member=get_string(document, "found"),
+        error=get_string(document, "why"),
+        namespace=get_string(document, "namespace"),
+    )

@@ -51,9 +51,8 @@ def collect_evidence(events: Sequence[JournalEvent]) -> dict[str, NodeEvidence]:
     """Return the evidence by node name. Nodes that were never held, and journals of zktui 0.1, have none."""
     evidence: dict[str, NodeEvidence] = {}
     for event in events:
-        if event.kind in (JournalKind.EXEC, JournalKind.EXEC_END, JournalKind.NODE, JournalKind.CHECK) or (
-            event.kind == JournalKind.WORK and "outcome" in event.data
-        ):
+        ends_work = event.kind == JournalKind.WORK and "outcome" in event.data
+        if ends_work or event.kind in (JournalKind.EXEC, JournalKind.EXEC_END, JournalKind.NODE, JournalKind.CHECK):
             evidence[event.node] = _apply_event(evidence.get(event.node, NodeEvidence()), event)
     return evidence
 
@@ -65,16 +64,26 @@ def _apply_event(evidence: NodeEvidence, event: JournalEvent) -> NodeEvidence:
     if event.kind == JournalKind.CHECK:
         return _apply_check(evidence, data)
     if event.kind == JournalKind.NODE:
-        age, gone = data.get("heartbeatAge"), data.get("gone") is True
-        return replace(
-            evidence,
-            before=_parse_info(data.get("before")),
-            after=_parse_info(data.get("after")),
-            ready=None if gone else data.get("ready") is True,
-            gone=gone,
-            heartbeat_age=age if isinstance(age, int | float) else None,
-        )
-    attempt, exit_code = data.get("attempt"), data.get("exitCode")
+        return _apply_node_state(evidence, data)
+    return _apply_command(evidence, data)
+
+
+def _apply_node_state(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> NodeEvidence:
+    age = data.get("heartbeatAge")
+    gone = data.get("gone") is True
+    return replace(
+        evidence,
+        before=_parse_info(data.get("before")),
+        after=_parse_info(data.get("after")),
+        ready=None if gone else data.get("ready") is True,
+        gone=gone,
+        heartbeat_age=age if isinstance(age, int | float) else None,
+    )
+
+
+def _apply_command(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> NodeEvidence:
+    attempt = data.get("attempt")
+    exit_code = data.get("exitCode")
     return replace(
         evidence,
         attempts=attempt if isinstance(attempt, int) else evidence.attempts,
@@ -88,13 +97,18 @@ def _apply_check(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> NodeE
         result = CheckResult(NodeCheck(data.get("check")), CheckStatus(data.get("status")), get_string(data, "detail"))
     except ValueError:  # written by a later release
         return evidence
-    return replace(evidence, checks=(*(other for other in evidence.checks if other.check is not result.check), result))
+    others = (other for other in evidence.checks if other.check is not result.check)
+    return replace(evidence, checks=(*others, result))
 
 
 def _parse_info(fields: JsonValue) -> NodeInfo | None:
     if not isinstance(fields, Mapping):
         return None
-    return NodeInfo(*(get_string(fields, key) for key in ("bootId", "kernelVersion", "kubeletVersion")))
+    return NodeInfo(
+        boot_id=get_string(fields, "bootId"),
+        kernel_version=get_string(fields, "kernelVersion"),
+        kubelet_version=get_string(fields, "kubeletVersion"),
+    )
 
 
 def describe_evidence(evidence: NodeEvidence) -> str:
@@ -108,7 +122,9 @@ def describe_evidence(evidence: NodeEvidence) -> str:
         parts.append(f"last heartbeat {format_duration(max(0.1, evidence.heartbeat_age))} earlier")
     if evidence.outcome in _OUTCOME_TEXTS:
         parts.append(_OUTCOME_TEXTS[evidence.outcome])
-    if passed := [r.check for r in evidence.checks if r.status is CheckStatus.PASSED and not r.is_moot]:
+
+    passed = [result.check for result in evidence.checks if result.status is CheckStatus.PASSED and not result.is_moot]
+    if passed:
         parts.append(f"checks passed: {', '.join(passed)}")
     parts += [result.describe() for result in evidence.checks if result.status is not CheckStatus.PASSED]
     return "; ".join(parts)

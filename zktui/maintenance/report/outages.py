@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -30,6 +31,13 @@ TIMEOUT_OUTAGE_SECONDS = 10.0
 """Seconds after which timeouts alone prove an outage. This is syncLimit x tickTime in ZooKeeper's sample zoo.cfg."""
 
 
+class Poll(NamedTuple):
+    """The times of one poll, in monotonic seconds of the polling process."""
+
+    start: float
+    end: float
+
+
 class QuorumPeriod(Struct, frozen=True):
     """An ensemble's quorum state, from the poll that first showed it until a poll showed another."""
 
@@ -40,9 +48,8 @@ class QuorumPeriod(Struct, frozen=True):
     voters: int
     leader: str
     epoch: int | None
-    first_poll: tuple[float, float]
-    """The start and end of the first poll, in monotonic seconds of the polling process."""
-    previous_poll: tuple[float, float] | None
+    first_poll: Poll
+    previous_poll: Poll | None
     part: int
     has_majority: bool = True
     """Whether the serving voters were enough for a quorum, provided that one of them led."""
@@ -56,7 +63,7 @@ class QuorumPeriod(Struct, frozen=True):
     @property
     def seconds(self) -> float:
         """The time that this state is known to have lasted."""
-        return max(0.0, self.last_poll - self.first_poll[1])
+        return max(0.0, self.last_poll - self.first_poll.end)
 
 
 class Election(Struct, frozen=True):
@@ -89,15 +96,20 @@ SINGLE_POLL_SECONDS = 0.05
 def format_bound(seconds: float, *, upper: bool) -> str:
     """Format a bound of a duration. From 10s on only whole seconds are shown, so it is rounded outward."""
     seconds = round(seconds, 1)
-    return format_duration(seconds if seconds < 10 else math.ceil(seconds) if upper else math.floor(seconds))
+    if seconds < 10:
+        return format_duration(seconds)
+    return format_duration(math.ceil(seconds) if upper else math.floor(seconds))
 
 
 def describe_outages(outages: Sequence[Outage], caveat: str = "") -> str:
     """Describe the number and total duration of the outages. `caveat` names any time that was not monitored."""
     if not outages:
         return f"not observed; {caveat}" if caveat else "never observed"
-    count = f"{len(outages)} times, in total " if len(outages) > 1 else ""
-    return count + _describe_duration(outages) + (f"; {caveat}" if caveat else "")
+
+    text = _describe_duration(outages)
+    if len(outages) > 1:
+        text = f"{len(outages)} times, in total {text}"
+    return f"{text}; {caveat}" if caveat else text
 
 
 def _describe_duration(outages: Sequence[Outage]) -> str:
@@ -107,6 +119,7 @@ def _describe_duration(outages: Sequence[Outage]) -> str:
     if len(upper_bounds) == len(outages):
         upper = format_bound(sum(upper_bounds), upper=True)
         return f"{lower} to {upper}" if lower else f"up to {upper} (between two polls)"
+
     has_ended = all(outage.has_ended for outage in outages)
     ending = "ended while not monitored" if has_ended else "ongoing at the last poll"
     return f"at least {lower} ({ending})" if lower else f"unknown duration ({ending})"
@@ -126,20 +139,24 @@ def split_parts(events: Sequence[JournalEvent]) -> Iterator[list[JournalEvent]]:
 def parse_quorum_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[QuorumPeriod]:
     """Yield each change of each ensemble's state, in the journal's order."""
     for number, part in enumerate(parts, 1):
-        states = [state for event in part if (state := _parse_period(event, number)) is not None]
+        parsed = (_parse_period(event, number) for event in part)
+        states = [state for state in parsed if state is not None]
+
+        # Each ensemble's states are refined on their own, and then put back in their places.
         for ensemble in {state.ensemble for state in states}:
-            positions = [n for n, state in enumerate(states) if state.ensemble == ensemble]
-            timed = _add_last_polls([states[n] for n in positions], part)
+            positions = [position for position, state in enumerate(states) if state.ensemble == ensemble]
+            timed = _add_last_polls([states[position] for position in positions], part)
             for position, state in zip(positions, _discount_timeouts(timed), strict=True):
                 states[position] = state
         yield from states
 
 
 def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
-    first_poll = _get_interval(event.data, "reading")
+    first_poll = _get_poll(event.data, "reading")
     if event.kind != JournalKind.QUORUM or first_poll is None:
         return None
-    serving, voters = int(get_float(event.data, "serving")), int(get_float(event.data, "voters"))
+    serving = int(get_float(event.data, "serving"))
+    voters = int(get_float(event.data, "voters"))
     enough = event.data.get("enough")
     return QuorumPeriod(
         timestamp=event.timestamp,
@@ -150,7 +167,7 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
         leader=get_string(event.data, "leader"),
         epoch=int(get_float(event.data, "epoch")) if event.data.get("epoch") is not None else None,
         first_poll=first_poll,
-        previous_poll=_get_interval(event.data, "before"),
+        previous_poll=_get_poll(event.data, "before"),
         part=part,
         has_majority=enough if isinstance(enough, bool) else serving >= majority_size(voters),
         timeouts_only=event.data.get("late") is True,
@@ -160,8 +177,8 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
 
 def _add_last_polls(states: Sequence[QuorumPeriod], part: Sequence[JournalEvent]) -> list[QuorumPeriod]:
     """Return one ensemble's states, each with the last poll that showed it."""
-    polls = [(following.previous_poll or state.first_poll)[0] for state, following in pairwise(states)]
-    polls.append(max(states[-1].first_poll[0], _find_last_poll(states[-1], part)))
+    polls = [(following.previous_poll or state.first_poll).start for state, following in pairwise(states)]
+    polls.append(max(states[-1].first_poll.start, _find_last_poll(states[-1], part)))
     return [replace(state, last_poll=poll) for state, poll in zip(states, polls, strict=True)]
 
 
@@ -170,11 +187,12 @@ def _find_last_poll(state: QuorumPeriod, part: Sequence[JournalEvent]) -> float:
 
     Older journals record no polls, but a run renews its Lease only right after one.
     """
-    polls = [poll[0] for event in part if (poll := _get_interval(event.data, "polled")) is not None]
-    if polls:
-        return max(polls)
+    polls = (_get_poll(event.data, "polled") for event in part)
+    starts = [poll.start for poll in polls if poll is not None]
+    if starts:
+        return max(starts)
     renewed = max((event.timestamp for event in part if event.kind == JournalKind.RENEW), default=state.timestamp)
-    return state.first_poll[1] + (renewed - state.timestamp) - EVIDENCE_MAX_AGE
+    return state.first_poll.end + (renewed - state.timestamp) - EVIDENCE_MAX_AGE
 
 
 def _discount_timeouts(states: Sequence[QuorumPeriod]) -> list[QuorumPeriod]:
@@ -185,17 +203,20 @@ def _discount_timeouts(states: Sequence[QuorumPeriod]) -> list[QuorumPeriod]:
     groups = [list(group) for _, group in groupby(states, lambda state: state.health == QuorumHealth.QUORUM)]
     result: list[QuorumPeriod] = []
     for group, following in zip(groups, [*groups[1:], []], strict=True):
-        lost = [state for state in group if state.health == QuorumHealth.NO_QUORUM]
         before = next((state for state in reversed(result) if state.leader), None)
         after = next((state for state in following if state.leader), None)
-        proven = (
-            (before is not None and after is not None and _has_election_between(before, after))
-            or any(not state.timeouts_only for state in lost)
-            or sum(state.seconds for state in lost) >= TIMEOUT_OUTAGE_SECONDS
-        )
-        result += [
-            replace(s, health=QuorumHealth.UNKNOWN.value) if s.timeouts_only and not proven else s for s in group
-        ]
+        has_election = before is not None and after is not None and _has_election_between(before, after)
+
+        lost = [state for state in group if state.health == QuorumHealth.NO_QUORUM]
+        has_other_proof = any(not state.timeouts_only for state in lost)
+        has_persisted = sum(state.seconds for state in lost) >= TIMEOUT_OUTAGE_SECONDS
+        is_proven = has_election or has_other_proof or has_persisted
+
+        for state in group:
+            if state.timeouts_only and not is_proven:
+                result.append(replace(state, health=QuorumHealth.UNKNOWN.value))
+            else:
+                result.append(state)
     return result
 
 
@@ -206,7 +227,12 @@ def find_elections(quorums: Sequence[QuorumPeriod]) -> Iterator[Election]:
         before = last.get(current.ensemble)
         if before is not None and _has_election_between(before, current):
             yield Election(
-                current.timestamp, current.ensemble, current.leader, before.leader, current.epoch, current.update
+                timestamp=current.timestamp,
+                ensemble=current.ensemble,
+                leader=current.leader,
+                previous_leader=before.leader,
+                epoch=current.epoch,
+                update=current.update,
             )
         if current.leader:
             last[current.ensemble] = current
@@ -225,14 +251,17 @@ def find_outages(quorums: Sequence[QuorumPeriod]) -> Iterator[Outage]:
 
     for (ensemble, part), group in groupby(sorted(quorums, key=key), key):
         states = list(group)
-        later = [s for s in quorums if s.ensemble == ensemble and s.part > part]
+        later = [state for state in quorums if state.ensemble == ensemble and state.part > part]
         for kind, is_outage in _OUTAGE_PREDICATES.items():
-            has_ended = any(
-                not is_outage(s) and (kind == QUORUM_UNKNOWN or s.health != QuorumHealth.UNKNOWN) for s in later
-            )
+            has_ended = any(not is_outage(state) and not _is_inconclusive(state, kind) for state in later)
             yield from _find_outages_in_part(kind, is_outage, states, has_ended=has_ended)
             if kind != QUORUM_UNKNOWN and not is_outage(states[-1]):
                 yield from _find_outage_between_parts(kind, states, later)
+
+
+def _is_inconclusive(state: QuorumPeriod, kind: str) -> bool:
+    """Return whether the state shows neither an outage of this kind nor its end."""
+    return kind != QUORUM_UNKNOWN and state.health == QuorumHealth.UNKNOWN
 
 
 def _find_outage_between_parts(
@@ -242,14 +271,14 @@ def _find_outage_between_parts(
     last_led = next((state for state in reversed(before) if state.leader), None)
     next_known = next((state for state in later if state.health != QuorumHealth.UNKNOWN), None)
     if last_led is not None and next_known is not None and _has_election_between(last_led, next_known):
-        yield Outage(next_known.timestamp, next_known.ensemble, kind, 0.0, None)
+        yield Outage(next_known.timestamp, next_known.ensemble, kind, min_seconds=0.0, max_seconds=None)
 
 
 _OUTAGE_PREDICATES: dict[str, Callable[[QuorumPeriod], bool]] = {
-    BELOW_MAJORITY: lambda s: s.health == QuorumHealth.NO_QUORUM and not s.has_majority,
+    BELOW_MAJORITY: lambda state: state.health == QuorumHealth.NO_QUORUM and not state.has_majority,
     # A quorum can lack its leader's name if the leader replied late and a follower's sync proved that it is up.
-    LEADERLESS: lambda s: s.health == QuorumHealth.NO_QUORUM and not s.leader,
-    QUORUM_UNKNOWN: lambda s: s.health == QuorumHealth.UNKNOWN,
+    LEADERLESS: lambda state: state.health == QuorumHealth.NO_QUORUM and not state.leader,
+    QUORUM_UNKNOWN: lambda state: state.health == QuorumHealth.UNKNOWN,
 }
 
 
@@ -266,46 +295,49 @@ def _find_outages_in_part(
     """
     outage_states: list[QuorumPeriod] = []
     last_led: QuorumPeriod | None = None
-    last_led_poll: tuple[float, float] | None = None
+    last_led_poll: Poll | None = None
     for current in quorums:
-        is_unknown = kind != QUORUM_UNKNOWN and current.health == QuorumHealth.UNKNOWN
-        if is_outage(current) or (outage_states and is_unknown):
+        if is_outage(current) or (outage_states and _is_inconclusive(current, kind)):
             outage_states.append(current)
         elif outage_states:
-            first, min_seconds = outage_states[0], _sum_min_seconds(outage_states, is_outage)
-            max_seconds = current.first_poll[1] - _get_earliest_start(first)
-            yield Outage(first.timestamp, first.ensemble, kind, min_seconds, max_seconds)
-            outage_states, last_led = [], None
-        elif (
-            kind != QUORUM_UNKNOWN
-            and last_led is not None
-            and _has_election_between(last_led, current)
-            and (since := last_led_poll or current.previous_poll) is not None
-        ):
+            first = outage_states[0]
+            min_seconds = _sum_min_seconds(outage_states, is_outage)
+            max_seconds = current.first_poll.end - _get_earliest_start(first)
+            yield Outage(first.timestamp, first.ensemble, kind, min_seconds=min_seconds, max_seconds=max_seconds)
+            outage_states = []
+            last_led = None
+        elif kind != QUORUM_UNKNOWN and last_led is not None and _has_election_between(last_led, current):
             # An election happened between two polls, and no member serves during one. A poll in between may have found
             # no leader while the followers had not noticed yet.
-            yield Outage(current.timestamp, current.ensemble, kind, 0.0, current.first_poll[1] - since[0])
+            since = last_led_poll or current.previous_poll
+            if since is not None:
+                max_seconds = current.first_poll.end - since.start
+                yield Outage(current.timestamp, current.ensemble, kind, min_seconds=0.0, max_seconds=max_seconds)
+
         if current.leader:
-            last_led, last_led_poll = current, None
+            last_led = current
+            last_led_poll = None
         elif last_led is not None and last_led_poll is None:
             last_led_poll = current.previous_poll
+
     if outage_states:
-        first, min_seconds = outage_states[0], _sum_min_seconds(outage_states, is_outage)
-        yield Outage(first.timestamp, first.ensemble, kind, min_seconds, None, has_ended=has_ended)
+        first = outage_states[0]
+        min_seconds = _sum_min_seconds(outage_states, is_outage)
+        yield Outage(first.timestamp, first.ensemble, kind, min_seconds, max_seconds=None, has_ended=has_ended)
 
 
 def _get_earliest_start(first: QuorumPeriod) -> float:
     """Return the earliest time at which the outage can have begun, which is the start of the last good poll."""
-    return first.previous_poll[0] if first.previous_poll is not None else first.first_poll[0]
+    return first.previous_poll.start if first.previous_poll is not None else first.first_poll.start
 
 
 def _sum_min_seconds(states: Sequence[QuorumPeriod], is_outage: Callable[[QuorumPeriod], bool]) -> float:
     """Return the seconds that consecutive bad polls cover."""
     runs = [list(run) for is_bad, run in groupby(states, is_outage) if is_bad]
-    return sum(max(0.0, run[-1].last_poll - run[0].first_poll[1]) for run in runs)
+    return sum(max(0.0, run[-1].last_poll - run[0].first_poll.end) for run in runs)
 
 
-def _get_interval(data: Document, key: str) -> tuple[float, float] | None:
-    """Return the two numbers of the list under `key`, or None if it does not hold exactly two."""
+def _get_poll(data: Document, key: str) -> Poll | None:
+    """Return the poll under `key`, or None unless that is a list with exactly two numbers."""
     numbers = [float(item) for item in get_items(data, key) if isinstance(item, int | float)]
-    return (numbers[0], numbers[1]) if len(numbers) == 2 else None
+    return Poll(start=numbers[0], end=numbers[1]) if len(numbers) == 2 else None

@@ -8,7 +8,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.report.blind_spots import describe_unwatched
 from zktui.maintenance.report.cells import EMPTY_CELL, to_time_cell
 from zktui.maintenance.report.model import RunReport
-from zktui.maintenance.report.outages import OUTAGE_LABELS, QUORUM_UNKNOWN, QuorumPeriod, describe_outages
+from zktui.maintenance.report.outages import OUTAGE_LABELS, QUORUM_UNKNOWN, Election, QuorumPeriod, describe_outages
 from zktui.maintenance.report.repeats import group_repeats
 from zktui.util.document import Block, Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
 from zktui.util.text import format_count, format_duration
@@ -29,6 +29,7 @@ def build_quorum_section(report: RunReport) -> Section:
     title = "Quorum"
     if not report.quorums:
         return build_section(title)
+
     tables: list[Block] = []
     for periods in group_repeats(_iter_listed_periods(report), lambda period: period.ensemble):
         tables += [Paragraph(f"Ensemble {periods[0].ensemble}"), Table(_COLUMNS, tuple(map(_build_row, periods)))]
@@ -43,6 +44,7 @@ def _iter_listed_periods(report: RunReport) -> Iterator[QuorumPeriod]:
     if len(outages) <= MAX_LISTED_REPEATS:
         yield from report.quorums
         return
+
     last_periods = {period.ensemble: period for period in report.quorums}
     states: dict[str, tuple[object, ...]] = {}
     for period in report.quorums:
@@ -75,22 +77,34 @@ def _list_events(report: RunReport) -> list[tuple[float, Text]]:
     events: list[tuple[float, Text]] = []
     for election in report.elections:
         where = f" in {election.ensemble}" if has_several else ""
-        epoch = f" (epoch {election.epoch})" if election.epoch is not None else ""
-        change = f"Leader changed{where}: {election.previous_leader} → {election.leader}"
-        reelection = f"Leader re-elected{where}: {election.leader}"
-        cause = f", because of the rolling update of {election.update}" if election.update else ""
-        text = reelection if election.leader == election.previous_leader else change
-        events.append((election.timestamp, f"{text}{epoch}{cause}"))
+        events.append((election.timestamp, _describe_election(election, where)))
+
     for group in group_repeats(report.outages, lambda outage: (outage.ensemble, outage.kind)):
-        label = OUTAGE_LABELS[group[0].kind] + (f" in {group[0].ensemble}" if has_several else "")
-        for outages in [group] if len(group) > MAX_LISTED_REPEATS else [[outage] for outage in group]:
+        label = OUTAGE_LABELS[group[0].kind]
+        if has_several:
+            label += f" in {group[0].ensemble}"
+        lines = [group] if len(group) > MAX_LISTED_REPEATS else [[outage] for outage in group]
+        for outages in lines:
             events.append((outages[0].timestamp, Styled(f"{label}: {describe_outages(outages)}", TextStyle.WARNING)))
     return sorted(events, key=lambda event: event[0])
 
 
+def _describe_election(election: Election, where: str) -> str:
+    if election.leader == election.previous_leader:
+        text = f"Leader re-elected{where}: {election.leader}"
+    else:
+        text = f"Leader changed{where}: {election.previous_leader} → {election.leader}"
+    if election.epoch is not None:
+        text += f" (epoch {election.epoch})"
+    if election.update:
+        text += f", because of the rolling update of {election.update}"
+    return text
+
+
 def _iter_coverage_notes(report: RunReport) -> Iterator[str]:
     if report.poll_count:
-        times, interval = format_count(report.poll_count, "time"), format_duration(report.max_poll_interval)
+        times = format_count(report.poll_count, "time")
+        interval = format_duration(report.max_poll_interval)
         yield f"Members were polled {times}, at most {interval} apart. Shorter outages may have been missed."
         if not report.all_polls_counted:
             yield "The poll count covers only the parts of the run that ended normally."

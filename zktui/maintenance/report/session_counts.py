@@ -19,12 +19,16 @@ def collect_session_counts(events: Iterable[JournalEvent]) -> tuple[SessionCount
     counts: dict[str, SessionCount] = {}
     has_ended = False
     for event in events:
-        if event.kind in (JournalKind.PLAN, JournalKind.SESSIONS) or JSON_KEY in event.data:
-            has_ended = event.kind not in (JournalKind.PLAN, JournalKind.SESSIONS)
+        if event.kind in (JournalKind.PLAN, JournalKind.SESSIONS):
+            has_ended = False
+        elif JSON_KEY in event.data:
+            has_ended = True
+
         for count in map(SessionCount.from_json, get_objects(event.data, JSON_KEY)):
             earlier = counts.get(count.ensemble, count).steps
             steps = {(step.step, step.subject): step for step in (*earlier, *count.steps)}
             counts[count.ensemble] = replace(count, steps=tuple(steps.values()))
+
     if has_ended:
         return tuple(counts.values())
     return tuple(replace(count, is_partial=True, is_pending=False, ephemerals_after=None) for count in counts.values())
