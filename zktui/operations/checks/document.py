@@ -76,6 +76,7 @@ def build_chapter_document(
         command_hints.format_zktui(*subcommand.split(), "--ensemble", ensemble.name, namespace=ensemble.namespace)
         for subcommand in (f"check {chapter.cli_name}", *RELATED_COMMANDS.get(chapter, ()))
     )
+
     return (
         build_section(
             "",
@@ -112,8 +113,12 @@ def summarize_results(checks: Iterable[Check], skipped: Sequence[SkippedCheck]) 
         CheckResult.WARN: "warning" if counts[CheckResult.WARN] == 1 else "warnings",
         CheckResult.PASS: "passed",
     }
-    parts = [f"{counts[result]} {label}" for result, label in labels.items() if counts[result]] or ["no checks ran"]
-    return ", ".join([*parts, f"{len(skipped)} skipped"] if skipped else parts)
+    parts = [f"{counts[result]} {label}" for result, label in labels.items() if counts[result]]
+    if not parts:
+        parts.append("no checks ran")
+    if skipped:
+        parts.append(f"{len(skipped)} skipped")
+    return ", ".join(parts)
 
 
 def _build_chapter_sections(report: CheckReport) -> Iterator[Section]:
@@ -127,26 +132,38 @@ def _build_chapter_sections(report: CheckReport) -> Iterator[Section]:
 
 def _build_problem_sections(checks: Iterable[Check]) -> Iterator[Section]:
     """Yield a section for each problem, worst first. Many checks that are unknown for one reason share a section."""
-    problems = sorted((c for c in checks if c.result is not CheckResult.PASS), key=lambda c: -c.result.severity)
-    by_cause: dict[tuple[CheckEvidence, ...], list[Check]] = {}
-    for check in problems:
-        evidence = _list_problem_evidence(check)
-        if evidence and not check.fix_commands and all(item.result is CheckResult.UNKNOWN for item in evidence):
-            by_cause.setdefault(evidence, []).append(check)
+    problems = [check for check in checks if check.result is not CheckResult.PASS]
+    problems.sort(key=lambda check: -check.result.severity)
+    by_cause = _group_unknown_checks(problems)
+
     for check in problems:
         evidence = _list_problem_evidence(check)
         group = by_cause.get(evidence, [])
         if len(group) <= MAX_REPEATED_EVIDENCE or check not in group:
             yield build_section("", _build_check_blocks(check, evidence))
         elif check is group[0]:
-            yield build_section(
-                "",
-                Paragraph(
-                    Styled(f"{format_count(len(group), 'check')} could not be completed", TextStyle.STRONG), UNKNOWN
-                ),
-                _build_evidence_blocks(evidence),
-                Paragraph(Styled(f"Affected: {', '.join(c.code for c in group)}", TextStyle.MUTED), indent=1),
-            )
+            yield _build_unknown_group_section(group, evidence)
+
+
+def _group_unknown_checks(problems: Iterable[Check]) -> dict[tuple[CheckEvidence, ...], list[Check]]:
+    """Group the checks that have only unknown results and no fix, by their evidence."""
+    by_cause: dict[tuple[CheckEvidence, ...], list[Check]] = {}
+    for check in problems:
+        evidence = _list_problem_evidence(check)
+        if evidence and not check.fix_commands and all(item.result is CheckResult.UNKNOWN for item in evidence):
+            by_cause.setdefault(evidence, []).append(check)
+    return by_cause
+
+
+def _build_unknown_group_section(checks: Sequence[Check], evidence: Iterable[CheckEvidence]) -> Section:
+    heading = f"{format_count(len(checks), 'check')} could not be completed"
+    codes = ", ".join(check.code for check in checks)
+    return build_section(
+        "",
+        Paragraph(Styled(heading, TextStyle.STRONG), UNKNOWN),
+        _build_evidence_blocks(evidence),
+        Paragraph(Styled(f"Affected: {codes}", TextStyle.MUTED), indent=1),
+    )
 
 
 def _list_problem_evidence(check: Check) -> tuple[CheckEvidence, ...]:
@@ -154,8 +171,10 @@ def _list_problem_evidence(check: Check) -> tuple[CheckEvidence, ...]:
 
 
 def _build_revert_note(checks: Iterable[Check]) -> Paragraph | None:
-    notes = (check.revert_note for check in checks if check.result is not CheckResult.PASS)
-    return next(map(Paragraph, filter(None, notes)), None)
+    for check in checks:
+        if check.result is not CheckResult.PASS and check.revert_note:
+            return Paragraph(check.revert_note)
+    return None
 
 
 def _build_heading(mark: Styled, title: str, code: str) -> Paragraph:
@@ -183,8 +202,11 @@ def _build_skipped_blocks(skipped: SkippedCheck) -> Iterator[Block]:
 
 def _build_evidence_blocks(evidence: Iterable[CheckEvidence]) -> Iterator[Block]:
     """Yield a line for each distinct observation, with the members for which it was made."""
-    members: dict[tuple[CheckResult, str, bool], dict[str, None]] = {}
+    members_by_observation: dict[tuple[CheckResult, str, bool], list[str]] = {}
     for item in evidence:
-        members.setdefault((item.result, item.text, bool(item.member)), {})[item.member] = None
-    for (result, text, has_members), names in members.items():
-        yield Paragraph(f"{', '.join(names)}: {text}" if has_members else text, RESULT_MARKS[result], indent=1)
+        observation = (item.result, item.text, bool(item.member))
+        members_by_observation.setdefault(observation, []).append(item.member)
+
+    for (result, text, has_members), members in members_by_observation.items():
+        names = ", ".join(dict.fromkeys(members))
+        yield Paragraph(f"{names}: {text}" if has_members else text, RESULT_MARKS[result], indent=1)

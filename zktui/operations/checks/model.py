@@ -77,8 +77,12 @@ class CheckResult(enum.StrEnum):
         return ("pass", "warn", "unknown", "fail").index(self.value)
 
 
+WHOLE_ENSEMBLE = ""
+"""The `member` of evidence that is about no single member."""
+
+
 class CheckEvidence(Struct, frozen=True):
-    """An observation about one member, or about the whole ensemble if `member` is empty."""
+    """An observation about one member, or about the `WHOLE_ENSEMBLE`."""
 
     member: str
     result: CheckResult
@@ -111,12 +115,18 @@ class Check(Struct, frozen=True):
     @property
     def fix_steps(self) -> tuple[str, ...]:
         """The fix commands within their guard."""
-        guard = self.guard_commands
-        return self.fix_commands if guard is None else (guard[0], *self.fix_commands, guard[1])
+        if self.guard_commands is None:
+            return self.fix_commands
+        before, after = self.guard_commands
+        return (before, *self.fix_commands, after)
 
     @property
     def result(self) -> CheckResult:
-        return max((e.result for e in self.evidence), key=lambda r: r.severity, default=CheckResult.UNKNOWN)
+        return find_worst_result(item.result for item in self.evidence)
+
+
+def find_worst_result(results: Iterable[CheckResult]) -> CheckResult:
+    return max(results, key=lambda result: result.severity, default=CheckResult.UNKNOWN)
 
 
 def changes_template(command: str) -> bool:
@@ -126,8 +136,10 @@ def changes_template(command: str) -> bool:
 
 def take_next_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
     """Return the fix commands that are safe to run together: up to and including the first that replaces members."""
-    rolling = (n for n, command in enumerate(commands, 1) if changes_template(command))
-    return commands[: next(rolling, len(commands))]
+    for index, command in enumerate(commands):
+        if changes_template(command):
+            return commands[: index + 1]
+    return commands
 
 
 CheckRule = Callable[["Inventory"], Iterable[Check]]
@@ -157,10 +169,10 @@ class CheckReport(Struct, frozen=True):
 
     @property
     def result(self) -> CheckResult:
-        return max((c.result for c in self.checks), key=lambda r: r.severity, default=CheckResult.UNKNOWN)
+        return find_worst_result(check.result for check in self.checks)
 
     def list_checks(self, chapter: Chapter) -> tuple[Check, ...]:
-        return tuple(c for c in self.checks if c.chapter is chapter)
+        return tuple(check for check in self.checks if check.chapter is chapter)
 
     def list_skipped(self, chapter: Chapter) -> tuple[SkippedCheck, ...]:
-        return tuple(s for s in self.skipped if s.chapter is chapter)
+        return tuple(item for item in self.skipped if item.chapter is chapter)

@@ -10,6 +10,7 @@ from zktui.maintenance.gates.data_loss import format_data_loss_code
 from zktui.maintenance.gates.restart_checks import DATA_LOSS_COST, describe_restart_cost
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import (
+    WHOLE_ENSEMBLE,
     Chapter,
     Check,
     CheckEvidence,
@@ -60,26 +61,43 @@ RULES: tuple[CheckRule, ...] = (
 
 def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> CheckReport:
     """Evaluate the checks of these chapters, or of all chapters if none is given, in order. This does no I/O."""
+    checks = _evaluate_rules(inventory)
+    cost = _describe_restart_cost(inventory, checks)
+    resume_flags = _get_resume_flags(inventory, checks)
+
+    requested = chapters or tuple(Chapter)
+    applicable: list[Check] = []
+    skipped: list[SkippedCheck] = []
+    for check in checks:
+        if check.chapter not in requested:
+            continue
+        if check.inapplicable_reason:
+            reason = f"Not applicable: {check.inapplicable_reason}."
+            skipped.append(SkippedCheck(check.code, check.chapter, check.title, reason, applies=False))
+        else:
+            applicable.append(_adapt_commands(check, inventory, cost, resume_flags))
+    skipped += [item for item in list_skipped_write_checks(inventory) if item.chapter in requested]
+    return CheckReport(inventory.ensemble.namespace, inventory.ensemble.name, tuple(applicable), tuple(skipped))
+
+
+def _evaluate_rules(inventory: Inventory) -> list[Check]:
+    """Return the checks of all chapters, in order."""
     checks: list[Check] = [check for rule in RULES for check in rule(inventory)]
     if inventory.pods_error:
         # The rules cannot distinguish an ensemble whose pods could not be listed from one without pods.
-        evidence = CheckEvidence("", CheckResult.UNKNOWN, f"cannot list the pods: {inventory.pods_error}")
+        evidence = CheckEvidence(WHOLE_ENSEMBLE, CheckResult.UNKNOWN, f"cannot list the pods: {inventory.pods_error}")
         checks = [replace(check, evidence=(evidence,), unknown_advice="", inapplicable_reason="") for check in checks]
     checks = [_drop_unfounded_advice(check) for check in checks]
-    checks.sort(key=lambda check: check.chapter)
-    requested = [check for check in checks if not chapters or check.chapter in chapters]
-    cost = _describe_restart_cost(inventory, checks)
+    return sorted(checks, key=lambda check: check.chapter)
+
+
+def _get_resume_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
+    """Return the flags with which a rollout waits for the JVM's DNS cache after each restart, if it needs any."""
     has_long_cache = any(check.code == "discovery.dns-cache" and check.result is CheckResult.WARN for check in checks)
     period = inventory.ensemble.with_timing(inventory.config.value).stabilization_period
-    flags = ("--dwell", f"{JVM_DNS_TTL}s") if has_long_cache and period < JVM_DNS_TTL else ()
-    applicable = tuple(_adapt_commands(c, inventory, cost, flags) for c in requested if not c.inapplicable_reason)
-    skipped = [
-        SkippedCheck(c.code, c.chapter, c.title, f"Not applicable: {c.inapplicable_reason}.", applies=False)
-        for c in requested
-        if c.inapplicable_reason
-    ]
-    skipped += [item for item in list_skipped_write_checks(inventory) if not chapters or item.chapter in chapters]
-    return CheckReport(inventory.ensemble.namespace, inventory.ensemble.name, applicable, tuple(skipped))
+    if has_long_cache and period < JVM_DNS_TTL:
+        return ("--dwell", f"{JVM_DNS_TTL}s")
+    return ()
 
 
 def _drop_unfounded_advice(check: Check) -> Check:
@@ -92,30 +110,40 @@ def _drop_unfounded_advice(check: Check) -> Check:
 
 def _describe_restart_cost(inventory: Inventory, checks: Iterable[Check]) -> str:
     """Return what it costs now to restart the members without checks. The review has only run for its chapter."""
-    ensemble, preview = inventory.ensemble, inventory.drain_preview.value
+    ensemble = inventory.ensemble
+    preview = inventory.drain_preview.value
     is_volatile = any(check.code == "storage.claims" and check.result is CheckResult.FAIL for check in checks)
     if (is_volatile and len(inventory.pods) == 1) or describe_separate_data(inventory.members):
         return DATA_LOSS_COST
+
     findings = list(inventory.container_findings)
     if preview is not None:
-        plan, losses = preview.combined, {format_data_loss_code(pod) for pod in inventory.pods}
-        findings += (f for f in plan.stops if f.code in losses or f.ensemble == ensemble.key)
+        loss_codes = {format_data_loss_code(pod) for pod in inventory.pods}
+        findings += [
+            stop for stop in preview.combined.stops if stop.code in loss_codes or stop.ensemble == ensemble.key
+        ]
     return describe_restart_cost(inventory.members, inventory.config.value, findings)
 
 
 def _adapt_commands(check: Check, inventory: Inventory, cost: str, resume_flags: Sequence[str]) -> Check:
     """Return the check with its commands adapted to this ensemble, its controllers and the cost of a restart."""
-    ensemble, commands = inventory.ensemble, filter_needed_commands(inventory, check)
-    advice, guard = check.advice, None
+    ensemble = inventory.ensemble
+    commands = filter_needed_commands(inventory, check)
+    advice = check.advice
+    guard = None
     if any(map(changes_template, commands)):
-        advice += f" {to_sentence(cost)}" if cost else ""
+        if cost:
+            advice += f" {to_sentence(cost)}"
         if ensemble.is_statefulset:
             guard = (
                 format_zktui("rollout", "pause", ensemble.name, namespace=ensemble.namespace),
                 format_zktui("rollout", "resume", ensemble.name, *resume_flags, namespace=ensemble.namespace),
             )
+        elif take_next_commands(commands) != commands:
+            advice += STEPWISE_FIX_ADVICE
         else:
-            advice += STEPWISE_FIX_ADVICE if take_next_commands(commands) != commands else UNCHECKED_FIX_ADVICE
+            advice += UNCHECKED_FIX_ADVICE
+
     is_patch = any(" patch " in command or changes_template(command) for command in commands)
     return replace(
         check,

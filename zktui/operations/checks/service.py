@@ -11,7 +11,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
 from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
-from zktui.operations.checks.inventory.model import Lookup
+from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, CheckReport
 from zktui.operations.checks.runner import run_checks
 from zktui.util.structs import replace
@@ -57,19 +57,24 @@ class CheckService:
         reviews = not chapters or Chapter.MAINTENANCE in chapters
         collect = partial(collect_inventory, clients=self._clients, writes=writes, tries_paths=reviews)
         inventories = [await collect(ensemble, on_progress=partial(on_progress, ensemble)) for ensemble in ensembles]
-        facts = {
-            i.ensemble.key: RestartFacts(
-                i.storage, i.paths, findings=i.container_findings, changed_config_maps=i.changed_config_maps
-            )
-            for i in inventories
-            if i.pods
-        }
+        facts = {inventory.ensemble.key: _get_restart_facts(inventory) for inventory in inventories if inventory.pods}
+
         if reviews:
             # This comes last, because its evidence expires and members that are busy with the other queries reply late.
-            for n, inventory in enumerate(inventories):
+            for index, inventory in enumerate(inventories):
                 on_progress(inventory.ensemble, "reviewing a maintenance")
                 preview = await preview_drain(self._reviewer, inventory.pods, facts)
                 reason = "" if preview is not None else "no member is scheduled on a node"
-                inventories[n] = replace(inventory, drain_preview=Lookup(preview, reason))
+                inventories[index] = replace(inventory, drain_preview=Lookup(preview, reason))
+
         # With thousands of nodes this takes tens of milliseconds, which would freeze the screen.
         return [await asyncio.to_thread(run_checks, inventory, chapters) for inventory in inventories]
+
+
+def _get_restart_facts(inventory: Inventory) -> RestartFacts:
+    return RestartFacts(
+        inventory.storage,
+        inventory.paths,
+        findings=inventory.container_findings,
+        changed_config_maps=inventory.changed_config_maps,
+    )

@@ -49,7 +49,8 @@ from zktui.operations.checks.inventory.model import (
 )
 from zktui.util.structs import replace
 
-CORE_API, APPS_API = "/api/v1", "/apis/apps/v1"
+CORE_API = "/api/v1"
+APPS_API = "/apis/apps/v1"
 STATEFULSETS = ApiResource(APPS_API, "statefulsets")
 CONTROLLER_RESOURCES = {
     "StatefulSet": STATEFULSETS,
@@ -99,56 +100,71 @@ async def collect_inventory(
     """
     on_progress("querying the cluster and the members")
     pod_lookup = await _read_pods(ensemble, clients.cluster)
-    pods = tuple(sorted((p for p in pod_lookup.value or () if ensemble.owns(p)), key=lambda p: p.name))
-    running = [p for p in pods if p.phase == "Running" and not p.is_terminating]
+    owned = (pod for pod in pod_lookup.value or () if ensemble.owns(pod))
+    pods = tuple(sorted(owned, key=lambda pod: pod.name))
+    running = [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating]
+
     async with asyncio.TaskGroup() as group:
         objects = group.create_task(_list_resources(ensemble, clients.objects))
         nodes = group.create_task(clients.cluster.list_nodes())
         probe_events = group.create_task(clients.objects.list(EVENTS, ensemble.namespace, fields="reason=Unhealthy"))
         controllers = group.create_task(_read_controllers(ensemble, clients.objects))
-        reports = group.create_task(_poll_members(ensemble, pods, clients.members))
+        polls = group.create_task(_poll_members(ensemble, pods, clients.members))
         config_reply = group.create_task(clients.members.read_config(ensemble, running))
         word_replies = group.create_task(_send_four_letter_words(ensemble, running, clients.four_letter))
         synced = group.create_task(_check_synced_reads(ensemble, running, clients.members))
-    # On a slow link, a session can time out while its connection waits behind all those queries.
-    late = [p for p in running if synced.result()[p.name].value is None and reports.result()[p.uid].mode.is_serving]
-    synced_again = await _check_synced_reads(ensemble, late, clients.members)
-    config = with_standalone_config(ensemble, pods, reports.result(), to_lookup(config_reply.result(), "configuration"))
-    services = {get_text(service, "metadata", "name") for service in objects.result()["services"].value or ()}
-    hosts = _list_peer_hosts(config.value, {pod.name for pod in pods} - services)
-    members = assemble_members(pods, reports.result(), config.value)
-    down = [a for a in find_absences(ensemble, members, config.value) if a.pod in running]
-    members = add_notes(members, await CauseFinder(clients.logs, clients.clock).explain_all(down))
+    reports = polls.result()
     resources = objects.result()
-    documents = {get_text(document, "metadata", "name"): document for document in resources["pods"].value or ()}
+
+    # On a slow link, a session can time out while its connection waits behind all those queries.
+    late = [pod for pod in running if synced.result()[pod.name].value is None and reports[pod.uid].mode.is_serving]
+    synced_again = await _check_synced_reads(ensemble, late, clients.members)
+
+    config = with_standalone_config(ensemble, pods, reports, to_lookup(config_reply.result(), "configuration"))
+    members = assemble_members(pods, reports, config.value)
+    down = [absence for absence in find_absences(ensemble, members, config.value) if absence.pod in running]
+    causes = await CauseFinder(clients.logs, clients.clock).explain_all(down)
+    members = add_notes(members, causes)
+
     on_progress("inspecting the containers")
+    services = {get_text(service, "metadata", "name") for service in resources["services"].value or ()}
+    hosts = _list_peer_hosts(config.value, {pod.name for pod in pods} - services)
+    documents = {get_text(document, "metadata", "name"): document for document in resources["pods"].value or ()}
     inspector = ContainerInspector(ensemble, clients.executor, clients.clock)
-    confs = {pod.name: word_replies.result()[pod.name, "conf"].value or "" for pod in running}
+
+    async def inspect(pod: Pod) -> ContainerInspection:
+        conf = word_replies.result()[pod.name, "conf"].value or ""
+        return await inspector.inspect(pod, documents.get(pod.name, {}), conf, hosts)
+
     inspections, findings, changed_config_maps, data_bytes, paths = await asyncio.gather(
-        gather_by_key({p.name: inspector.inspect(p, documents.get(p.name, {}), confs[p.name], hosts) for p in running}),
-        check_containers(inspector.reads, clients.logs, ensemble, pods, reports.result(), clients.clock.timestamp()),
-        read_changed_config_maps(inspector.reads, ensemble, pods, reports.result()),
-        read_data_size(clients.members, ensemble, pods, reports.result()),
+        gather_by_key({pod.name: inspect(pod) for pod in running}),
+        check_containers(
+            executor=inspector.reads,
+            logs=clients.logs,
+            ensemble=ensemble,
+            pods=pods,
+            reports=reports,
+            timestamp=clients.clock.timestamp(),
+        ),
+        read_changed_config_maps(inspector.reads, ensemble, pods, reports),
+        read_data_size(clients.members, ensemble, pods, reports),
         inspector.try_paths(members if tries_paths else (), config.value),
     )
-    inspections = {
-        name: replace(known, storage=known.storage and replace(known.storage, data_bytes=data_bytes))
-        for name, known in inspections.items()
-    }
+    inspections = {name: _with_data_size(inspection, data_bytes) for name, inspection in inspections.items()}
     inspections = await _add_log_tails(ensemble, running, inspections, clients.logs)
+
     if writes:
         on_progress("testing writes")
-    write_check = (
-        Lookup(await clients.write_checker.run_check(ensemble, running), "")
-        if writes
-        else Lookup[WriteCheckResult](None, WRITE_CHECK_SKIPPED_REASON)
-    )
+        write_check = Lookup(await clients.write_checker.run_check(ensemble, running), reason="")
+    else:
+        write_check = Lookup[WriteCheckResult](None, WRITE_CHECK_SKIPPED_REASON)
+
     return Inventory(
         ensemble=ensemble,
         timestamp=clients.clock.timestamp(),
         pods=pods,
         pods_error=pod_lookup.reason if pod_lookup.value is None else "",
-        reports=reports.result(),
+        reports=reports,
         members=members,
         config=config,
         inspections=inspections,
@@ -181,29 +197,40 @@ def with_standalone_config(
     report = reports.get(pod.uid)
     if report is None or report.mode is not ServerMode.STANDALONE:
         return reported
-    sts = ensemble.statefulset
-    host = f"{pod.name}.{sts.service}.{pod.namespace}.svc.cluster.local" if sts.service else pod.ip
+
+    service = ensemble.statefulset.service
+    host = f"{pod.name}.{service}.{pod.namespace}.svc.cluster.local" if service else pod.ip
     myid = max(0, parse_ordinal(pod.name)) + 1
-    return Lookup(EnsembleConfig((Server(myid, host),), source=STANDALONE_SOURCE, at=report.at), "")
+    return Lookup(EnsembleConfig((Server(myid, host),), source=STANDALONE_SOURCE, at=report.at), reason="")
+
+
+def _with_data_size(inspection: ContainerInspection, data_bytes: int | None) -> ContainerInspection:
+    if inspection.storage is None:
+        return inspection
+    return replace(inspection, storage=replace(inspection.storage, data_bytes=data_bytes))
 
 
 async def _add_log_tails(
     ensemble: Ensemble, pods: Sequence[Pod], inspections: Mapping[str, ContainerInspection], logs: LogSource
 ) -> dict[str, ContainerInspection]:
     unknown = [pod for pod in pods if lacks_log_config(inspections[pod.name])]
-    lines = await read_log_tails(logs, [(pod, ensemble.get_owner_group(pod).container) for pod in unknown])
-    return {**inspections, **{name: replace(inspections[name], log_tail=tail) for name, tail in lines.items()}}
+    tails = await read_log_tails(logs, [(pod, ensemble.get_owner_group(pod).container) for pod in unknown])
+    updated = {name: replace(inspections[name], log_tail=tail) for name, tail in tails.items()}
+    return {**inspections, **updated}
 
 
 async def _read_pods(ensemble: Ensemble, cluster: KubeClient) -> Lookup[tuple[Pod, ...]]:
     """Read the pods that match the selector of any of the ensemble's owner groups."""
     selectors = dict.fromkeys(str(group.statefulset.selector or "") for group in ensemble.parts)
     replies = await asyncio.gather(*(cluster.list_pods(ensemble.namespace, selector) for selector in selectors))
-    lookups = [to_lookup(reply, "pods") for reply in replies]
-    failed = next((lookup for lookup in lookups if lookup.value is None), None)
-    if failed is not None:
-        return failed
-    return Lookup(tuple({pod.uid: pod for lookup in lookups for pod in lookup.value or ()}.values()), "")
+
+    pods_by_uid: dict[str, Pod] = {}
+    for reply in replies:
+        lookup = to_lookup(reply, "pods")
+        if lookup.value is None:
+            return lookup
+        pods_by_uid.update({pod.uid: pod for pod in lookup.value})
+    return Lookup(tuple(pods_by_uid.values()), reason="")
 
 
 async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Lookup[Document]]:
@@ -225,7 +252,9 @@ def _list_peer_hosts(config: EnsembleConfig | None, pod_names: Collection[str]) 
 
     A server that every member lists as 0.0.0.0 appears in the configuration under its bare pod name.
     """
-    hosts = (host for server in config.servers for host in (server.host, *server.extra_hosts)) if config else ()
+    if config is None:
+        return ()
+    hosts = (host for server in config.servers for host in (server.host, *server.extra_hosts))
     named = (host for host in hosts if host not in pod_names and not is_ip_address(host))
     return tuple(dict.fromkeys(named))
 
@@ -243,7 +272,7 @@ async def _list_resources(ensemble: Ensemble, objects: DynamicClient) -> dict[st
         "services": list_resource(SERVICES),
         "slices": list_resource(ENDPOINT_SLICES),
         "claims": list_resource(CLAIMS),
-        "volumes": list_resource(VOLUMES, ""),
+        "volumes": list_resource(VOLUMES, namespace=""),
         "budgets": list_resource(BUDGETS),
     }
     return dict(zip(requests.keys(), await asyncio.gather(*requests.values()), strict=True))
@@ -256,7 +285,7 @@ async def _poll_members(ensemble: Ensemble, pods: Iterable[Pod], members: Member
     # The other queries keep a small container busy, so a late member is polled again with a longer timeout.
     late = [pod for pod in targets if pod.phase == "Running" and not reports_by_uid[pod.uid].source]
     retried = await asyncio.gather(*(members.poll(ensemble, pod, RETRY_POLL_TIMEOUT) for pod in late))
-    return {**reports_by_uid, **{report.pod.uid: report for report in retried}}
+    return reports_by_uid | {report.pod.uid: report for report in retried}
 
 
 async def _check_synced_reads(

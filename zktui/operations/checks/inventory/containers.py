@@ -57,18 +57,24 @@ class ContainerInspector:
         inspection, trials = await asyncio.gather(
             self._read(pod, spec, conf), self._run(self._trials, pod, _build_lookup_commands(hosts), TRIAL_TIMEOUT)
         )
+
         return replace(inspection, commands={**inspection.commands, **trials})
 
     async def try_paths(self, members: Sequence[Member], config: EnsembleConfig | None) -> PathResults:
-        """Try the election paths together with `inspect`. Those without a result are left to an exec of their own."""
+        """Try the election paths together with `inspect`. A path without a result is left to an exec of its own."""
         voters = list_up_voters(members, config)
         paths = list(iter_paths(voters, config)) if config is not None else []
-        trials = (self._try_paths(v.pod, [path for path in paths if path.source.pod == v.pod.key]) for v in voters)
-        results = (item for by_path in await asyncio.gather(*trials) for item in by_path.items())
-        return {path: replace(r, at=self._clock.now()) for path, r in results if r.status is not PathStatus.UNVERIFIED}
+        trials = await asyncio.gather(*(self._try_paths_from(voter.pod, paths) for voter in voters))
+        return {
+            path: replace(result, at=self._clock.now())
+            for results in trials
+            for path, result in results.items()
+            if result.status is not PathStatus.UNVERIFIED
+        }
 
-    async def _try_paths(self, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
-        return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, paths)
+    async def _try_paths_from(self, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        outgoing = [path for path in paths if path.source.pod == pod.key]
+        return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, outgoing)
 
     async def _read(self, pod: Pod, container: Document, conf: str) -> ContainerInspection:
         group = self._ensemble.get_owner_group(pod)
@@ -87,11 +93,12 @@ class ContainerInspector:
         else:
             reported = parse_data_dirs(conf)
             paths = replace(paths, data_dir=reported.data, data_log_dir=reported.log, dynamic_config_file="")
+
         dirs = resolve_data_dirs(pod, group.container, DataDirs(paths.data_dir, paths.data_log_dir))
         files, class_path, storage = await asyncio.gather(
             self._run(self.reads, pod, _build_file_commands(paths)),
             self._run(self.reads, pod, build_class_path_commands(ContainerInspection(results, paths))),
-            read_storage(self.reads, pod, group.container, dirs, self._clock.now()),
+            read_storage(executor=self.reads, pod=pod, container=group.container, dirs=dirs, now=self._clock.now()),
         )
         return with_class_path_config(ContainerInspection({**results, **files}, paths, storage), class_path)
 
@@ -132,7 +139,7 @@ def _convert_hbase_config(results: CommandResults, paths: MemberPaths) -> Comman
     site = results.get("config", Lookup[ExecResult]()).value
     if site is None or site.exit_code != 0 or not paths.config_file.endswith(HBASE_SITE_FILE):
         return results
-    return {**results, "config": Lookup(replace(site, stdout=to_zoo_cfg(site.stdout)), "")}
+    return {**results, "config": Lookup(replace(site, stdout=to_zoo_cfg(site.stdout)), reason="")}
 
 
 def _build_file_commands(paths: MemberPaths) -> Commands:

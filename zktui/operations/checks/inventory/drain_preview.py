@@ -48,6 +48,7 @@ async def preview_drain(
     names = sorted({pod.node for pod in pods if pod.node and not pod.is_finished}, key=natural_sort_key)
     if not names:
         return None
+
     semaphore = asyncio.Semaphore(MAX_CONCURRENT_REVIEWS)
 
     async def review(*nodes: str) -> Plan:

@@ -29,9 +29,11 @@ def to_zoo_cfg(site_xml: str) -> str:
     root = parse_xml(site_xml)
     if root is None:
         return ""
-    properties = {
-        (p.findtext("name") or "").strip(): (p.findtext("value") or "").strip() for p in root.iter("property")
-    }
+
+    properties: dict[str, str] = {}
+    for element in root.iter("property"):
+        name = element.findtext("name", default="").strip()
+        properties[name] = element.findtext("value", default="").strip()
 
     def expand(value: str) -> str:
         for _ in range(5):
@@ -39,14 +41,15 @@ def to_zoo_cfg(site_xml: str) -> str:
         return value
 
     settings = {"clientPort": "2181"}
-    settings |= {
-        key.removeprefix(_PROPERTY_PREFIX): expand(properties[key])
-        for key in properties
-        if key.startswith(_PROPERTY_PREFIX)
-    }
+    for key, value in properties.items():
+        if key.startswith(_PROPERTY_PREFIX):
+            settings[key.removeprefix(_PROPERTY_PREFIX)] = expand(value)
+
     peer_port = properties.get("hbase.zookeeper.peerport", "2888")
     leader_port = properties.get("hbase.zookeeper.leaderport", "3888")
-    hosts = [host.strip() for host in expand(properties.get("hbase.zookeeper.quorum", "")).split(",") if host.strip()]
-    for number, host in enumerate(hosts):
-        settings.setdefault(f"server.{number}", f"{host.partition(':')[0]}:{peer_port}:{leader_port}")
+    quorum = expand(properties.get("hbase.zookeeper.quorum", ""))
+    addresses = [address.strip() for address in quorum.split(",") if address.strip()]
+    for number, address in enumerate(addresses):
+        host = address.partition(":")[0]
+        settings.setdefault(f"server.{number}", f"{host}:{peer_port}:{leader_port}")
     return "".join(f"{key}={value}\n" for key, value in settings.items())

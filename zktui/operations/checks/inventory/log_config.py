@@ -8,7 +8,7 @@ APPENDER` exists since 2.17.2.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -45,8 +45,8 @@ class LogConfig(Struct, frozen=True):
     @property
     def effective_level(self) -> str:
         """The most verbose level that any appender of the root logger writes, or "" if it is unknown."""
-        levels = [t if get_level_rank(t) > get_level_rank(self.level) else self.level for t in self.thresholds or ("",)]
-        return min(levels, key=get_level_rank)
+        levels = [max(self.level, threshold, key=get_level_rank) for threshold in self.thresholds]
+        return min(levels, key=get_level_rank, default=self.level)
 
     @property
     def logs_to_console(self) -> bool:
@@ -65,7 +65,10 @@ def get_level_rank(level: str) -> int:
 def describe_file_output(settings: Mapping[str, str], keys: Iterable[str]) -> str:
     """Describe an appender's file and the limits under `keys`, as they are configured. Return "" without a file."""
     file = settings.get("file", "") or settings.get("File", "")
-    return ", ".join([file, *(f"{key} {settings[key]}" for key in keys if settings.get(key))]) if file else ""
+    if not file:
+        return ""
+    limits = [f"{key} {settings[key]}" for key in keys if settings.get(key)]
+    return ", ".join([file, *limits])
 
 
 def expand_variables(value: str, variables: Mapping[str, str]) -> str:
@@ -90,52 +93,71 @@ def is_log4j2(text: str) -> bool:
 
 def parse_log4j2(text: str, system: Mapping[str, str]) -> LogConfig:
     """Parse a log4j 2 configuration. `system` holds the process's system properties and environment variables."""
-    return _parse_log4j2_xml(text, system) if text.lstrip().startswith("<") else _parse_log4j2_properties(text, system)
+    if text.lstrip().startswith("<"):
+        return _parse_log4j2_xml(text, system)
+    return _parse_log4j2_properties(text, system)
+
+
+class _Appender(Struct, frozen=True):
+    """An appender of the root logger. Its kind is empty if the configuration does not define it."""
+
+    threshold: str
+    kind: str = ""
+    file_output: str = ""
 
 
 def _parse_log4j2_xml(text: str, system: Mapping[str, str]) -> LogConfig:
     root = parse_xml(text)
-    elements = [*root.iter()] if root is not None else []
-    properties = {
-        _get_attribute(e, "name"): e.text or _get_attribute(e, "value") for e in elements if _get_tag(e) == "property"
-    }
-    variables = {**properties, **system}
-    appenders = {_get_attribute(e, "name"): e for group in elements if _get_tag(group) == "appenders" for e in group}
-    root_logger = next((e for e in elements if _get_tag(e) == "root"), None)
-    references = [(_get_attribute(e, "ref"), _get_attribute(e, "level")) for e in _list_appender_refs(root_logger)]
-    delegates = {
-        name: [_get_attribute(e, "ref") for e in _list_appender_refs(appender)] for name, appender in appenders.items()
-    }
-    references = [(target, level) for name, level in references for target in delegates.get(name) or [name]]
-    loggers = {
-        _get_attribute(e, "name"): _get_attribute(e, "level")
-        for e in elements
-        if _get_tag(e) in ("logger", "asynclogger")
-    }
-    file_outputs = [
-        _describe_xml_appender(appenders[name], variables) if name in appenders else "" for name, _ in references
-    ]
-    kinds = [_get_attribute(appenders[n], "type") or appenders[n].tag if n in appenders else "" for n, _ in references]
+    elements = list(root.iter()) if root is not None else []
+
+    variables: dict[str, str] = {}
+    definitions: dict[str, Element] = {}
+    loggers: dict[str, str] = {}
+    for element in elements:
+        tag = _get_tag(element)
+        name = _get_attribute(element, "name")
+        if tag == "property":
+            variables[name] = element.text or _get_attribute(element, "value")
+        elif tag == "appenders":
+            definitions.update({_get_attribute(child, "name"): child for child in element})
+        elif tag in ("logger", "asynclogger"):
+            loggers[name] = _get_attribute(element, "level")
+    variables.update(system)
+
+    root_logger = next((element for element in elements if _get_tag(element) == "root"), None)
     level = _get_attribute(root_logger, "level") if root_logger is not None else ""
-    return _build_log4j2_config(level, [level for _, level in references], kinds, loggers, file_outputs, variables)
+    appenders = list(_iter_xml_appenders(root_logger, definitions, variables))
+    return _build_log4j2_config(level, appenders, loggers, variables)
+
+
+def _iter_xml_appenders(
+    logger: Element | None, definitions: Mapping[str, Element], variables: Mapping[str, str]
+) -> Iterator[_Appender]:
+    """Yield the logger's appenders. An appender that delegates, such as Async, is replaced by its delegates."""
+    for reference in _list_appender_refs(logger):
+        name = _get_attribute(reference, "ref")
+        threshold = _get_attribute(reference, "level")
+        delegates = [_get_attribute(child, "ref") for child in _list_appender_refs(definitions.get(name))]
+        for target in delegates or [name]:
+            definition = definitions.get(target)
+            if definition is None:
+                yield _Appender(threshold)
+            else:
+                kind = _get_attribute(definition, "type") or definition.tag
+                yield _Appender(threshold, kind, _describe_xml_appender(definition, variables))
 
 
 def _build_log4j2_config(
-    level: str,
-    thresholds: Iterable[str],
-    kinds: Iterable[str],
-    loggers: Mapping[str, str],
-    file_outputs: Iterable[str],
-    variables: Mapping[str, str],
+    level: str, appenders: Sequence[_Appender], loggers: Mapping[str, str], variables: Mapping[str, str]
 ) -> LogConfig:
     """Build the configuration from parsed values. The root level defaults to ERROR."""
     return LogConfig(
-        "log4j 2",
-        (expand_variables(level, variables) or "ERROR").upper(),
-        tuple(f"{kind}Appender" if kind else "" for kind in kinds),
-        {name: expand_variables(value, variables).upper() for name, value in loggers.items() if value},
-        tuple(file_outputs),
-        tuple(expand_variables(threshold, variables).upper() for threshold in thresholds),
+        framework="log4j 2",
+        level=(expand_variables(level, variables) or "ERROR").upper(),
+        appenders=tuple(f"{appender.kind}Appender" if appender.kind else "" for appender in appenders),
+        loggers={name: expand_variables(value, variables).upper() for name, value in loggers.items() if value},
+        file_outputs=tuple(appender.file_output for appender in appenders),
+        thresholds=tuple(expand_variables(appender.threshold, variables).upper() for appender in appenders),
     )
 
 
@@ -149,48 +171,69 @@ def _get_attribute(element: Element, name: str) -> str:
 
 
 def _list_appender_refs(element: Element | None) -> list[Element]:
-    return [e for e in element if _get_tag(e) in ("appenderref", "appender-ref")] if element is not None else []
+    if element is None:
+        return []
+    return [child for child in element if _get_tag(child) in ("appenderref", "appender-ref")]
 
 
 def _describe_xml_appender(appender: Element, variables: Mapping[str, str]) -> str:
-    limits = {
-        key: expand_variables(_get_attribute(e, key), variables)
-        for e in appender.iter()
-        for key in _LIMIT_KEYS
-        if _get_attribute(e, key)
-    }
-    file = expand_variables(_get_attribute(appender, "fileName"), variables)
-    return describe_file_output({"file": file, **limits}, _LIMIT_KEYS)
+    settings = {"file": expand_variables(_get_attribute(appender, "fileName"), variables)}
+    for element in appender.iter():
+        for key in _LIMIT_KEYS:
+            if limit := _get_attribute(element, key):
+                settings[key] = expand_variables(limit, variables)
+    return describe_file_output(settings, _LIMIT_KEYS)
 
 
 def _parse_log4j2_properties(text: str, system: Mapping[str, str]) -> LogConfig:
     properties = parse_properties(text)
-    variables = {**{key.removeprefix("property."): value for key, value in properties.items()}, **system}
-    level, *names = [part.strip() for part in expand_variables(properties.get("rootLogger", ""), variables).split(",")]
+    variables = {key.removeprefix("property."): value for key, value in properties.items()}
+    variables.update(system)
+
+    shorthand = expand_variables(properties.get("rootLogger", ""), variables)
+    level, *names = [part.strip() for part in shorthand.split(",")]
     level = properties.get("rootLogger.level", level)
-    names += [v for key, v in properties.items() if re.fullmatch(r"rootLogger\.appenderRefs?\.\w+\.ref", key)]
-    ids = {properties.get(f"appender.{i}.name", i): i for i in _list_ids(properties, "appender")}
-    root_appender_ids = [ids.get(expand_variables(name, variables), name) for name in names]
-    loggers = {
-        properties.get(f"logger.{i}.name", i): properties.get(f"logger.{i}.level", "")
-        for i in _list_ids(properties, "logger")
+    names += [name for key, name in properties.items() if re.fullmatch(r"rootLogger\.appenderRefs?\.\w+\.ref", key)]
+
+    ids_by_name = {
+        properties.get(f"appender.{appender_id}.name", appender_id): appender_id
+        for appender_id in _list_ids(properties, "appender")
     }
-    shorthand = {key: value for key, value in properties.items() if re.fullmatch(r"logger\.\w+", key)}
-    loggers |= {properties.get(f"{key}.name", key): value.split(",")[0] for key, value in shorthand.items()}
-    file_outputs = [
-        describe_file_output(
-            {
-                "file": expand_variables(properties.get(f"appender.{i}.fileName", ""), variables),
-                "size": expand_variables(properties.get(f"appender.{i}.policies.size.size", ""), variables),
-                "max": expand_variables(properties.get(f"appender.{i}.strategy.max", ""), variables),
-            },
-            _LIMIT_KEYS,
-        )
-        for i in root_appender_ids
-    ]
-    thresholds = [properties.get(f"appender.{i}.filter.threshold.level", "") for i in root_appender_ids]
-    kinds = [properties.get(f"appender.{i}.type", "") for i in root_appender_ids]
-    return _build_log4j2_config(level, thresholds, kinds, loggers, file_outputs, variables)
+    appender_ids = [ids_by_name.get(expand_variables(name, variables), name) for name in names]
+    appenders = [_parse_appender_properties(appender_id, properties, variables) for appender_id in appender_ids]
+    return _build_log4j2_config(level, appenders, _parse_logger_levels(properties), variables)
+
+
+def _parse_appender_properties(
+    appender_id: str, properties: Mapping[str, str], variables: Mapping[str, str]
+) -> _Appender:
+    def get_setting(key: str) -> str:
+        return properties.get(f"appender.{appender_id}.{key}", "")
+
+    file_settings = {
+        "file": expand_variables(get_setting("fileName"), variables),
+        "size": expand_variables(get_setting("policies.size.size"), variables),
+        "max": expand_variables(get_setting("strategy.max"), variables),
+    }
+    return _Appender(
+        threshold=get_setting("filter.threshold.level"),
+        kind=get_setting("type"),
+        file_output=describe_file_output(file_settings, _LIMIT_KEYS),
+    )
+
+
+def _parse_logger_levels(properties: Mapping[str, str]) -> dict[str, str]:
+    """Return the levels by logger name, from `logger.X.level` and from the shorthand `logger.X = LEVEL, APPENDER`."""
+    levels: dict[str, str] = {}
+    for logger_id in _list_ids(properties, "logger"):
+        name = properties.get(f"logger.{logger_id}.name", logger_id)
+        levels[name] = properties.get(f"logger.{logger_id}.level", "")
+
+    for key, value in properties.items():
+        if re.fullmatch(r"logger\.\w+", key):
+            name = properties.get(f"{key}.name", key)
+            levels[name] = value.split(",")[0]
+    return levels
 
 
 def _list_ids(properties: Mapping[str, str], prefix: str) -> list[str]:

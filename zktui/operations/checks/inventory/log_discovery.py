@@ -28,8 +28,11 @@ def build_log_config_commands(paths: MemberPaths) -> dict[str, tuple[str, ...]]:
     files: dict[str, str] = {name: f"{paths.config_dir}/{name}" for name in LOG_CONFIG_FILES if paths.config_dir}
     if paths.config_file.endswith(HBASE_SITE_FILE):
         files.update({name: f"{paths.config_dir}/{name}" for name in LOG4J2_CONFIG_FILES})
-    explicit_path = paths.log_config_file
-    files.update({name: explicit_path for name in LOG_CONFIG_FILES if explicit_path.endswith(name.rpartition(".")[2])})
+
+    for name in LOG_CONFIG_FILES:
+        extension = name.rpartition(".")[2]
+        if paths.log_config_file.endswith(extension):
+            files[name] = paths.log_config_file
     return {name: ("cat", path) for name, path in files.items()}
 
 
@@ -42,8 +45,8 @@ def build_class_path_commands(inspection: ContainerInspection) -> dict[str, tupl
         return {}
     directories = [path for path in inspection.paths.class_path_dirs if path != inspection.paths.config_dir]
     return {
-        f"{name} {n}": ("cat", f"{directory}/{name}")
-        for n, directory in enumerate(directories)
+        f"{name} {index}": ("cat", f"{directory}/{name}")
+        for index, directory in enumerate(directories)
         for name in (*LOG_CONFIG_FILES, *LOG4J2_CONFIG_FILES)
     }
 
@@ -55,11 +58,12 @@ def lacks_log_config(inspection: ContainerInspection) -> bool:
 def with_class_path_config(inspection: ContainerInspection, results: CommandResults) -> ContainerInspection:
     """Return the inspection with the first file found on the class path in place of the missing one beside zoo.cfg."""
     class_path = ContainerInspection(results)
-    outputs = {name: class_path.get_output(name) for name in results}
-    name = next((name for name, output in outputs.items() if output.value is not None or output.unanswered), "")
-    if not name:
-        return inspection
-    return replace(inspection, commands={**inspection.commands, name.partition(" ")[0]: results[name]})
+    for name, result in results.items():
+        output = class_path.get_output(name)
+        if output.value is not None or output.unanswered:
+            file_name = name.partition(" ")[0]
+            return replace(inspection, commands={**inspection.commands, file_name: result})
+    return inspection
 
 
 async def read_log_tails(
@@ -85,5 +89,8 @@ async def _read_log_tail(logs: LogSource, pod: Pod, container: str) -> Lookup[tu
     finally:
         if isinstance(stream, AsyncGenerator):
             await stream.aclose()
+
+    if lines:
+        return Lookup(tuple(lines), reason="")
     reason = end_reason or f"no output in {TAIL_TIMEOUT:g}s"
-    return Lookup(tuple(lines), "") if lines else Lookup(None, f"cannot read the log: {reason}")
+    return Lookup(None, f"cannot read the log: {reason}")

@@ -38,7 +38,7 @@ def to_lookup(reply: Reply[T], subject: str) -> Lookup[T]:
     """Convert a reply to a lookup. A 404 means absent, and any other failure means unknown."""
     match reply:
         case Success(value=value):
-            return Lookup(value, "")
+            return Lookup(value, reason="")
         case Rejection(code=404):
             return Lookup(None, f"{subject} does not exist", absent=True)
         case Rejection(code=403, message=message):
@@ -72,14 +72,15 @@ class ContainerInspection(Struct, frozen=True):
             # Without the processes and the configuration, the file could not be located.
             cause = self.find_unanswered("processes", "config")
             return Lookup(None, cause or "file location unknown", unanswered=bool(cause))
+
         result = self.commands[name]
         if result.value is None:
-            return Lookup(None, result.reason, result.absent, result.unanswered)
+            return Lookup(None, result.reason, absent=result.absent, unanswered=result.unanswered)
         if result.value.exit_code != 0:
             error_lines = (result.value.stderr or result.value.stdout).strip().splitlines()
             reason = error_lines[-1] if error_lines else f"{name}: command exited with code {result.value.exit_code}"
             return Lookup(None, reason)
-        return Lookup(result.value.stdout.rstrip("\n"), "")
+        return Lookup(result.value.stdout.rstrip("\n"), reason="")
 
     def find_unanswered(self, *names: str) -> str:
         """Return the reason why one of these commands got no reply, or "" if each did or was not needed."""
@@ -141,7 +142,12 @@ class Inventory(Struct, frozen=True):
     @property
     def storage(self) -> dict[str, MemberStorage]:
         """The inspections of the members' data directories, by pod UID."""
-        return {pod.uid: storage for pod in self.pods if (storage := self.get_inspection(pod.name).storage) is not None}
+        by_uid = {pod.uid: self.get_inspection(pod.name).storage for pod in self.pods}
+        return {uid: storage for uid, storage in by_uid.items() if storage is not None}
+
+    @property
+    def has_all_pod_documents(self) -> bool:
+        return all(pod.name in self.pod_documents for pod in self.pods)
 
     def get_inspection(self, pod_name: str) -> ContainerInspection:
         """Return the inspection of the pod's container, which is empty if the pod is not running."""
@@ -151,7 +157,7 @@ class Inventory(Struct, frozen=True):
 def find_server_container(inventory: Inventory, pod: Pod) -> Document | None:
     """Return ZooKeeper's container from the pod's own spec, or None if the pod was not read."""
     document = inventory.pod_documents.get(pod.name, {})
-    containers = get_objects(document, "spec", "containers")
-    return next(
-        (c for c in containers if get_text(c, "name") == inventory.ensemble.get_owner_group(pod).container), None
-    )
+    for container in get_objects(document, "spec", "containers"):
+        if get_text(container, "name") == inventory.ensemble.get_owner_group(pod).container:
+            return container
+    return None

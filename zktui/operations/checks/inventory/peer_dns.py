@@ -36,6 +36,8 @@ def parse_route(inventory: Inventory, host: str) -> DnsRoute | None:
     """Return the route of a host name, or None for an IP address or a name outside this namespace's Services."""
     if is_ip_address(host):
         return None
+
+    # Reduce [HOSTNAME.]SERVICE[.NAMESPACE[.svc[.DOMAIN]]] to the labels before the namespace.
     namespace = inventory.ensemble.namespace
     labels = host.rstrip(".").lower().split(".")
     if "svc" in labels[2:4]:
@@ -46,9 +48,14 @@ def parse_route(inventory: Inventory, host: str) -> DnsRoute | None:
         labels.pop()
     elif len(labels) == 2 and labels[1] not in _list_service_names(inventory):
         return None
-    if len(labels) > 2:
-        return None
-    return DnsRoute(labels[-1], labels[0] if len(labels) > 1 else "")
+
+    match labels:
+        case [service]:
+            return DnsRoute(service)
+        case [hostname, service]:
+            return DnsRoute(service, hostname)
+        case _:
+            return None
 
 
 def _list_service_names(inventory: Inventory) -> set[str]:
@@ -75,34 +82,39 @@ def list_server_hosts(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     return tuple(host for host in hosts if not is_wildcard_host(host) and host != placeholder)
 
 
+def _list_routes(inventory: Inventory, pod: Pod) -> list[DnsRoute]:
+    """Return the routes of the hosts in the pod's server line."""
+    routes = (parse_route(inventory, host) for host in list_server_hosts(inventory, pod))
+    return [route for route in routes if route is not None]
+
+
 def list_peer_services(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     """Return the names of the Services through which the other members find this pod."""
-    routes = [
-        route for host in list_server_hosts(inventory, pod) if (route := parse_route(inventory, host)) is not None
-    ]
+    routes = _list_routes(inventory, pod)
     # Without spec.serviceName the pod has no name under the Service, whatever the server lines contain.
     subdomain = get_subdomain(inventory, pod)
     names = [route.service for route in routes if not route.hostname or route.service == subdomain]
-    return tuple(dict.fromkeys(names)) or ((subdomain,) if subdomain else ())
+    if not names and subdomain:
+        return (subdomain,)
+    return tuple(dict.fromkeys(names))
 
 
 def find_route_error(inventory: Inventory) -> str:
     """Return why a member for which `list_peer_services` finds none may still have one, or "" if it cannot."""
     if inventory.config.value is None:
         return inventory.config.reason
-    return "" if all(pod.name in inventory.pod_documents for pod in inventory.pods) else "cannot read the pods"
+    return "" if inventory.has_all_pod_documents else "cannot read the pods"
 
 
 def has_dedicated_service(inventory: Inventory, pod: Pod) -> bool:
     """Return whether peers reach the pod through a Service of its own, so that its own DNS name does not matter."""
-    routes = [parse_route(inventory, host) for host in list_server_hosts(inventory, pod)]
-    return any(route is not None and not route.hostname for route in routes)
+    return any(not route.hostname for route in _list_routes(inventory, pod))
 
 
 def provides_pod_names(inventory: Inventory, service: str) -> bool:
     """Return whether members are found by per-pod names under this Service. This is assumed if no line names it."""
-    routes = [parse_route(inventory, host) for pod in inventory.pods for host in list_server_hosts(inventory, pod)]
-    service_routes = [route for route in routes if route is not None and route.service == service]
+    routes = [route for pod in inventory.pods for route in _list_routes(inventory, pod)]
+    service_routes = [route for route in routes if route.service == service]
     return any(route.hostname for route in service_routes) or not service_routes
 
 
@@ -113,8 +125,14 @@ def find_service(inventory: Inventory, name: str) -> Document | None:
 
 def list_selected_pods(service: Document, pods: Iterable[Pod]) -> tuple[Pod, ...]:
     """Return the pods that the Service's selector matches."""
-    selector = get_mapping(service, "spec", "selector").items()
-    return tuple(pod for pod in pods if selector and all(pod.labels.get(key) == value for key, value in selector))
+    selector = get_mapping(service, "spec", "selector")
+    if not selector:
+        return ()
+
+    def is_selected(pod: Pod) -> bool:
+        return all(pod.labels.get(key) == value for key, value in selector.items())
+
+    return tuple(filter(is_selected, pods))
 
 
 def is_headless(service: Document) -> bool:
@@ -124,49 +142,53 @@ def is_headless(service: Document) -> bool:
 def list_pod_ips(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     """Return the pod's addresses of all IP families."""
     entries = get_objects(inventory.pod_documents.get(pod.name, {}), "status", "podIPs")
-    return tuple(dict.fromkeys(ip for ip in (pod.ip, *(get_text(entry, "ip") for entry in entries)) if ip))
+    ips = [pod.ip] + [get_text(entry, "ip") for entry in entries]
+    return tuple(dict.fromkeys(ip for ip in ips if ip))
 
 
 def list_reachable_ips(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     """Return the pod's addresses, and those of the Services that select only this pod."""
-    dedicated = [
-        s
-        for s in inventory.services.value or ()
-        if list_selected_pods(s, inventory.pods) == (pod,) and not is_headless(s)
-    ]
-    service_ips = [
-        ip for service in dedicated for ip in (get_text(service, "spec", "clusterIP"), *_get_cluster_ips(service)) if ip
-    ]
-    return tuple(dict.fromkeys((*list_pod_ips(inventory, pod), *service_ips)))
-
-
-def _get_cluster_ips(service: Document) -> tuple[str, ...]:
-    return get_strings(service, "spec", "clusterIPs")
+    ips = list(list_pod_ips(inventory, pod))
+    for service in inventory.services.value or ():
+        if list_selected_pods(service, inventory.pods) == (pod,) and not is_headless(service):
+            ips.append(get_text(service, "spec", "clusterIP"))
+            ips += get_strings(service, "spec", "clusterIPs")
+    return tuple(dict.fromkeys(ip for ip in ips if ip))
 
 
 def get_resolved_ips(inventory: Inventory, host: str) -> frozenset[str]:
     """Return the addresses to which this name resolved in the members' containers, if it was looked up."""
-    outputs = (inspection.get_output(f"resolve {host}").value or "" for inspection in inventory.inspections.values())
-    return frozenset(
-        normalize_host(line.split()[0]) for output in outputs for line in output.splitlines() if line.strip()
-    )
+    ips: set[str] = set()
+    for inspection in inventory.inspections.values():
+        output = inspection.get_output(f"resolve {host}").value or ""
+        ips.update(normalize_host(line.split()[0]) for line in output.splitlines() if line.strip())
+    return frozenset(ips)
 
 
 def resolves_to(inventory: Inventory, host: str, pod: Pod) -> bool | None:
     """Return whether this host from a server line leads to the pod, or None if that cannot be determined."""
     pod_ips = {normalize_host(ip) for ip in list_reachable_ips(inventory, pod)}
     if is_ip_address(host):
-        is_complete = inventory.services.value is not None and pod.name in inventory.pod_documents
-        return normalize_host(host) in pod_ips or (False if is_complete else None)
+        if normalize_host(host) in pod_ips:
+            return True
+        has_all_addresses = inventory.services.value is not None and pod.name in inventory.pod_documents
+        return False if has_all_addresses else None
+
     if get_resolved_ips(inventory, host) & pod_ips:
         return True
     route = parse_route(inventory, host)
-    if route is None:
-        return None
+    return None if route is None else _leads_to(inventory, route, pod)
+
+
+def _leads_to(inventory: Inventory, route: DnsRoute, pod: Pod) -> bool | None:
+    """Return whether the route leads to the pod according to the API objects, or None if they were not read."""
     if route.hostname:
         hostname = get_text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
+        if route == DnsRoute(get_subdomain(inventory, pod), hostname):
+            return True
         is_certain = pod.name in inventory.pod_documents or inventory.ensemble.get_owner_group(pod).controller is None
-        return route == DnsRoute(get_subdomain(inventory, pod), hostname) or (False if is_certain else None)
+        return False if is_certain else None
+
     service = find_service(inventory, route.service)
     if service is None:
         return None if inventory.services.value is None else False
@@ -176,13 +198,19 @@ def resolves_to(inventory: Inventory, host: str, pod: Pod) -> bool | None:
 def is_service_without_endpoints(inventory: Inventory, host: str) -> bool:
     """Return whether the host names a single server's Service whose selector matches no pod."""
     route = parse_route(inventory, host)
-    service = find_service(inventory, route.service) if route is not None and not route.hostname else None
+    if route is None or route.hostname:
+        return False
+    service = find_service(inventory, route.service)
     if service is None or inventory.endpoint_slices.value is None or not get_mapping(service, "spec", "selector"):
         return False
-    name = get_text(service, "metadata", "name")
-    endpoint_slices = [
-        s
-        for s in inventory.endpoint_slices.value
-        if get_text(s, "metadata", "labels", "kubernetes.io/service-name") == name
-    ]
-    return not any(get_objects(endpoint_slice, "endpoints") for endpoint_slice in endpoint_slices)
+
+    return not list_endpoints(inventory, route.service)
+
+
+def list_endpoints(inventory: Inventory, service: str) -> list[Document]:
+    """Return the endpoints in all EndpointSlices of the named Service."""
+    endpoints: list[Document] = []
+    for endpoint_slice in inventory.endpoint_slices.value or ():
+        if get_text(endpoint_slice, "metadata", "labels", "kubernetes.io/service-name") == service:
+            endpoints += get_objects(endpoint_slice, "endpoints")
+    return endpoints

@@ -82,10 +82,17 @@ def parse_probe(container: Document, probe_field: str, scripts: Mapping[str, str
     """
     probe = get_mapping(container, probe_field)
     if not probe:
-        return ContainerProbe(ProbeTarget.NOTHING, "")
-    delay, period, failures = (get_int(probe, k) for k in ("initialDelaySeconds", "periodSeconds", "failureThreshold"))
+        return ContainerProbe(ProbeTarget.NOTHING, command="")
+
     target, command = _classify_handler(probe, scripts)
-    return ContainerProbe(target, command, delay or 0, period or 10, failures or 3, _uses_echo(command, scripts))
+    return ContainerProbe(
+        target=target,
+        command=command,
+        initial_delay=get_int(probe, "initialDelaySeconds") or 0,
+        period=get_int(probe, "periodSeconds") or 10,
+        failure_threshold=get_int(probe, "failureThreshold") or 3,
+        uses_echo=_uses_echo(command, scripts),
+    )
 
 
 def find_script_path(container: Document, probe_field: str) -> str:
@@ -121,14 +128,17 @@ def _find_script(command: str, scripts: Mapping[str, str]) -> str:
 
 
 def _classify_handler(probe: Document, scripts: Mapping[str, str]) -> tuple[ProbeTarget, str]:
-    if command := get_strings(probe, "exec", "command"):
-        return _classify_command(" ".join(command), scripts), " ".join(command)
+    """Return what the probe tests, and its handler on one line."""
+    if argv := get_strings(probe, "exec", "command"):
+        command = " ".join(argv)
+        return _classify_command(command, scripts), command
     if get_mapping(probe, "tcpSocket"):
         return ProbeTarget.PORT, f"tcpSocket {get_text(probe, 'tcpSocket', 'port')}"
     if get_mapping(probe, "httpGet"):
         path = get_text(probe, "httpGet", "path")
         # The responses to AdminServer's other commands on a server that is not serving differ between versions.
-        return ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN, f"httpGet {path}"
+        target = ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN
+        return target, f"httpGet {path}"
     return ProbeTarget.UNKNOWN, ", ".join(sorted(probe))
 
 
@@ -136,13 +146,16 @@ def _classify_command(command: str, scripts: Mapping[str, str]) -> ProbeTarget:
     script = _find_script(command, scripts)
     if accepts_serving_argument(script):
         return ProbeTarget.SERVING if SERVING_ARGUMENT in command.split() else ProbeTarget.ALIVE
+
     for source in (command, script):
-        if _STATUS_SCRIPT_PATTERN.search(source) or (
-            _STATUS_WORD_PATTERN.search(source) and _MODE_PATTERN.search(source)
-        ):
+        sends_status_word = _STATUS_WORD_PATTERN.search(source)
+        reads_mode = sends_status_word and _MODE_PATTERN.search(source)
+        if reads_mode or _STATUS_SCRIPT_PATTERN.search(source):
             return ProbeTarget.SERVING
-        if _RUOK_PATTERN.search(source) or _STATUS_WORD_PATTERN.search(source):
+        if sends_status_word or _RUOK_PATTERN.search(source):
             return ProbeTarget.ALIVE
         if _PORT_TEST_PATTERN.search(source):
             return ProbeTarget.PORT
-    return ProbeTarget.ALIVE if _TUTORIAL_PROBE_PATTERN.search(command) and not script else ProbeTarget.UNKNOWN
+
+    is_tutorial_script = _TUTORIAL_PROBE_PATTERN.search(command) and not script
+    return ProbeTarget.ALIVE if is_tutorial_script else ProbeTarget.UNKNOWN

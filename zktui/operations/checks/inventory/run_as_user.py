@@ -34,8 +34,9 @@ class RunAsUser(Struct, frozen=True):
         return self.uid == "0" or self.user == "root"
 
     def __str__(self) -> str:
-        user, group = _format_id(self.uid, self.user), _format_id(self.gid, self.group)
-        return f"user {user}" + (f", group {group}" if group else "")
+        user = _format_id(self.uid, self.user)
+        group = _format_id(self.gid, self.group)
+        return f"user {user}, group {group}" if group else f"user {user}"
 
 
 def _format_id(number: str, name: str) -> str:
@@ -43,7 +44,8 @@ def _format_id(number: str, name: str) -> str:
 
 
 def find_server_process(inspection: ContainerInspection) -> Process | None:
-    return next(iter(filter_server_processes(parse_processes(inspection.get_output("processes").value or ""))), None)
+    processes = parse_processes(inspection.get_output("processes").value or "")
+    return next(iter(filter_server_processes(processes)), None)
 
 
 def find_exec_user(inspection: ContainerInspection) -> Lookup[RunAsUser]:
@@ -52,25 +54,55 @@ def find_exec_user(inspection: ContainerInspection) -> Lookup[RunAsUser]:
     match = _ID_PATTERN.search(output.value or "")
     if match is None:
         return Lookup(None, output.reason or "cannot parse the output of id")
-    groups = {part for pair in _GROUP_PATTERN.findall(match["groups"] or "") for part in pair if part}
-    all_groups = frozenset(part for part in (*groups, match["gid"], match["group"]) if part)
-    return Lookup(RunAsUser(match["uid"], match["user"] or "", match["gid"], match["group"] or "", all_groups), "")
+
+    groups = {match["gid"], match["group"]}
+    for number, name in _GROUP_PATTERN.findall(match["groups"] or ""):
+        groups |= {number, name}
+    user = RunAsUser(
+        uid=match["uid"],
+        user=match["user"] or "",
+        gid=match["gid"],
+        group=match["group"] or "",
+        groups=frozenset(group for group in groups if group),
+    )
+    return Lookup(user, reason="")
 
 
 def find_server_user(inspection: ContainerInspection) -> Lookup[RunAsUser]:
     """Return the server's user from /proc/PID/status if that was read, or else from `ps` and `id`."""
-    exec_user, server = find_exec_user(inspection), find_server_process(inspection)
+    exec_user = find_exec_user(inspection)
+    server = find_server_process(inspection)
     if server is None or (exec_user.value is not None and _is_same_user(server.user, exec_user.value)):
         return exec_user
-    # `stat` prints UNKNOWN for a user without a name.
-    name = "" if server.user.isdecimal() or server.user.endswith("+") or server.user == "UNKNOWN" else server.user
+
     proc_status = inspection.get_output("server").value or ""
-    status = {m["key"]: m["values"].split() for m in _PROC_STATUS_PATTERN.finditer(proc_status)}
-    uids, gids = status.get("Uid", ()), status.get("Gid", ())
+    user = _parse_proc_user(proc_status, server.user) or _parse_ps_user(server.user)
+    return Lookup(user, reason="")
+
+
+def _parse_proc_user(proc_status: str, ps_user: str) -> RunAsUser | None:
+    """Return the effective user in /proc/PID/status, with its name from `ps`, or None if the ids are missing."""
+    status = {match["key"]: match["values"].split() for match in _PROC_STATUS_PATTERN.finditer(proc_status)}
+    uids = status.get("Uid", ())
+    gids = status.get("Gid", ())
     if len(uids) < 2 or len(gids) < 2:
-        uid = server.user if server.user.isdecimal() else "0" if name == "root" else ""
-        return Lookup(RunAsUser(uid, name or server.user * (not uid), "", ""), "")
-    return Lookup(RunAsUser(uids[1], name, gids[1], "", frozenset((gids[1], *status.get("Groups", ())))), "")
+        return None
+
+    # `stat` prints UNKNOWN for a user without a name.
+    lacks_full_name = ps_user.isdecimal() or ps_user.endswith("+") or ps_user == "UNKNOWN"
+    return RunAsUser(
+        uid=uids[1],
+        user="" if lacks_full_name else ps_user,
+        gid=gids[1],
+        group="",
+        groups=frozenset((gids[1], *status.get("Groups", ()))),
+    )
+
+
+def _parse_ps_user(ps_user: str) -> RunAsUser:
+    if ps_user.isdecimal():
+        return RunAsUser(uid=ps_user, user="", gid="", group="")
+    return RunAsUser(uid="0" if ps_user == "root" else "", user=ps_user, gid="", group="")
 
 
 def _is_same_user(ps_user: str, run_as: RunAsUser) -> bool:

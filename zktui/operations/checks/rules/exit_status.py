@@ -23,13 +23,16 @@ def evaluate_last_exit(member: str, status: Document, timestamp: float) -> Check
         if restarts:
             return CheckEvidence(member, CheckResult.PASS, f"{format_count(restarts, 'restart')}, none recent")
         return CheckEvidence(member, CheckResult.PASS, "no restarts")
+
     finished_at = parse_timestamp(get_text(last_exit, "finishedAt"))
     age = timestamp - finished_at if finished_at is not None else 0.0
     prefix = f"{format_count(restarts, 'restart')}, last exit" if restarts else "exited"
     when = f" {format_age(age)} ago" if finished_at is not None else ""
     message = f"{prefix}{when}: {describe_termination(last_exit)}"
+
     if terminated or waiting == "CrashLoopBackOff":
-        return CheckEvidence(member, CheckResult.FAIL, f"{waiting or 'not running'}; {message}")
+        state = waiting or "not running"
+        return CheckEvidence(member, CheckResult.FAIL, f"{state}; {message}")
     if get_text(last_exit, "reason") == "OOMKilled" and age < RECENT_OOM_SECONDS:
         return CheckEvidence(member, CheckResult.FAIL, message)
     return CheckEvidence(member, CheckResult.WARN if age < RECENT_EXIT_SECONDS else CheckResult.PASS, message)
@@ -38,7 +41,10 @@ def evaluate_last_exit(member: str, status: Document, timestamp: float) -> Check
 def describe_termination(terminated: Document) -> str:
     """Describe a ContainerStateTerminated briefly, such as `Error, exit code 143 (SIGTERM)`."""
     code = get_int(terminated, "exitCode")
-    signal_suffix = f" ({SIGNAL_BY_EXIT_CODE[code]})" if code in SIGNAL_BY_EXIT_CODE else ""
-    message_lines = get_text(terminated, "message").strip().splitlines()
-    message_suffix = f": {message_lines[-1]}" if message_lines else ""
-    return f"{get_text(terminated, 'reason') or 'exited'}, exit code {code}{signal_suffix}{message_suffix}"
+    reason = get_text(terminated, "reason") or "exited"
+    description = f"{reason}, exit code {code}"
+    if code in SIGNAL_BY_EXIT_CODE:
+        description += f" ({SIGNAL_BY_EXIT_CODE[code]})"
+    if message_lines := get_text(terminated, "message").strip().splitlines():
+        description += f": {message_lines[-1]}"
+    return description

@@ -77,8 +77,11 @@ def can_patch(inventory: Inventory, setting: Setting) -> bool:
 
 def ruled_out_reason(inventory: Inventory, setting: Setting) -> str:
     """Return the sentences on why an operator lacks or forbids the setting, or "" if none does."""
-    reasons = ((o, o.profile.ruled_out.get(setting)) for o in _list_operators(inventory))
-    return " ".join(f"The operator of {operator} {reason}." for operator, reason in reasons if reason)
+    sentences: list[str] = []
+    for operator in _list_operators(inventory):
+        if reason := operator.profile.ruled_out.get(setting):
+            sentences.append(f"The operator of {operator} {reason}.")
+    return " ".join(sentences)
 
 
 def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble], Document]) -> tuple[str, ...]:
@@ -88,18 +91,19 @@ def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble]
 
 def list_patchable_groups(inventory: Inventory, setting: Setting | None = None) -> tuple[Ensemble, ...]:
     """Return the owner groups whose controller kubectl can patch, and whose operator leaves `setting` alone."""
-    return tuple(
-        group
-        for group in inventory.ensemble.parts
-        if (group.controller is None or group.controller.kind in PATCHABLE_KINDS)
-        and ((operator := find_operator(inventory, group)) is None or setting in operator.profile.direct)
-    )
+    patchable: list[Ensemble] = []
+    for group in list_groups_by_kind(inventory, *PATCHABLE_KINDS):
+        operator = find_operator(inventory, group)
+        if operator is None or setting in operator.profile.direct:
+            patchable.append(group)
+    return tuple(patchable)
 
 
 def describe_fix(inventory: Inventory, setting: Setting, remedy: str) -> str:
     """Return `remedy` and where to apply it, or else why an operator rules it out."""
     if reason := ruled_out_reason(inventory, setting):
         return reason
+
     sentences: list[str] = []
     for operator in _list_operators(inventory):
         if setting in operator.profile.direct:
@@ -108,6 +112,7 @@ def describe_fix(inventory: Inventory, setting: Setting, remedy: str) -> str:
             sentences.append(f"The operator reverts direct patches. Change it in {operator} ({field}).")
         else:
             sentences.append(f"The operator may revert a direct patch. See whether {operator} has a setting for it.")
+
     if setting not in _OUTSIDE_POD and list_groups_by_kind(inventory, BARE_POD_KIND):
         sentences.append("Bare pods cannot be patched. Recreate them with the new setting.")
     return " ".join((remedy, *sentences))
@@ -131,14 +136,13 @@ def filter_needed_commands(inventory: Inventory, check: Check) -> tuple[str, ...
     A controller without pods does not count as passing.
     """
     results = {evidence.member: evidence.result for evidence in check.evidence if evidence.member}
-    passing_owners = [
-        group.owner_names[0].replace("/", " ")
-        for group in inventory.ensemble.parts
-        if {results.get(pod.name) for pod in list_group_pods(inventory, group)} == {CheckResult.PASS}
-    ]
-    return tuple(
-        command for command in check.fix_commands if not any(f" {owner} " in command for owner in passing_owners)
-    )
+    commands = check.fix_commands
+    for group in inventory.ensemble.parts:
+        group_results = {results.get(pod.name) for pod in list_group_pods(inventory, group)}
+        if group_results == {CheckResult.PASS}:
+            kind_and_name = group.owner_names[0].replace("/", " ")
+            commands = tuple(command for command in commands if f" {kind_and_name} " not in command)
+    return commands
 
 
 def has_stable_pod_names(group: Ensemble) -> bool:
@@ -158,7 +162,11 @@ def format_owners(groups: Iterable[Ensemble]) -> str:
 
 def list_groups_by_kind(inventory: Inventory, *kinds: str) -> tuple[Ensemble, ...]:
     """Return the owner groups whose controller is of one of these kinds."""
-    return tuple(g for g in inventory.ensemble.parts if (g.controller.kind if g.controller else "StatefulSet") in kinds)
+    return tuple(group for group in inventory.ensemble.parts if _get_controller_kind(group) in kinds)
+
+
+def _get_controller_kind(group: Ensemble) -> str:
+    return group.controller.kind if group.controller else "StatefulSet"
 
 
 def list_group_pods(inventory: Inventory, group: Ensemble) -> tuple[Pod, ...]:
@@ -170,9 +178,13 @@ def find_common_selector(inventory: Inventory) -> Selector | None:
     selector = inventory.ensemble.statefulset.selector
     if inventory.ensemble.is_statefulset or (selector is not None and selector.requirements):
         return selector
+
     group_labels = [group.statefulset.template_labels for group in inventory.ensemble.parts]
-    keys = sorted(set[str].intersection(*(set(labels) for labels in group_labels)))
-    values = {key: sorted({labels[key] for labels in group_labels}) for key in keys}
+    shared_keys = set[str].intersection(*map(set, group_labels))
+    values: dict[str, list[str]] = {}
+    for key in sorted(shared_keys):
+        values[key] = sorted({labels[key] for labels in group_labels})
+
     # Prefer the label for which each Deployment has its own value.
     key = max(values, key=lambda key: len(values[key]), default="")
     return Selector((Requirement(key, "In", tuple(values[key])),)) if key else None

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
+from itertools import zip_longest
 
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
@@ -27,7 +28,7 @@ from zktui.operations.checks.inventory.log_discovery import (
     LOG_CONFIG_FILES,
     build_log_config_commands,
 )
-from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.inventory.model import ContainerInspection, Inventory, Lookup
 from zktui.operations.checks.inventory.run_as_user import find_server_process
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import describe_fix
@@ -67,83 +68,95 @@ _VERSION_PATTERN = re.compile(r"(\d+)\.(\d+)")
 def parse_logback(text: str, system: Mapping[str, str]) -> LogConfig:
     """Parse a logback.xml. `system` holds the process's -D properties, which override those in the file."""
     uncommented = _COMMENT_PATTERN.sub("", text)
-    tags = [
-        (m["tag"], {a["name"]: a["value"] for a in _ATTRIBUTE_PATTERN.finditer(m["rest"])})
-        for m in _TAG_PATTERN.finditer(uncommented)
-    ]
-    properties = {a.get("name", ""): a.get("value", "") for tag, a in tags if tag in ("property", "variable")}
-    variables = {**properties, **system}
-    classes = {a.get("name", ""): a.get("class", "") for tag, a in tags if tag == "appender"}
+    variables: dict[str, str] = {}
+    classes: dict[str, str] = {}
+    loggers: dict[str, str] = {}
+    root_level: str | None = None
+    for match in _TAG_PATTERN.finditer(uncommented):
+        tag = match["tag"]
+        attributes = dict(_ATTRIBUTE_PATTERN.findall(match["rest"]))
+        name = attributes.get("name", "")
+        if tag in ("property", "variable"):
+            variables[name] = attributes.get("value", "")
+        elif tag == "appender":
+            classes[name] = attributes.get("class", "")
+        elif tag == "logger" and attributes.get("level"):
+            loggers[name] = attributes["level"]
+        elif tag == "root" and root_level is None:
+            root_level = attributes.get("level", "")
+    variables.update(system)
+
+    bodies = {match["name"]: match["body"] for match in _APPENDER_PATTERN.finditer(uncommented)}
     root = _ROOT_PATTERN.search(uncommented)
-    level = next((a.get("level", "") for tag, a in tags if tag == "root"), "")
-    bodies = {m["name"]: m["body"] for m in _APPENDER_PATTERN.finditer(uncommented)}
-    references = _resolve_appender_refs(root[0] if root else "", bodies, variables)
-    appender_settings = [
-        {m["key"]: expand_variables(m["value"], variables) for m in _FILE_SETTING_PATTERN.finditer(bodies.get(n, ""))}
-        for n in references
-    ]
-    thresholds = [
-        expand_variables(m["level"], variables).upper() if (m := _THRESHOLD_PATTERN.search(bodies.get(n, ""))) else ""
-        for n in references
-    ]
-    loggers = {a.get("name", ""): a.get("level", "") for tag, a in tags if tag == "logger" and a.get("level")}
+    appenders = _resolve_appender_refs(root[0], bodies, variables) if root else []
     return LogConfig(
-        "logback",
-        expand_variables(level, variables).upper(),
-        tuple(strip_package(classes.get(name, "")) for name in references),
-        {name: expand_variables(value, variables).upper() for name, value in loggers.items()},
-        tuple(
-            describe_file_output(settings, ("maxFileSize", "maxHistory", "maxIndex", "totalSizeCap"))
-            for settings in appender_settings
-        ),
-        tuple(thresholds),
+        framework="logback",
+        level=expand_variables(root_level or "", variables).upper(),
+        appenders=tuple(strip_package(classes.get(name, "")) for name in appenders),
+        loggers={name: expand_variables(level, variables).upper() for name, level in loggers.items()},
+        file_outputs=tuple(_describe_logback_file(bodies.get(name, ""), variables) for name in appenders),
+        thresholds=tuple(_find_logback_threshold(bodies.get(name, ""), variables) for name in appenders),
     )
+
+
+def _describe_logback_file(appender_body: str, variables: Mapping[str, str]) -> str:
+    settings = {key: expand_variables(value, variables) for key, value in _FILE_SETTING_PATTERN.findall(appender_body)}
+    return describe_file_output(settings, ("maxFileSize", "maxHistory", "maxIndex", "totalSizeCap"))
+
+
+def _find_logback_threshold(appender_body: str, variables: Mapping[str, str]) -> str:
+    match = _THRESHOLD_PATTERN.search(appender_body)
+    return expand_variables(match["level"], variables).upper() if match else ""
 
 
 def _resolve_appender_refs(element: str, bodies: Mapping[str, str], variables: Mapping[str, str]) -> list[str]:
     """Return the appenders that the element references, replacing a wrapper such as AsyncAppender with its targets."""
-    names = [
-        expand_variables(attribute["value"], variables)
-        for reference in _APPENDER_REF_PATTERN.finditer(element)
-        for attribute in _ATTRIBUTE_PATTERN.finditer(reference["rest"])
-        if attribute["name"] == "ref"
-    ]
+    names: list[str] = []
+    for reference in _APPENDER_REF_PATTERN.finditer(element):
+        attributes = _ATTRIBUTE_PATTERN.findall(reference["rest"])
+        names += [expand_variables(value, variables) for key, value in attributes if key == "ref"]
+
     unvisited = {name: body for name, body in bodies.items() if name not in names}
-    return [
-        target
-        for name in names
-        for target in _resolve_appender_refs(bodies.get(name, ""), unvisited, variables) or [name]
-    ]
+    appenders: list[str] = []
+    for name in names:
+        targets = _resolve_appender_refs(bodies.get(name, ""), unvisited, variables)
+        appenders += targets or [name]
+    return appenders
 
 
 def parse_log4j(text: str, system: Mapping[str, str]) -> LogConfig:
     """Parse a log4j.properties, which is also reload4j's format."""
     variables = {**parse_properties(text), **system}
-    level, *names = [
-        part.strip() for part in expand_variables(variables.get("log4j.rootLogger", ""), variables).split(",")
-    ]
-    prefixes = ("log4j.logger.", "log4j.category.")
-    loggers = {
-        key.removeprefix(prefix): expand_variables(value, variables).split(",")[0].strip().upper()
-        for prefix in prefixes
-        for key, value in variables.items()
-        if key.startswith(prefix)
-    }
-    appenders = tuple(strip_package(variables.get(f"log4j.appender.{name}", "")) for name in names)
-    keys = ("File", "MaxFileSize", "MaxBackupIndex", "DatePattern")
-    appender_settings = [
-        {k: expand_variables(variables.get(f"log4j.appender.{n}.{k}", ""), variables) for k in keys} for n in names
-    ]
-    global_threshold = expand_variables(variables.get("log4j.threshold", ""), variables).upper()
-    appender_thresholds = [
-        expand_variables(variables.get(f"log4j.appender.{n}.Threshold", ""), variables).upper() for n in names
-    ]
-    thresholds = tuple(
-        threshold if get_level_rank(threshold) > get_level_rank(global_threshold) else global_threshold
-        for threshold in appender_thresholds
+
+    def get_value(key: str) -> str:
+        return expand_variables(variables.get(key, ""), variables)
+
+    def describe_file(appender: str) -> str:
+        limit_keys = ("MaxFileSize", "MaxBackupIndex", "DatePattern")
+        settings = {key: get_value(f"log4j.appender.{appender}.{key}") for key in ("File", *limit_keys)}
+        return describe_file_output(settings, limit_keys)
+
+    def get_threshold(appender: str) -> str:
+        global_threshold = get_value("log4j.threshold").upper()
+        own_threshold = get_value(f"log4j.appender.{appender}.Threshold").upper()
+        return max(global_threshold, own_threshold, key=get_level_rank)
+
+    loggers: dict[str, str] = {}
+    for prefix in ("log4j.logger.", "log4j.category."):
+        for key in variables:
+            if key.startswith(prefix):
+                level = get_value(key).split(",")[0]
+                loggers[key.removeprefix(prefix)] = level.strip().upper()
+
+    root_level, *appenders = [part.strip() for part in get_value("log4j.rootLogger").split(",")]
+    return LogConfig(
+        framework="log4j",
+        level=root_level.upper(),
+        appenders=tuple(strip_package(variables.get(f"log4j.appender.{name}", "")) for name in appenders),
+        loggers=loggers,
+        file_outputs=tuple(map(describe_file, appenders)),
+        thresholds=tuple(map(get_threshold, appenders)),
     )
-    file_outputs = tuple(describe_file_output(settings, keys[1:]) for settings in appender_settings)
-    return LogConfig("log4j", level.upper(), appenders, loggers, file_outputs, thresholds)
 
 
 def check_logging(inventory: Inventory) -> Iterable[Check]:
@@ -155,53 +168,70 @@ def check_logging(inventory: Inventory) -> Iterable[Check]:
 def find_log_config(inventory: Inventory, pod: Pod) -> Lookup[LogConfig]:
     """Parse the logging configuration that the member's version reads, or any that exists if that is unknown."""
     inspection = inventory.get_inspection(pod.name)
-    process = find_server_process(inspection)
-    server = process.command if process is not None else ""
-    system = {m["key"]: m["value"].strip("\"'") for m in _SYSTEM_PROPERTY_PATTERN.finditer(server)}
-    logback_file, log4j_file = inspection.get_output("logback.xml"), inspection.get_output("log4j.properties")
-    explicit_path = inspection.paths.log_config_file
     report = inventory.reports.get(pod.uid)
-    version = _VERSION_PATTERN.match(report.version) if report is not None else None
-    if explicit_path:  # Kafka's images use log4j even with ZooKeeper 3.8 and later.
-        reads_logback = explicit_path.endswith(".xml")
-    elif version is not None:
-        reads_logback = (int(version[1]), int(version[2])) >= LOGBACK_SINCE
-    elif logback_file.value is not None and log4j_file.value is not None:
+    version = report.version if report is not None else ""
+    reads_logback = _reads_logback(inspection, version)
+    if reads_logback is None:
         return Lookup(None, "the server's version is unknown, and so is which logging configuration it reads")
-    else:
-        reads_logback = logback_file.value is not None
-    config_file = logback_file if reads_logback else log4j_file
-    log4j2_files = [inspection.get_output(name) for name in LOG4J2_CONFIG_FILES]
-    if config_file.value is None:
-        config_file = next((other for other in log4j2_files if other.value is not None), config_file)
+
+    config_file = _get_config_file(inspection, "logback.xml" if reads_logback else "log4j.properties")
     if config_file.value is None:
         if reason := inspection.find_unanswered("processes", *LOG_CONFIG_FILES, *LOG4J2_CONFIG_FILES):
             return Lookup(None, reason)
         if inspection.log_tail.value is not None:
-            return _infer_config_from_log(inspection.log_tail)
+            return _infer_config_from_log(inspection.log_tail.value)
         return Lookup(None, config_file.reason)
+
+    server = find_server_process(inspection)
+    command = server.command if server is not None else ""
+    system = {match["key"]: match["value"].strip("\"'") for match in _SYSTEM_PROPERTY_PATTERN.finditer(command)}
     if is_log4j2(config_file.value):
-        return Lookup(parse_log4j2(config_file.value, {**dict(_get_logging_env(inventory, pod)), **system}), "")
-    if reads_logback:
-        return Lookup(parse_logback(config_file.value, system), "")
-    framework = _detect_log4j_flavor(server, report.version if report is not None else "")
-    return Lookup(replace(parse_log4j(config_file.value, system), framework=framework), "")
+        config = parse_log4j2(config_file.value, _get_logging_env(inventory, pod) | system)
+    elif reads_logback:
+        config = parse_logback(config_file.value, system)
+    else:
+        config = replace(parse_log4j(config_file.value, system), framework=_detect_log4j_flavor(command, version))
+    return Lookup(config, reason="")
 
 
-def _get_logging_env(inventory: Inventory, pod: Pod) -> tuple[tuple[str, str], ...]:
+def _reads_logback(inspection: ContainerInspection, version: str) -> bool | None:
+    """Return whether the server reads logback.xml instead of log4j.properties, or None if it could be either."""
+    # Kafka's images use log4j even with ZooKeeper 3.8 and later.
+    if explicit_path := inspection.paths.log_config_file:
+        return explicit_path.endswith(".xml")
+    if match := _VERSION_PATTERN.match(version):
+        return (int(match[1]), int(match[2])) >= LOGBACK_SINCE
+
+    has_logback_file = inspection.get_output("logback.xml").value is not None
+    has_log4j_file = inspection.get_output("log4j.properties").value is not None
+    if has_logback_file and has_log4j_file:
+        return None
+    return has_logback_file
+
+
+def _get_config_file(inspection: ContainerInspection, expected_name: str) -> Lookup[str]:
+    """Return the expected file, or else a log4j 2 file, or else the reason why the expected one was not read."""
+    for name in (expected_name, *LOG4J2_CONFIG_FILES):
+        file = inspection.get_output(name)
+        if file.value is not None:
+            return file
+    return inspection.get_output(expected_name)
+
+
+def _get_logging_env(inventory: Inventory, pod: Pod) -> dict[str, str]:
     name = inventory.ensemble.get_owner_group(pod).container
     env = next((container.env for container in pod.spec.containers if container.name == name), ())
     # Other variables may hold secrets.
-    return tuple((key, value) for key, value in env if "LOG" in key or "LEVEL" in key)
+    return {key: value for key, value in env if "LOG" in key or "LEVEL" in key}
 
 
-def _infer_config_from_log(lines: Lookup[tuple[str, ...]]) -> Lookup[LogConfig]:
+def _infer_config_from_log(lines: Iterable[str]) -> Lookup[LogConfig]:
     """Infer a configuration from the container's log: console output, at least at the most verbose level seen."""
-    tail = lines.value or ()
-    levels = [match[0] for line in tail if (match := _LEVEL_PATTERN.search(line)) is not None]
+    levels = [match[0] for match in map(_LEVEL_PATTERN.search, lines) if match is not None]
     if not levels:
         return Lookup(None, "no logging configuration found, and the log shows no level")
-    return Lookup(LogConfig("", min(levels, key=get_level_rank), ("Console",), {}), "")
+    config = LogConfig(framework="", level=min(levels, key=get_level_rank), appenders=("Console",), loggers={})
+    return Lookup(config, reason="")
 
 
 def _detect_log4j_flavor(command: str, version: str) -> str:
@@ -210,11 +240,15 @@ def _detect_log4j_flavor(command: str, version: str) -> str:
         return "reload4j"
     if re.search(r"/log4j-1\.", command):
         return "log4j 1"
-    parts = _RELEASE_PATTERN.match(version)
-    if parts is None or int(parts[1]) >= LOGBACK_SINCE[1]:  # Not the logger that ZooKeeper itself ships.
+
+    release = _RELEASE_PATTERN.match(version)
+    if release is None:
         return "log4j"
-    first = RELOAD4J_SINCE.get(int(parts[1]))
-    return "reload4j" if first is not None and int(parts[2]) >= first else "log4j 1"
+    minor, patch = map(int, release.groups())
+    if (3, minor) >= LOGBACK_SINCE:  # Not the logger that ZooKeeper itself ships.
+        return "log4j"
+    has_reload4j = minor in RELOAD4J_SINCE and patch >= RELOAD4J_SINCE[minor]
+    return "reload4j" if has_reload4j else "log4j 1"
 
 
 def _build_manual_command(inventory: Inventory, configs: Mapping[str, Lookup[LogConfig]]) -> str:
@@ -233,75 +267,81 @@ def _build_manual_command(inventory: Inventory, configs: Mapping[str, Lookup[Log
 
 
 def _check_levels(inventory: Inventory, configs: Mapping[str, Lookup[LogConfig]], manual_command: str) -> Check:
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for member, lookup in configs.items():
-            config = lookup.value
-            if config is None:
-                yield CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
-                continue
-            verbose_loggers = [f"{name} {level}" for name, level in config.loggers.items() if level in VERBOSE_LEVELS]
-            others = "".join(f", {name} {level}" for name, level in config.loggers.items())
-            thresholds = zip(config.appenders, config.thresholds, strict=False)
-            others += "".join(
-                f", {name or 'appender'} threshold {level}"
-                for name, level in thresholds
-                if get_level_rank(level) > get_level_rank(config.level)
-            )
-            message = f"{config.framework}: root {config.level or 'not set'}{others}"
-            if not config.framework:
-                message = f"no logging configuration found; the most verbose level in the log is {config.level}"
-            is_recommended = (
-                config.level in RECOMMENDED_LEVELS
-                and config.effective_level in RECOMMENDED_LEVELS
-                and not verbose_loggers
-            )
-            yield CheckEvidence(member, CheckResult.PASS if is_recommended else CheckResult.WARN, message)
-
     return Check(
-        "logging.level",
-        Chapter.LOGGING,
-        "Log level",
-        tuple(iter_evidence()),
-        "DEBUG and TRACE slow a busy server, and levels above WARN hide leader elections. "
-        + describe_fix(inventory, Setting.LOGGING, "Set the level to INFO or WARN."),
+        code="logging.level",
+        chapter=Chapter.LOGGING,
+        title="Log level",
+        evidence=tuple(_evaluate_level(member, lookup) for member, lookup in configs.items()),
+        advice=(
+            "DEBUG and TRACE slow a busy server, and levels above WARN hide leader elections. "
+            + describe_fix(inventory, Setting.LOGGING, "Set the level to INFO or WARN.")
+        ),
         manual_command=manual_command,
     )
 
 
+def _evaluate_level(member: str, lookup: Lookup[LogConfig]) -> CheckEvidence:
+    config = lookup.value
+    if config is None:
+        return CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
+
+    is_root_recommended = config.level in RECOMMENDED_LEVELS and config.effective_level in RECOMMENDED_LEVELS
+    has_verbose_logger = any(level in VERBOSE_LEVELS for level in config.loggers.values())
+    result = CheckResult.PASS if is_root_recommended and not has_verbose_logger else CheckResult.WARN
+    return CheckEvidence(member, result, _describe_levels(config))
+
+
+def _describe_levels(config: LogConfig) -> str:
+    if not config.framework:
+        return f"no logging configuration found; the most verbose level in the log is {config.level}"
+
+    root_level = config.level or "not set"
+    parts = [f"{config.framework}: root {root_level}"]
+    parts += [f"{name} {level}" for name, level in config.loggers.items()]
+    for appender, threshold in zip(config.appenders, config.thresholds, strict=False):
+        if get_level_rank(threshold) > get_level_rank(config.level):
+            name = appender or "appender"
+            parts.append(f"{name} threshold {threshold}")
+    return ", ".join(parts)
+
+
 def _describe_appenders(config: LogConfig) -> str:
     """List the appenders, each with the file that it writes."""
-    file_outputs = (*config.file_outputs, *("" for _ in config.appenders))
-    appenders = ((name or "unknown appender", file) for name, file in zip(config.appenders, file_outputs, strict=False))
-    return ", ".join(f"{name} ({file})" if file else name for name, file in appenders)
+    descriptions: list[str] = []
+    for appender, file in zip_longest(config.appenders, config.file_outputs):
+        name = appender or "unknown appender"
+        descriptions.append(f"{name} ({file})" if file else name)
+    return ", ".join(descriptions)
+
+
+def _evaluate_destination(member: str, lookup: Lookup[LogConfig]) -> CheckEvidence:
+    config = lookup.value
+    if config is None:
+        return CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
+
+    destination = _describe_appenders(config) or "no appender"
+    if config.has_unrotated_file:
+        return CheckEvidence(member, CheckResult.WARN, f"log file is never rotated: {destination}")
+    if not config.logs_to_console:
+        return CheckEvidence(member, CheckResult.WARN, f"does not log to stdout: {destination}")
+
+    message = "logs to stdout; rotated by the kubelet"
+    if any(config.file_outputs):
+        message += f". Appenders: {destination}"
+    return CheckEvidence(member, CheckResult.PASS, message)
 
 
 def _check_destinations(inventory: Inventory, configs: Mapping[str, Lookup[LogConfig]]) -> Check:
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for member, lookup in configs.items():
-            config = lookup.value
-            if config is None:
-                yield CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
-                continue
-            destination = _describe_appenders(config) or "no appender"
-            if config.has_unrotated_file:
-                yield CheckEvidence(member, CheckResult.WARN, f"log file is never rotated: {destination}")
-            elif not config.logs_to_console:
-                yield CheckEvidence(member, CheckResult.WARN, f"does not log to stdout: {destination}")
-            else:
-                has_files = any(config.file_outputs)
-                message = "logs to stdout; rotated by the kubelet" + (
-                    f". Appenders: {destination}" if has_files else ""
-                )
-                yield CheckEvidence(member, CheckResult.PASS, message)
-
     return Check(
-        "logging.destination",
-        Chapter.LOGGING,
-        "Log destination and rotation",
-        tuple(iter_evidence()),
-        "Log files in the container are not collected by Kubernetes, and can fill the disk or be lost on restart. "
-        + describe_fix(
-            inventory, Setting.LOGGING, "Use a ConsoleAppender in the root logger; the kubelet rotates stdout."
+        code="logging.destination",
+        chapter=Chapter.LOGGING,
+        title="Log destination and rotation",
+        evidence=tuple(_evaluate_destination(member, lookup) for member, lookup in configs.items()),
+        advice=(
+            "Log files in the container are not collected by Kubernetes, and can fill the disk or be lost on restart. "
+            + describe_fix(
+                inventory, Setting.LOGGING, "Use a ConsoleAppender in the root logger; the kubelet rotates stdout."
+            )
         ),
         manual_command="kubectl logs zk-0 --tail 20",
     )

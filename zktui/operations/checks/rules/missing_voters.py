@@ -47,11 +47,13 @@ def advise_on_leftovers(inventory: Inventory) -> tuple[str, tuple[str, ...]]:
     leftovers = find_leftover_voters(inventory.ensemble, inventory.members, config) if inventory.pods else ()
     if config is None or not leftovers:
         return "", ()
-    names, ids = join_names(get_pod_name(s.host) for s in leftovers), ",".join(str(s.myid) for s in leftovers)
+
+    names = join_names(get_pod_name(server.host) for server in leftovers)
     advice = f"The StatefulSet will not create {names}."
     leader = next((member for member in inventory.members if member.role is ServerMode.LEADER), None)
     if leader is None:
         return f"{advice} Scale it up again to restore quorum, and remove each voter before its pod.", ()
+
     zoo_cfg = inventory.get_inspection(leader.pod.name).get_output("config").value
     settings = parse_settings(zoo_cfg or "")
     # A membership gets a version only with reconfigEnabled, but keeps it afterwards.
@@ -60,7 +62,9 @@ def advise_on_leftovers(inventory: Inventory) -> tuple[str, tuple[str, ...]]:
         return f"{advice} Remove the server lines for {names} from every member, which takes a restart.", ()
     if settings.get("skipACL") != "yes" or config.is_hierarchical or leader.report.tls_only:
         return f"{advice} As ZooKeeper's super user, remove {names} with a reconfig.", ()
+
     group = inventory.ensemble.get_owner_group(leader.pod)
+    ids = ",".join(str(server.myid) for server in leftovers)
     client = ("zkCli.sh", "-server", f"localhost:{group.client_port}", "reconfig", "-remove", ids)
     arguments = ("exec", leader.pod.name, "-c", group.container, "--", *client)
     command = command_hints.format_kubectl(*arguments, namespace=group.namespace)

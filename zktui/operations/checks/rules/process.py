@@ -8,7 +8,7 @@ heap).
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from decimal import Decimal
 
 from zktui.core import command_hints
@@ -58,40 +58,15 @@ def _get_security_setting(inventory: Inventory, pod: Pod, field: str) -> object 
 
 
 def _check_user(inventory: Inventory) -> Check:
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for pod in inventory.pods:
-            inspection = inventory.get_inspection(pod.name)
-            server_user, exec_user = find_server_user(inspection), find_exec_user(inspection)
-            if server_user.value is None:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, server_user.reason)
-                continue
-            message = f"runs as {server_user.value}"
-            if pod.name not in inventory.pod_documents and not server_user.value.is_root:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{message}; cannot read the pod's securityContext")
-                continue
-            if find_server_process(inspection) is None:
-                message = f"exec sessions run as {server_user.value}; no ZooKeeper process found"
-            elif exec_user.value not in (None, server_user.value):
-                message += f"; exec sessions run as {exec_user.value}"
-            requires_non_root = _get_security_setting(inventory, pod, "runAsNonRoot") is True
-            is_enforced = requires_non_root or isinstance(_get_security_setting(inventory, pod, "runAsUser"), int)
-            if server_user.value.is_root:
-                yield CheckEvidence(pod.name, CheckResult.FAIL, message)
-            else:
-                suffix = "" if is_enforced else "; set by the image, not enforced by securityContext"
-                yield CheckEvidence(
-                    pod.name, CheckResult.PASS if is_enforced else CheckResult.WARN, f"{message}{suffix}"
-                )
-
     patch = {"securityContext": {"runAsNonRoot": True, "runAsUser": 1000, "fsGroup": 1000}}
-    evidence = tuple(iter_evidence())
-    needs_fix = any(e.result in (CheckResult.FAIL, CheckResult.WARN) for e in evidence)
+    evidence = tuple(_evaluate_user(inventory, pod) for pod in inventory.pods)
+    needs_fix = any(item.result in (CheckResult.FAIL, CheckResult.WARN) for item in evidence)
     return Check(
-        "process.user",
-        Chapter.PROCESS,
-        "Server user",
-        evidence,
-        describe_fix(
+        code="process.user",
+        chapter=Chapter.PROCESS,
+        title="Server user",
+        evidence=evidence,
+        advice=describe_fix(
             inventory,
             Setting.USER,
             "A compromised server that runs as root puts its node at risk. Set runAsUser, runAsNonRoot and fsGroup in "
@@ -102,34 +77,64 @@ def _check_user(inventory: Inventory) -> Check:
     )
 
 
+def _evaluate_user(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    inspection = inventory.get_inspection(pod.name)
+    lookup = find_server_user(inspection)
+    user = lookup.value
+    if user is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, lookup.reason)
+    if pod.name not in inventory.pod_documents and not user.is_root:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"runs as {user}; cannot read the pod's securityContext")
+
+    exec_user = find_exec_user(inspection).value
+    if find_server_process(inspection) is None:
+        message = f"exec sessions run as {user}; no ZooKeeper process found"
+    elif exec_user is not None and exec_user != user:
+        message = f"runs as {user}; exec sessions run as {exec_user}"
+    else:
+        message = f"runs as {user}"
+
+    if user.is_root:
+        return CheckEvidence(pod.name, CheckResult.FAIL, message)
+    requires_non_root = _get_security_setting(inventory, pod, "runAsNonRoot") is True
+    sets_user = isinstance(_get_security_setting(inventory, pod, "runAsUser"), int)
+    if requires_non_root or sets_user:
+        return CheckEvidence(pod.name, CheckResult.PASS, message)
+    return CheckEvidence(pod.name, CheckResult.WARN, f"{message}; set by the image, not enforced by securityContext")
+
+
 def _check_data_dir_access(inventory: Inventory) -> Check:
     """Check that the server can write to its data directory, as its owner or through fsGroup."""
-
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for pod in inventory.pods:
-            inspection = inventory.get_inspection(pod.name)
-            if inspection.storage is not None and inspection.storage.unwritable:
-                message = f"cannot write to {' and '.join(inspection.storage.unwritable)}"
-                yield CheckEvidence(pod.name, CheckResult.FAIL, message)
-                continue
-            run_as, output = find_server_user(inspection), inspection.get_output("data-folder")
-            listing = _DIR_LISTING_PATTERN.search(output.value or "")
-            if listing is None or run_as.value is None:
-                reason = output.reason if listing is None else run_as.reason
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason or "cannot parse the output of ls")
-                continue
-            numeric_listing = _DIR_LISTING_PATTERN.search(inspection.get_output("data-owner").value or "")
-            yield CheckEvidence(pod.name, *_evaluate_write_access(listing, numeric_listing or listing, run_as.value))
-
     return Check(
-        "process.group",
-        Chapter.PROCESS,
-        "Data directory permissions",
-        tuple(iter_evidence()),
-        "A server that cannot write to its data directory does not start. Set fsGroup in the pod's securityContext "
-        "to give its group access to the volume, and check that the volume is not read-only.",
+        code="process.group",
+        chapter=Chapter.PROCESS,
+        title="Data directory permissions",
+        evidence=tuple(_evaluate_data_dir(inventory, pod) for pod in inventory.pods),
+        advice=(
+            "A server that cannot write to its data directory does not start. Set fsGroup in the pod's "
+            "securityContext to give its group access to the volume, and check that the volume is not read-only."
+        ),
         manual_command="kubectl exec zk-0 -- ls -ld /var/lib/zookeeper/data",
     )
+
+
+def _evaluate_data_dir(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    inspection = inventory.get_inspection(pod.name)
+    if inspection.storage is not None and inspection.storage.unwritable:
+        directories = " and ".join(inspection.storage.unwritable)
+        return CheckEvidence(pod.name, CheckResult.FAIL, f"cannot write to {directories}")
+
+    output = inspection.get_output("data-folder")
+    listing = _DIR_LISTING_PATTERN.search(output.value or "")
+    if listing is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason or "cannot parse the output of ls")
+    run_as = find_server_user(inspection)
+    if run_as.value is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, run_as.reason)
+
+    numeric_listing = _DIR_LISTING_PATTERN.search(inspection.get_output("data-owner").value or "")
+    result, message = _evaluate_write_access(listing, numeric_listing or listing, run_as.value)
+    return CheckEvidence(pod.name, result, message)
 
 
 def _evaluate_write_access(
@@ -137,14 +142,19 @@ def _evaluate_write_access(
 ) -> tuple[CheckResult, str]:
     """Evaluate the directory's mode. `numeric_listing` has its user and group as numbers, if those were read."""
     message = f"{listing['mode']} {listing['user']} {listing['group']}"
-    users, groups = {listing["user"], numeric_listing["user"]}, {listing["group"], numeric_listing["group"]}
+    users = {listing["user"], numeric_listing["user"]}
+    groups = {listing["group"], numeric_listing["group"]}
+    is_user_writable = listing["mode"][2] == "w"
+    is_group_writable = listing["mode"][5] == "w"
+    is_world_writable = listing["mode"][8] == "w"
+
     if run_as.is_root:
         return CheckResult.PASS, f"{message}: writable by root"
-    if users & {run_as.uid, run_as.user} and listing["mode"][2] == "w":
+    if is_user_writable and users & {run_as.uid, run_as.user}:
         return CheckResult.PASS, f"{message}: writable by the server's user"
-    if groups & run_as.groups and listing["mode"][5] == "w":
+    if is_group_writable and groups & run_as.groups:
         return CheckResult.PASS, f"{message}: writable by the server's group"
-    if listing["mode"][8] == "w":
+    if is_world_writable:
         return CheckResult.WARN, f"{message}: world-writable"
     if not run_as.gid:
         user = run_as.user or run_as.uid
@@ -153,20 +163,7 @@ def _evaluate_write_access(
 
 
 def _check_resources(inventory: Inventory) -> Check:
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for pod in inventory.pods:
-            container = find_server_container(inventory, pod)
-            if container is None:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the container spec")
-                continue
-            requests, limits = (get_mapping(container, "resources", kind) for kind in ("requests", "limits"))
-            qos = get_text(inventory.pod_documents[pod.name], "status", "qosClass")
-            message = f"requests {_format_resources(requests)}, limits {_format_resources(limits)}"
-            message += f", {qos}" if qos else ""
-            missing = [name for name in ("cpu", "memory") if not get_text(requests, name)]
-            yield CheckEvidence(pod.name, CheckResult.WARN if missing else CheckResult.PASS, message)
-
-    evidence = tuple(iter_evidence())
+    evidence = tuple(_evaluate_resources(inventory, pod) for pod in inventory.pods)
     suggested = "cpu=500m,memory=1Gi"
 
     def build_command(group: Ensemble) -> str:
@@ -175,16 +172,31 @@ def _check_resources(inventory: Inventory) -> Check:
         return command_hints.format_kubectl(*argv, namespace=group.namespace)
 
     risk = "A member without requests can be starved of CPU, and is killed first when its node runs out of memory."
-    needs_fix = any(e.result is CheckResult.WARN for e in evidence)
+    needs_fix = any(item.result is CheckResult.WARN for item in evidence)
     return Check(
-        "process.resources",
-        Chapter.PROCESS,
-        "CPU and memory requests",
-        evidence,
-        describe_fix(inventory, Setting.RESOURCES, risk),
+        code="process.resources",
+        chapter=Chapter.PROCESS,
+        title="CPU and memory requests",
+        evidence=evidence,
+        advice=describe_fix(inventory, Setting.RESOURCES, risk),
         fix_commands=tuple(map(build_command, list_patchable_groups(inventory))) if needs_fix else (),
         manual_command="kubectl get sts zk -o yaml",
     )
+
+
+def _evaluate_resources(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    container = find_server_container(inventory, pod)
+    if container is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the container spec")
+
+    requests = get_mapping(container, "resources", "requests")
+    limits = get_mapping(container, "resources", "limits")
+    message = f"requests {_format_resources(requests)}, limits {_format_resources(limits)}"
+    if qos := get_text(inventory.pod_documents[pod.name], "status", "qosClass"):
+        message += f", {qos}"
+
+    has_requests = get_text(requests, "cpu") and get_text(requests, "memory")
+    return CheckEvidence(pod.name, CheckResult.PASS if has_requests else CheckResult.WARN, message)
 
 
 def _format_resources(resources: Document) -> str:
@@ -193,40 +205,44 @@ def _format_resources(resources: Document) -> str:
 
 def _check_heap(inventory: Inventory) -> Check:
     """Check that the heap fits the memory limit, or the request if there is no limit."""
-
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for pod in inventory.pods:
-            container = find_server_container(inventory, pod)
-            if container is None:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the container spec")
-                continue
-            if reason := inventory.get_inspection(pod.name).find_unanswered("processes"):
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
-                continue
-            ps_output = inventory.get_inspection(pod.name).get_output("processes").value or ""
-            running = [p.command for p in filter_server_processes(parse_processes(ps_output))]
-            declared = [*get_strings(container, "command"), *get_strings(container, "args")]
-            env = {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}
-            argv, variables = running or declared, {} if running else env
-            resources = get_mapping(container, "resources")
-            heap, percent = find_max_heap(argv, variables), find_max_ram_percentage(argv, variables)
-            yield CheckEvidence(pod.name, *_evaluate_heap(heap, percent, resources))
-
     remedy = "Set -Xmx to at most 75% of the limit, or of the request if there is no limit."
     return Check(
-        "process.heap",
-        Chapter.PROCESS,
-        "JVM heap size",
-        tuple(iter_evidence()),
-        "A JVM uses more memory than its heap. Above the limit it is OOMKilled, and above the request it is evicted "
-        f"early. {describe_fix(inventory, Setting.HEAP, remedy)}",
+        code="process.heap",
+        chapter=Chapter.PROCESS,
+        title="JVM heap size",
+        evidence=tuple(_evaluate_member_heap(inventory, pod) for pod in inventory.pods),
+        advice=(
+            "A JVM uses more memory than its heap. Above the limit it is OOMKilled, and above the request it is "
+            f"evicted early. {describe_fix(inventory, Setting.HEAP, remedy)}"
+        ),
         manual_command="kubectl exec zk-0 -- ps -elf",
     )
 
 
+def _evaluate_member_heap(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    """Evaluate the heap of the running server, or the one that the spec declares if no server is running."""
+    container = find_server_container(inventory, pod)
+    if container is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the container spec")
+    inspection = inventory.get_inspection(pod.name)
+    if reason := inspection.find_unanswered("processes"):
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
+
+    processes = parse_processes(inspection.get_output("processes").value or "")
+    argv = [server.command for server in filter_server_processes(processes)]
+    env: dict[str, str] = {}
+    if not argv:
+        argv = [*get_strings(container, "command"), *get_strings(container, "args")]
+        env = {get_text(entry, "name"): get_text(entry, "value") for entry in get_objects(container, "env")}
+
+    heap = find_max_heap(argv, env)
+    percent = find_max_ram_percentage(argv, env)
+    result, message = _evaluate_heap(heap, percent, get_mapping(container, "resources"))
+    return CheckEvidence(pod.name, result, message)
+
+
 def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Document) -> tuple[CheckResult, str]:
-    limit, request = (parse_quantity(get_text(resources, kind, "memory")) for kind in ("limits", "requests"))
-    memory, bound_kind = (limit, "limit") if limit is not None else (request, "request")
+    limit = parse_quantity(get_text(resources, "limits", "memory"))
     if heap is None and percent is not None:
         if limit is None:
             return CheckResult.WARN, f"no memory limit; the heap can grow to {percent:f}% of the node's memory"
@@ -234,12 +250,18 @@ def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Documen
     if heap is None:
         share = "25% of the limit" if limit is not None else "25% of the node's memory"
         return CheckResult.WARN, f"no -Xmx; the heap can grow to {share}"
+
     size = f"heap {heap >> 20} MiB"
+    bound_kind = "limit" if limit is not None else "request"
+    bound = get_text(resources, f"{bound_kind}s", "memory")
+    memory = parse_quantity(bound)
     if memory is None:
         return CheckResult.WARN, f"{size}; no memory limit or request"
-    summary = f"{size}, {bound_kind} {get_text(resources, f'{bound_kind}s', 'memory')}"
+
+    summary = f"{size}, {bound_kind} {bound}"
     if heap >= memory:
-        return (CheckResult.FAIL if limit is not None else CheckResult.WARN), f"{summary}; the heap does not fit"
+        result = CheckResult.FAIL if limit is not None else CheckResult.WARN
+        return result, f"{summary}; the heap does not fit"
     if heap * HEAP_OVERHEAD_FACTOR > memory:
         return CheckResult.WARN, f"{summary}; too little headroom for non-heap memory"
     return CheckResult.PASS, summary

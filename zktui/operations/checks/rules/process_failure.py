@@ -52,11 +52,16 @@ _SHOW_RESULTS_COMMAND = "kubectl describe pod zk-0"
 def check_process_failure(inventory: Inventory) -> Iterable[Check]:
     yield _check_restart_policy(inventory)
     yield _check_liveness(inventory)
-    yield (readiness := _check_readiness(inventory))
+    readiness = _check_readiness(inventory)
+    yield readiness
     yield _check_startup(inventory)
-    # Whichever fix runs last, the probe must stay the one that tests for serving.
-    is_replaced = any(map(changes_template, readiness.fix_commands))
-    yield _check_echo_probes(inventory, [f for f in PROBE_FIELDS if not (is_replaced and f == "readinessProbe")])
+
+    fields_to_fix = list(PROBE_FIELDS)
+    if any(map(changes_template, readiness.fix_commands)):
+        # Whichever fix runs last, the probe must stay the one that tests for serving.
+        fields_to_fix.remove("readinessProbe")
+    yield _check_echo_probes(inventory, fields_to_fix)
+
     yield _check_exits(inventory)
     yield check_process_tree(inventory)
     yield check_linger(inventory)
@@ -86,20 +91,13 @@ def _check_restart_policy(inventory: Inventory) -> Check:
         )
 
     return Check(
-        "process-failure.restart-policy",
-        Chapter.PROCESS_FAILURE,
-        "Restart policy",
-        _evaluate_pods(inventory, evaluate),
-        "A server that exits can stay down until its pod is recreated. Set restartPolicy: Always.",
+        code="process-failure.restart-policy",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Restart policy",
+        evidence=_evaluate_pods(inventory, evaluate),
+        advice="A server that exits can stay down until its pod is recreated. Set restartPolicy: Always.",
         manual_command="kubectl get pod zk-0 -o yaml",
     )
-
-
-def _get_script(inventory: Inventory, pod: Pod, probe_field: str) -> tuple[Document, str, Lookup[str]]:
-    """Return the server's container, with the path and the text of the probe's script."""
-    container = find_server_container(inventory, pod) or {}
-    path = find_script_path(container, probe_field)
-    return container, path, inventory.get_inspection(pod.name).get_output(f"probe {path}") if path else Lookup[str]()
 
 
 def _get_container_status(inventory: Inventory, pod: Pod) -> Document | None:
@@ -109,7 +107,9 @@ def _get_container_status(inventory: Inventory, pod: Pod) -> Document | None:
 
 
 def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerProbe:
-    container, path, script = _get_script(inventory, pod, probe_field)
+    container = find_server_container(inventory, pod) or {}
+    path = find_script_path(container, probe_field)
+    script = inventory.get_inspection(pod.name).get_output(f"probe {path}") if path else Lookup[str]()
     probe = parse_probe(container, probe_field, {path: script.value} if script.value else {})
     # Only the script tells what a probe does, even one that has the name of the tutorial's.
     return replace(probe, target=ProbeTarget.UNKNOWN, uses_echo=False) if script.unanswered else probe
@@ -144,22 +144,24 @@ def _check_liveness(inventory: Inventory) -> Check:
 
     remedy = "Use one that accepts any reply to ruok or srvr. If its script was deleted, a new pod has it again."
     return Check(
-        "process-failure.liveness",
-        Chapter.PROCESS_FAILURE,
-        "Liveness probe",
-        _evaluate_pods(inventory, evaluate),
-        "Without a liveness probe, a hung server is never restarted. One that requires quorum restarts members "
-        f"during an election. {describe_fix(inventory, Setting.PROBES, remedy)}",
+        code="process-failure.liveness",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Liveness probe",
+        evidence=_evaluate_pods(inventory, evaluate),
+        advice=(
+            "Without a liveness probe, a hung server is never restarted. One that requires quorum restarts members "
+            f"during an election. {describe_fix(inventory, Setting.PROBES, remedy)}"
+        ),
         manual_command=_build_liveness_manual_command(inventory),
     )
 
 
 def _format_probe_command(inventory: Inventory, probe_field: str) -> str:
     """Return the probe's command quoted for a shell, or "" if there is none."""
-    commands = (
-        get_strings(find_server_container(inventory, pod), probe_field, "exec", "command") for pod in inventory.pods
-    )
-    return next((shlex.join(command) for command in commands if command), "")
+    for pod in inventory.pods:
+        if command := get_strings(find_server_container(inventory, pod), probe_field, "exec", "command"):
+            return shlex.join(command)
+    return ""
 
 
 def _build_liveness_manual_command(inventory: Inventory) -> str:
@@ -173,62 +175,80 @@ def _build_liveness_manual_command(inventory: Inventory) -> str:
 
 
 def _check_readiness(inventory: Inventory) -> Check:
+    evidence = _evaluate_pods(inventory, lambda pod, _: _evaluate_readiness(inventory, pod))
+    results = {item.result for item in evidence}
+
     groups = list_groups_by_kind(inventory, "StatefulSet")
-    ordered = [group for group in groups if is_ordered(inventory, group)]
-    is_policy_unknown = any(inventory.get_controller(group).value is None for group in groups)
+    is_policy_known = all(inventory.get_controller(group).value is not None for group in groups)
+    is_parallel = is_policy_known and not any(is_ordered(inventory, group) for group in groups)
     ready_only_services = list_ready_only_services(inventory)
 
-    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
-        probe = _get_probe(inventory, pod, "readinessProbe")
-        failure = find_probe_failure(inventory, pod, "readinessProbe")
-        status = _get_container_status(inventory, pod)
-        message = _describe_probe(probe)
-        if failure is not None:
-            message += f"; {failure.describe()}"
-        elif probe.command and status is not None and status.get("ready") is False:
-            message += "; the container is not Ready"
-
-        if failure is not None and failure.cannot_run:
-            return CheckEvidence(pod.name, CheckResult.FAIL, message)
-        if probe.target is ProbeTarget.UNKNOWN:
-            return CheckEvidence(pod.name, CheckResult.UNKNOWN, message)
-        if probe.target is not ProbeTarget.SERVING:
-            return CheckEvidence(pod.name, CheckResult.WARN, message)
-        if inventory.ensemble.get_owner_group(pod) in ordered:
-            reason = "with OrderedReady, the first member waits forever for quorum"
-            return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
-        hiding_services = [name for name in list_peer_services(inventory, pod) if name in ready_only_services]
-        if hiding_services:
-            reason = f"Service {hiding_services[0]} hides the member from its peers until it is Ready"
-            return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
-        controller = inventory.get_controller(inventory.ensemble.get_owner_group(pod))
-        lookups = (controller, inventory.services, inventory.probe_events)
-        if reason := next((lookup.reason for lookup in lookups if lookup.unanswered), ""):
-            return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{message}; {reason}")
-        return CheckEvidence(pod.name, CheckResult.PASS, message)
-
-    evidence = _evaluate_pods(inventory, evaluate)
-    has_weak_probe = any(e.result is CheckResult.WARN for e in evidence)
-    is_parallel = not ordered and not is_policy_unknown
-    needs_publish = bool(ready_only_services) and is_parallel and any(e.result is CheckResult.FAIL for e in evidence)
-    needs = [] if is_parallel else ["podManagementPolicy: Parallel (deploy.management)"]
-    needs += ["publishNotReadyAddresses (discovery.publish-not-ready)"] if ready_only_services else []
+    prerequisites: list[str] = []
+    if not is_parallel:
+        prerequisites.append("podManagementPolicy: Parallel (deploy.management)")
+    if ready_only_services:
+        prerequisites.append("publishNotReadyAddresses (discovery.publish-not-ready)")
     remedy = "Use a probe that checks the Mode line of srvr."
-    remedy += f" It needs {' and '.join(needs)}. Fix that first, and run this check again." if needs else ""
-    if has_weak_probe and not needs:
+    if prerequisites:
+        remedy += f" It needs {' and '.join(prerequisites)}. Fix that first, and run this check again."
+
+    if CheckResult.WARN in results and not prerequisites:
         fix_commands = _build_readiness_commands(inventory)
+    elif CheckResult.FAIL in results and is_parallel and ready_only_services:
+        fix_commands = build_publish_commands(inventory)
     else:
-        fix_commands = build_publish_commands(inventory) if needs_publish else ()
+        fix_commands = ()
     return Check(
-        "process-failure.readiness",
-        Chapter.PROCESS_FAILURE,
-        "Readiness probe",
-        evidence,
-        "If a pod is Ready before its server has rejoined, the PDB allows the next eviction too early. "
-        + describe_fix(inventory, Setting.PROBES, remedy),
+        code="process-failure.readiness",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Readiness probe",
+        evidence=evidence,
+        advice=(
+            "If a pod is Ready before its server has rejoined, the PDB allows the next eviction too early. "
+            + describe_fix(inventory, Setting.PROBES, remedy)
+        ),
         fix_commands=fix_commands,
         manual_command=f"kubectl get sts zk -o yaml; {_SHOW_RESULTS_COMMAND}",
     )
+
+
+def _evaluate_readiness(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    probe = _get_probe(inventory, pod, "readinessProbe")
+    failure = find_probe_failure(inventory, pod, "readinessProbe")
+    status = _get_container_status(inventory, pod)
+    message = _describe_probe(probe)
+    if failure is not None:
+        message += f"; {failure.describe()}"
+    elif probe.command and status is not None and status.get("ready") is False:
+        message += "; the container is not Ready"
+
+    if failure is not None and failure.cannot_run:
+        return CheckEvidence(pod.name, CheckResult.FAIL, message)
+    if probe.target is ProbeTarget.UNKNOWN:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, message)
+    if probe.target is not ProbeTarget.SERVING:
+        return CheckEvidence(pod.name, CheckResult.WARN, message)
+    if reason := _find_deadlock_reason(inventory, pod):
+        return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
+
+    controller = inventory.get_controller(inventory.ensemble.get_owner_group(pod))
+    for lookup in (controller, inventory.services, inventory.probe_events):
+        if lookup.unanswered:
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{message}; {lookup.reason}")
+    return CheckEvidence(pod.name, CheckResult.PASS, message)
+
+
+def _find_deadlock_reason(inventory: Inventory, pod: Pod) -> str:
+    """Return why a readiness probe that needs quorum can keep the member from ever reaching it, or ""."""
+    group = inventory.ensemble.get_owner_group(pod)
+    if group in list_groups_by_kind(inventory, "StatefulSet") and is_ordered(inventory, group):
+        return "with OrderedReady, the first member waits forever for quorum"
+
+    ready_only_services = list_ready_only_services(inventory)
+    for service in list_peer_services(inventory, pod):
+        if service in ready_only_services:
+            return f"Service {service} hides the member from its peers until it is Ready"
+    return ""
 
 
 def _build_readiness_commands(inventory: Inventory) -> tuple[str, ...]:
@@ -258,7 +278,8 @@ def _build_serving_probe(inventory: Inventory, group: Ensemble) -> list[str]:
             path = find_script_path(container, probe_field)
             command = get_strings(container, probe_field, "exec", "command")
             script = inventory.get_inspection(pod.name).get_output(f"probe {path}").value or ""
-            if command[:1] == (path,) and accepts_serving_argument(script):
+            runs_script_directly = bool(command) and command[0] == path
+            if runs_script_directly and accepts_serving_argument(script):
                 return [*(word for word in command if word != SERVING_ARGUMENT), SERVING_ARGUMENT]
     return _build_nc_serving_probe(group.client_port)
 
@@ -269,13 +290,15 @@ def _build_nc_serving_probe(port: int) -> list[str]:
 
 def _check_startup(inventory: Inventory) -> Check:
     def evaluate(pod: Pod, _: Document) -> CheckEvidence:
-        startup, liveness = _get_probe(inventory, pod, "startupProbe"), _get_probe(inventory, pod, "livenessProbe")
+        startup = _get_probe(inventory, pod, "startupProbe")
+        liveness = _get_probe(inventory, pod, "livenessProbe")
         if startup.target is not ProbeTarget.NOTHING:
             return CheckEvidence(
                 pod.name, CheckResult.PASS, f"allows {startup.seconds_until_failure}s to start: {startup.command}"
             )
         if liveness.target is ProbeTarget.NOTHING:
             return CheckEvidence(pod.name, CheckResult.PASS, "not needed: no liveness probe")
+
         seconds = liveness.seconds_until_failure
         if seconds >= MIN_STARTUP_SECONDS:
             return CheckEvidence(pod.name, CheckResult.PASS, f"the liveness probe allows {seconds}s to start")
@@ -283,13 +306,15 @@ def _check_startup(inventory: Inventory) -> Check:
         return CheckEvidence(pod.name, CheckResult.WARN, message)
 
     return Check(
-        "process-failure.startup",
-        Chapter.PROCESS_FAILURE,
-        "Startup probe",
-        _evaluate_pods(inventory, evaluate),
-        "A server loads its whole snapshot before it responds. If the liveness probe fails first, the server "
-        "restarts in a loop. "
-        + describe_fix(inventory, Setting.STARTUP_PROBE, "Add a startupProbe with a large failureThreshold."),
+        code="process-failure.startup",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Startup probe",
+        evidence=_evaluate_pods(inventory, evaluate),
+        advice=(
+            "A server loads its whole snapshot before it responds. If the liveness probe fails first, the server "
+            "restarts in a loop. "
+            + describe_fix(inventory, Setting.STARTUP_PROBE, "Add a startupProbe with a large failureThreshold.")
+        ),
     )
 
 
@@ -310,12 +335,14 @@ def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Ch
 
     remedy = "Use printf instead (measured under load: echo lost 27 of 400 replies, printf none)."
     return Check(
-        "process-failure.question",
-        Chapter.PROCESS_FAILURE,
-        "Probe reliability",
-        _evaluate_pods(inventory, evaluate),
-        "The newline from echo makes ZooKeeper reset the connection, so a healthy server can fail its probe. "
-        + describe_fix(inventory, Setting.PROBES, remedy),
+        code="process-failure.question",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Probe reliability",
+        evidence=_evaluate_pods(inventory, evaluate),
+        advice=(
+            "The newline from echo makes ZooKeeper reset the connection, so a healthy server can fail its probe. "
+            + describe_fix(inventory, Setting.PROBES, remedy)
+        ),
         fix_commands=_build_printf_commands(inventory, fields_to_fix),
         manual_command=_build_show_probe_command(inventory),
     )
@@ -323,10 +350,14 @@ def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Ch
 
 def _build_show_probe_command(inventory: Inventory) -> str:
     """Return a command that prints the liveness probe's script, or the probe itself if it uses no script."""
-    paths = (_get_script(inventory, pod, "livenessProbe")[1] for pod in inventory.pods)
-    if not (path := next(filter(None, paths), "")):
+    containers = (find_server_container(inventory, pod) or {} for pod in inventory.pods)
+    paths = (find_script_path(container, "livenessProbe") for container in containers)
+    path = next(filter(None, paths), None)
+    if path is None:
         return _SHOW_RESULTS_COMMAND
-    path = "/usr/bin/zookeeper-ready" if path == "zookeeper-ready" else path
+
+    if path == "zookeeper-ready":
+        path = "/usr/bin/zookeeper-ready"
     command = ("cat", path) if "/" in path else ("sh", "-c", f'cat "$(command -v {path})"')
     return f"kubectl exec zk-0 -- {shlex.join(command)}"
 
@@ -336,14 +367,12 @@ def _build_printf_commands(inventory: Inventory, fields: Sequence[str]) -> tuple
     commands: list[str] = []
     for group in list_patchable_groups(inventory):
         for pod in list_group_pods(inventory, group):
-            probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in fields}
-            changed = {
-                probe_field: _build_printf_probe(inventory, pod, probe_field)
-                for probe_field, probe in probes.items()
-                if probe.uses_echo
+            probe_patch = {
+                probe_field: {"exec": {"command": _build_printf_probe(inventory, pod, probe_field)}}
+                for probe_field in fields
+                if _get_probe(inventory, pod, probe_field).uses_echo
             }
-            if changed:
-                probe_patch = {probe_field: {"exec": {"command": command}} for probe_field, command in changed.items()}
+            if probe_patch:
                 commands.append(build_template_patch_command(group, _to_pod_spec_patch(group, probe_patch)))
                 break
     return tuple(commands)
@@ -369,11 +398,13 @@ def _check_exits(inventory: Inventory) -> Check:
 
     logs_command = command_hints.format_kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
     return Check(
-        "process-failure.exits",
-        Chapter.PROCESS_FAILURE,
-        "Container restarts",
-        _evaluate_pods(inventory, evaluate),
-        "OOMKilled means that the JVM exceeded the memory limit. Exit codes 137 and 143 mean that it was stopped by "
-        f"a probe, the kubelet or a user. Previous logs: {logs_command}",
+        code="process-failure.exits",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Container restarts",
+        evidence=_evaluate_pods(inventory, evaluate),
+        advice=(
+            "OOMKilled means that the JVM exceeded the memory limit. Exit codes 137 and 143 mean that it was stopped "
+            f"by a probe, the kubelet or a user. Previous logs: {logs_command}"
+        ),
         manual_command="kubectl get pod -w -l app=zk",
     )

@@ -11,13 +11,14 @@ from collections.abc import Iterable, Iterator
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
 from zktui.operations.checks.inventory.model import Inventory, Lookup
-from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult, SkippedCheck
+from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult, SkippedCheck
 from zktui.util.text import format_count
 
 SLOW_SECONDS = 1.0
 """A write or a synced read that takes this long is a warning. It is half of the usual tick."""
 
-_WRITE_TITLE, _READ_TITLE = "Write through each member", "Replication to each member"
+_WRITE_TITLE = "Write through each member"
+_READ_TITLE = "Replication to each member"
 
 
 def check_sanity(inventory: Inventory) -> Iterable[Check]:
@@ -51,12 +52,14 @@ def _check_sync(inventory: Inventory) -> Check:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, synced.reason)
 
     return Check(
-        "sanity.sync",
-        Chapter.SANITY,
-        "Sync and read",
-        tuple(iter_evidence()),
-        "A member that cannot sync returns stale data or none. Check its log for errors in the connection to the "
-        "leader.",
+        code="sanity.sync",
+        chapter=Chapter.SANITY,
+        title="Sync and read",
+        evidence=tuple(iter_evidence()),
+        advice=(
+            "A member that cannot sync returns stale data or none. Check its log for errors in the connection to the "
+            "leader."
+        ),
         manual_command="kubectl exec zk-1 -- zkCli.sh sync /",
     )
 
@@ -79,12 +82,14 @@ def _check_writes(inventory: Inventory, write_check: WriteCheckResult) -> Check:
                 yield _evaluate_write(write)
 
     return Check(
-        "sanity.write",
-        Chapter.SANITY,
-        _WRITE_TITLE,
-        tuple(iter_evidence()),
-        "An unacknowledged write may or may not have been applied. Slow writes usually mean a slow transaction log "
-        "disk (fsync) or high latency between members.",
+        code="sanity.write",
+        chapter=Chapter.SANITY,
+        title=_WRITE_TITLE,
+        evidence=tuple(iter_evidence()),
+        advice=(
+            "An unacknowledged write may or may not have been applied. Slow writes usually mean a slow transaction "
+            "log disk (fsync) or high latency between members."
+        ),
         manual_command="kubectl exec zk-0 -- zkCli.sh create /hello world",
     )
 
@@ -110,32 +115,34 @@ def _check_reads(inventory: Inventory, write_check: WriteCheckResult) -> Check:
                 yield CheckEvidence(pod.name, CheckResult.FAIL, f"not running ({pod.status})")
 
     return Check(
-        "sanity.read",
-        Chapter.SANITY,
-        _READ_TITLE,
-        tuple(iter_evidence()),
-        "After a sync, a member must return every acknowledged write. If it does not, it may belong to a different "
-        "ensemble. Compare its configuration with the other members.",
+        code="sanity.read",
+        chapter=Chapter.SANITY,
+        title=_READ_TITLE,
+        evidence=tuple(iter_evidence()),
+        advice=(
+            "After a sync, a member must return every acknowledged write. If it does not, it may belong to a "
+            "different ensemble. Compare its configuration with the other members."
+        ),
         manual_command="kubectl exec zk-1 -- zkCli.sh get /hello",
     )
 
 
 def _evaluate_reads(member: str, reads: list[ReadResult]) -> CheckEvidence:
-    failed = [read for read in reads if read.failure is not None]
-    if failed:
-        worst = min(failed, key=lambda read: read.failure is not None and not read.failure.member_at_fault)
-        failure = worst.failure or StepFailure("")
-        return _failure_to_evidence(
-            member,
-            StepFailure(
-                f"cannot read the znode written through {worst.writer}: {failure.reason}", failure.member_at_fault
-            ),
-        )
+    failures: list[StepFailure] = []
+    for read in reads:
+        if read.failure is not None:
+            reason = f"cannot read the znode written through {read.writer}: {read.failure.reason}"
+            failures.append(StepFailure(reason, read.failure.member_at_fault))
+    if failures:
+        worst = max(failures, key=lambda failure: failure.member_at_fault)
+        return _failure_to_evidence(member, worst)
+
     mismatched = [read.writer for read in reads if not read.matches]
     if mismatched:
         return CheckEvidence(
             member, CheckResult.FAIL, f"returned wrong data for the write through {', '.join(mismatched)}"
         )
+
     slowest = max(reads, key=lambda read: read.sync_seconds + read.seconds)
     timing = f"sync {_format_milliseconds(slowest.sync_seconds)}, read {_format_milliseconds(slowest.seconds)}"
     slow = slowest.sync_seconds + slowest.seconds >= SLOW_SECONDS
@@ -153,19 +160,23 @@ def _check_cleanup(write_check: WriteCheckResult) -> Check:
     created = sum(1 for write in write_check.writes if write.failure is None)
     if write_check.leftover_paths:
         evidence = CheckEvidence(
-            "",
+            WHOLE_ENSEMBLE,
             CheckResult.WARN,
             f"deletion not confirmed: {', '.join(write_check.leftover_paths)}; expires within "
             f"{write_check.session_timeout:.0f}s",
         )
     else:
-        evidence = CheckEvidence("", CheckResult.PASS, f"{format_count(created, 'test znode')} created and deleted")
+        evidence = CheckEvidence(
+            WHOLE_ENSEMBLE, CheckResult.PASS, f"{format_count(created, 'test znode')} created and deleted"
+        )
     return Check(
-        "sanity.cleared",
-        Chapter.SANITY,
-        "Test znode cleanup",
-        (evidence,),
-        "A session was lost during the write check. No action is needed: the test znodes are ephemeral, and are "
-        "deleted when the session expires.",
+        code="sanity.cleared",
+        chapter=Chapter.SANITY,
+        title="Test znode cleanup",
+        evidence=(evidence,),
+        advice=(
+            "A session was lost during the write check. No action is needed: the test znodes are ephemeral, and are "
+            "deleted when the session expires."
+        ),
         manual_command="kubectl exec zk-0 -- zkCli.sh delete /hello",
     )

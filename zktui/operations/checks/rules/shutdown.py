@@ -41,12 +41,15 @@ _SLEEPING_HOOK_PATTERN = re.compile(r"(?:\S*sh -c )?\S*sleep \S+")
 
 def check_process_tree(inventory: Inventory) -> Check:
     return Check(
-        "process-failure.tree",
-        Chapter.PROCESS_FAILURE,
-        "SIGTERM delivery",
-        tuple(_evaluate_stop(inventory, pod) for pod in inventory.pods),
-        "The kubelet sends SIGTERM to PID 1, and a shell does not forward it by default. Unless a preStop hook stops "
-        "the server, every drain and restart then waits for the full grace period. Start the server with exec.",
+        code="process-failure.tree",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="SIGTERM delivery",
+        evidence=tuple(_evaluate_stop(inventory, pod) for pod in inventory.pods),
+        advice=(
+            "The kubelet sends SIGTERM to PID 1, and a shell does not forward it by default. Unless a preStop hook "
+            "stops the server, every drain and restart then waits for the full grace period. Start the server with "
+            "exec."
+        ),
         manual_command="kubectl exec zk-0 -- ps -ef",
     )
 
@@ -56,14 +59,19 @@ def _evaluate_stop(inventory: Inventory, pod: Pod) -> CheckEvidence:
     tree = _evaluate_process_tree(inventory, pod)
     if tree.result is not CheckResult.WARN:
         return tree
+
     hook = get_mapping(find_server_container(inventory, pod), "lifecycle", "preStop")
     command = " ".join(get_strings(hook, "exec", "command"))
-    if _STOPPING_HOOK_PATTERN.search(command) or any(p.stop_hook and p.stop_hook in command for p in OPERATORS):
+    is_operator_hook = any(profile.stop_hook and profile.stop_hook in command for profile in OPERATORS)
+    if is_operator_hook or _STOPPING_HOOK_PATTERN.search(command):
         return CheckEvidence(pod.name, CheckResult.PASS, f"{tree.text}, but the preStop hook stops the server")
-    if hook and "sleep" not in hook and not _SLEEPING_HOOK_PATTERN.fullmatch(command):
+    only_sleeps = "sleep" in hook or _SLEEPING_HOOK_PATTERN.fullmatch(command)
+    if hook and not only_sleeps:
         return replace(tree, text=f"{tree.text}; whether the preStop hook stops the server is unknown")
-    grace = get_nested(inventory.pod_documents[pod.name], "spec", "terminationGracePeriodSeconds")
-    return replace(tree, text=f"{tree.text}, so the server is killed after {grace or _DEFAULT_GRACE_SECONDS}s")
+
+    document = inventory.pod_documents[pod.name]
+    grace = get_nested(document, "spec", "terminationGracePeriodSeconds") or _DEFAULT_GRACE_SECONDS
+    return replace(tree, text=f"{tree.text}, so the server is killed after {grace}s")
 
 
 def _evaluate_process_tree(inventory: Inventory, pod: Pod) -> CheckEvidence:
@@ -72,6 +80,7 @@ def _evaluate_process_tree(inventory: Inventory, pod: Pod) -> CheckEvidence:
     output = inventory.get_inspection(pod.name).get_output("processes")
     if output.value is None:
         return CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
+
     processes = parse_processes(output.value)
     servers = filter_server_processes(processes)
     if not processes:
@@ -80,19 +89,27 @@ def _evaluate_process_tree(inventory: Inventory, pod: Pod) -> CheckEvidence:
         return CheckEvidence(
             pod.name, CheckResult.FAIL, f"expected 1 ZooKeeper process, found {len(servers)} among {len(processes)}"
         )
+
     ancestry = list_ancestry(processes, servers[0])
-    chain = " > ".join(f"{p.pid} {p.program}" for p in ancestry)
     root = ancestry[0]
-    # Processes started by exec and by probes have no parent in the container.
-    other_programs = [p.program for p in processes if p not in ancestry and list_ancestry(processes, p)[0] is root]
-    message = f"{chain}, user {servers[0].user}" + (
-        f", also running {', '.join(other_programs)}" if other_programs else ""
-    )
+    message = _describe_process_tree(processes, ancestry, servers[0])
     if root.is_server or root.program in INIT_PROGRAMS:
         return CheckEvidence(pod.name, CheckResult.PASS, message)
     if _server_declares_linger(inventory, pod) and _has_forwarding_parent(ancestry):
         return CheckEvidence(pod.name, CheckResult.PASS, f"{message}; the start script forwards SIGTERM")
     return CheckEvidence(pod.name, CheckResult.WARN, f"{message}; {root.program} does not forward SIGTERM")
+
+
+def _describe_process_tree(processes: Sequence[Process], ancestry: Sequence[Process], server: Process) -> str:
+    chain = " > ".join(f"{process.pid} {process.program}" for process in ancestry)
+    description = f"{chain}, user {server.user}"
+
+    # Processes started by exec and by probes have no parent in the container.
+    in_tree = [process for process in processes if list_ancestry(processes, process)[0] is ancestry[0]]
+    other_programs = [process.program for process in in_tree if process not in ancestry]
+    if other_programs:
+        description += f", also running {', '.join(other_programs)}"
+    return description
 
 
 def _server_declares_linger(inventory: Inventory, pod: Pod) -> bool:
@@ -103,7 +120,11 @@ def _server_declares_linger(inventory: Inventory, pod: Pod) -> bool:
 def _has_forwarding_parent(ancestry: Sequence[Process]) -> bool:
     """Return whether one script, which receives SIGTERM, is the server's parent. A plain `sh -c` forwards nothing."""
     parents = [process for process in ancestry[:-1] if process.program not in INIT_PROGRAMS]
-    return len(parents) == 1 and (parents[0].command.split()[1:2] != ["-c"] or "trap " in parents[0].command)
+    if len(parents) != 1:
+        return False
+    command = parents[0].command
+    is_inline_script = command.split()[1:2] == ["-c"]
+    return not is_inline_script or "trap " in command
 
 
 def check_linger(inventory: Inventory) -> Check:
@@ -123,14 +144,17 @@ def check_linger(inventory: Inventory) -> Check:
             f'sh -c "{LINGER_COMMAND[2]}".'
         )
     advice += f" The server must receive SIGTERM, and terminationGracePeriodSeconds must exceed {LINGER_VARIABLE}."
+
     patches = (_build_linger_patch(inventory, group) for group in list_patchable_groups(inventory))
     return Check(
-        "process-failure.linger",
-        Chapter.PROCESS_FAILURE,
-        "Shutdown delay for client failover",
-        evidence,
-        "A deleted pod's IP address drops packets, so clients wait for a timeout and can lose their sessions. "
-        + describe_fix(inventory, Setting.LINGER, advice),
+        code="process-failure.linger",
+        chapter=Chapter.PROCESS_FAILURE,
+        title="Shutdown delay for client failover",
+        evidence=evidence,
+        advice=(
+            "A deleted pod's IP address drops packets, so clients wait for a timeout and can lose their sessions. "
+            + describe_fix(inventory, Setting.LINGER, advice)
+        ),
         fix_commands=tuple(filter(None, patches)),
         manual_command="kubectl get sts zk -o yaml",
     )
@@ -139,15 +163,22 @@ def check_linger(inventory: Inventory) -> Check:
 def _evaluate_linger(inventory: Inventory, pod: Pod) -> CheckEvidence:
     if reason := no_linger_reason(pod):
         return CheckEvidence(pod.name, CheckResult.WARN, reason)
-    declared = [c for c in (*pod.spec.containers, *pod.spec.sidecars) if get_linger_seconds(c) >= LINGER_SECONDS]
-    setting = f"{LINGER_VARIABLE}={max(map(get_linger_seconds, declared))}"
+
+    containers = (*pod.spec.containers, *pod.spec.sidecars)
+    lingering = [container for container in containers if get_linger_seconds(container) >= LINGER_SECONDS]
+    seconds = max(map(get_linger_seconds, lingering))
+    setting = f"{LINGER_VARIABLE}={seconds}"
+
     if reason := inventory.get_inspection(pod.name).find_unanswered("processes"):
         return CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
     if _evaluate_process_tree(inventory, pod).result is CheckResult.WARN:
         has_hook = get_mapping(find_server_container(inventory, pod), "lifecycle", "preStop")
         effect = "may have no effect" if has_hook else "has no effect"
         return CheckEvidence(pod.name, CheckResult.WARN, f"{setting} {effect}: the server does not receive SIGTERM")
-    if [container.name for container in declared] == [inventory.ensemble.get_owner_group(pod).container]:
+
+    server_container = inventory.ensemble.get_owner_group(pod).container
+    only_server_lingers = [container.name for container in lingering] == [server_container]
+    if only_server_lingers:
         processes = parse_processes(inventory.get_inspection(pod.name).get_output("processes").value or "")
         servers = filter_server_processes(processes)
         if len(servers) == 1 and not _has_forwarding_parent(list_ancestry(processes, servers[0])):
@@ -158,9 +189,9 @@ def _evaluate_linger(inventory: Inventory, pod: Pod) -> CheckEvidence:
 
 def _can_redeploy(inventory: Inventory, pod: Pod) -> bool:
     """Return whether the pod is from zktui's manifest, and kubectl owns no field with which a deploy may conflict."""
-    writers = get_objects(inventory.statefulset.value, "metadata", "managedFields")
-    if any(get_text(w, "manager").startswith("kubectl") and get_nested(w, "fieldsV1", "f:spec") for w in writers):
-        return False
+    for entry in get_objects(inventory.statefulset.value, "metadata", "managedFields"):
+        if get_text(entry, "manager").startswith("kubectl") and get_nested(entry, "fieldsV1", "f:spec"):
+            return False
     return any(_MANIFEST_SCRIPT in word for container in pod.spec.containers for word in container.command)
 
 
@@ -173,12 +204,15 @@ def _has_lingering_companion(group: Ensemble, pod: Pod) -> bool:
 def _build_linger_patch(inventory: Inventory, group: Ensemble) -> str:
     """Return the command that adds the second container to the group, or "" if that is not the fix."""
     pods = list_group_pods(inventory, group)
-    pod = next((p for p in pods if _evaluate_linger(inventory, p).result is CheckResult.WARN), None)
+    pod = next((pod for pod in pods if _evaluate_linger(inventory, pod).result is CheckResult.WARN), None)
     if pod is None or _can_redeploy(inventory, pod) or _has_lingering_companion(group, pod):
         return ""
+
     grace_patch = {"terminationGracePeriodSeconds": _DEFAULT_GRACE_SECONDS}
-    if no_linger_reason(pod) and not no_linger_reason(pod, _DEFAULT_GRACE_SECONDS):
+    needs_only_more_grace = no_linger_reason(pod) and not no_linger_reason(pod, _DEFAULT_GRACE_SECONDS)
+    if needs_only_more_grace:
         return build_template_patch_command(group, grace_patch)
+
     # The template, because admission webhooks add containers to a pod and rewrite its images.
     containers = group.statefulset.template.containers
     image = next((container.image for container in containers if container.name == group.container), "")
@@ -192,8 +226,10 @@ def _build_linger_patch(inventory: Inventory, group: Ensemble) -> str:
     }
     if security_context := get_mapping(find_server_container(inventory, pod), "securityContext"):
         linger["securityContext"] = security_context
+
     # A strategic merge patch sets the order. The first container stays the default for kubectl logs and exec.
-    spec: Document = {"containers": [*({"name": c.name} for c in containers if c.name != "linger"), linger]}
+    existing = [{"name": container.name} for container in containers if container.name != "linger"]
+    spec: Document = {"containers": [*existing, linger]}
     if pod.spec.grace_period <= LINGER_SECONDS:
         spec = {**spec, **grace_patch}
     return build_template_patch_command(group, spec)

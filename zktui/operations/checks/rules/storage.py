@@ -17,7 +17,7 @@ from zktui.core.kube.unstructured import Document, get_objects, get_strings, get
 from zktui.core.member_storage import NO_EXEC_REASON, find_data_size, find_possible_shortage, find_shortage
 from zktui.core.zookeeper.types import Ensemble, MemberStorage
 from zktui.operations.checks.inventory.model import Inventory, Lookup
-from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult, find_worst_result
 from zktui.operations.checks.rules.configuration import parse_settings
 from zktui.operations.checks.rules.fixes import (
     build_patch_command,
@@ -28,7 +28,8 @@ from zktui.operations.checks.rules.fixes import (
 )
 from zktui.util.text import format_count, format_size
 
-FAIL_USAGE_PERCENT, WARN_USAGE_PERCENT = 90, 80
+FAIL_USAGE_PERCENT = 90
+WARN_USAGE_PERCENT = 80
 DEFAULT_SNAP_RETAIN_COUNT = 3
 """The default of autopurge.snapRetainCount, which is also its minimum."""
 
@@ -70,41 +71,45 @@ def _get_data_claims(inventory: Inventory, pod: Pod) -> dict[str, Document]:
         return {}
     paths = inventory.get_inspection(pod.name).paths
     names = {_find_claim_name(inventory, pod, path) for path in (paths.data_dir, paths.data_log_dir) if path}
-    claims = {get_text(c, "metadata", "name"): c for c in inventory.claims.value or ()}
+    claims = {get_text(claim, "metadata", "name"): claim for claim in inventory.claims.value or ()}
     return {name: claims[name] for name in sorted(names) if name in claims}
 
 
 def _find_volume(inventory: Inventory, claim: Document) -> Document | None:
     name = get_text(claim, "spec", "volumeName")
-    return next((v for v in inventory.volumes.value or () if name and get_text(v, "metadata", "name") == name), None)
+    return _find_by_name(inventory.volumes.value or (), name) if name else None
+
+
+def _find_by_name(documents: Iterable[Document], name: str) -> Document | None:
+    return next((document for document in documents if get_text(document, "metadata", "name") == name), None)
 
 
 def _check_claims(inventory: Inventory) -> Check:
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for pod in inventory.pods:
-            paths = inventory.get_inspection(pod.name).paths
-            if not paths.data_dir:
-                yield _evaluate_unknown_data_dir(pod)
-                continue
-            if inventory.claims.value is None and _find_claim_name(inventory, pod, paths.data_dir):
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, inventory.claims.reason)
-                continue
-            outcomes = [
-                _evaluate_dir(inventory, pod, path) for path in dict.fromkeys((paths.data_dir, paths.data_log_dir))
-            ]
-            worst = max((result for result, _ in outcomes), key=lambda result: result.severity)
-            yield CheckEvidence(pod.name, worst, "; ".join(dict.fromkeys(message for _, message in outcomes)))
-
     return Check(
-        "storage.claims",
-        Chapter.STORAGE,
-        "Persistent volume claims",
-        tuple(iter_evidence()),
-        "A member without persistent storage restarts empty and needs a full sync. If a quorum of members restarts "
-        "empty, committed data is lost. "
-        + describe_fix(inventory, Setting.STORAGE, "Mount a PVC for dataDir and dataLogDir."),
+        code="storage.claims",
+        chapter=Chapter.STORAGE,
+        title="Persistent volume claims",
+        evidence=tuple(_evaluate_claims(inventory, pod) for pod in inventory.pods),
+        advice=(
+            "A member without persistent storage restarts empty and needs a full sync. If a quorum of members "
+            "restarts empty, committed data is lost. "
+            + describe_fix(inventory, Setting.STORAGE, "Mount a PVC for dataDir and dataLogDir.")
+        ),
         manual_command="kubectl get pvc -l app=zk",
     )
+
+
+def _evaluate_claims(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    paths = inventory.get_inspection(pod.name).paths
+    if not paths.data_dir:
+        return _evaluate_unknown_data_dir(pod)
+    if inventory.claims.value is None and _find_claim_name(inventory, pod, paths.data_dir):
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, inventory.claims.reason)
+
+    outcomes = [_evaluate_dir(inventory, pod, path) for path in (paths.data_dir, paths.data_log_dir)]
+    worst = find_worst_result(result for result, _ in outcomes)
+    distinct_messages = dict.fromkeys(message for _, message in outcomes)
+    return CheckEvidence(pod.name, worst, "; ".join(distinct_messages))
 
 
 def _evaluate_unknown_data_dir(pod: Pod) -> CheckEvidence:
@@ -126,21 +131,23 @@ def _evaluate_dir(inventory: Inventory, pod: Pod, path: str) -> tuple[CheckResul
         return CheckResult.FAIL, f"{path} is {storage.describe()}; the data is lost when {restarts}the pod is deleted"
     if storage.kind is not VolumeKind.CLAIM:
         return _evaluate_other_volume(inventory, pod, path, storage)
-    claim = next((c for c in inventory.claims.value or () if get_text(c, "metadata", "name") == storage.name), None)
+
     if inventory.claims.value is None:
         return CheckResult.UNKNOWN, inventory.claims.reason
+    claim = _find_by_name(inventory.claims.value, storage.name)
     if claim is None:
         return CheckResult.FAIL, f"PVC {storage.name} does not exist"
     if get_text(claim, "metadata", "deletionTimestamp"):
         return CheckResult.FAIL, f"PVC {storage.name} is Terminating; the data is lost when the pod is deleted"
-    bound = get_text(claim, "status", "phase") == "Bound"
-    return CheckResult.PASS if bound else CheckResult.FAIL, _describe_claim(storage.name, claim)
+    result = CheckResult.PASS if get_text(claim, "status", "phase") == "Bound" else CheckResult.FAIL
+    return result, _describe_claim(storage.name, claim)
 
 
 def _evaluate_other_volume(inventory: Inventory, pod: Pod, path: str, storage: DataVolume) -> tuple[CheckResult, str]:
     volumes = get_objects(inventory.pod_documents.get(pod.name), "spec", "volumes")
-    sources = (key for volume in volumes if get_text(volume, "name") == storage.name for key in volume if key != "name")
-    source = next(sources, "")
+    volume = next((volume for volume in volumes if get_text(volume, "name") == storage.name), None)
+    # Beside its name, a volume has one key, which is its type.
+    source = next((key for key in volume or () if key != "name"), None)
     if source == "hostPath":
         node = pod.node or "the node"
         return CheckResult.WARN, f"{path} is a hostPath on {node}; the member starts empty on any other node"
@@ -173,23 +180,8 @@ def _check_retention(inventory: Inventory) -> Check:
             if not claims:
                 yield _evaluate_without_claims(inventory, pod)
             for name, claim in claims.items():
-                volume = _find_volume(inventory, claim)
-                reclaim = get_text(volume, "spec", "persistentVolumeReclaimPolicy")
-                owner = next((o for o in get_objects(claim, "metadata", "ownerReferences")), None)
-                if owner is not None and get_text(owner, "kind") != "StatefulSet":
-                    message = (
-                        f"PVC {name} is deleted with its owner, {get_text(owner, 'kind')} {get_text(owner, 'name')}"
-                    )
-                    yield CheckEvidence(pod.name, CheckResult.WARN, message)
-                elif not reclaim:
-                    yield CheckEvidence(
-                        pod.name, CheckResult.UNKNOWN, inventory.volumes.reason or "PersistentVolume not found"
-                    )
-                else:
-                    outcome = "is deleted with its PVC" if reclaim == "Delete" else f"outlives its PVC ({reclaim})"
-                    yield CheckEvidence(
-                        pod.name, CheckResult.PASS, f"PV {get_text(volume, 'metadata', 'name')} {outcome}"
-                    )
+                result, message = _evaluate_claim_retention(inventory, name, claim)
+                yield CheckEvidence(pod.name, result, message)
 
     evidence = tuple(iter_evidence())
     retain = {"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"}}}
@@ -199,16 +191,17 @@ def _check_retention(inventory: Inventory) -> Check:
         if _deletes_claims(inventory.get_controller(group).value)
         and group in list_patchable_groups(inventory, Setting.RETENTION)
     ]
-    if any(e.result is CheckResult.FAIL for e in evidence):
+
+    if any(item.result is CheckResult.FAIL for item in evidence):
         advice = _NO_CLAIM_ADVICE
     else:
         advice = describe_fix(inventory, Setting.RETENTION, _RETENTION_ADVICE)
     return Check(
-        "storage.kept",
-        Chapter.STORAGE,
-        "PVC retention",
-        evidence,
-        advice,
+        code="storage.kept",
+        chapter=Chapter.STORAGE,
+        title="PVC retention",
+        evidence=evidence,
+        advice=advice,
         fix_commands=tuple(
             build_patch_command(group.namespace, "statefulset", group.name, retain) for group in deleting
         ),
@@ -229,6 +222,20 @@ _RETENTION_ADVICE = (
 _RETENTION_POLICY_PATH = ("spec", "persistentVolumeClaimRetentionPolicy")
 
 
+def _evaluate_claim_retention(inventory: Inventory, name: str, claim: Document) -> tuple[CheckResult, str]:
+    owners = get_objects(claim, "metadata", "ownerReferences")
+    if owners and get_text(owners[0], "kind") != "StatefulSet":
+        owner = f"{get_text(owners[0], 'kind')} {get_text(owners[0], 'name')}"
+        return CheckResult.WARN, f"PVC {name} is deleted with its owner, {owner}"
+
+    volume = _find_volume(inventory, claim)
+    reclaim_policy = get_text(volume, "spec", "persistentVolumeReclaimPolicy")
+    if not reclaim_policy:
+        return CheckResult.UNKNOWN, inventory.volumes.reason or "PersistentVolume not found"
+    outcome = "is deleted with its PVC" if reclaim_policy == "Delete" else f"outlives its PVC ({reclaim_policy})"
+    return CheckResult.PASS, f"PV {get_text(volume, 'metadata', 'name')} {outcome}"
+
+
 def _deletes_claims(statefulset: Document | None) -> bool:
     return any(
         get_text(statefulset, *_RETENTION_POLICY_PATH, when) == "Delete" for when in ("whenDeleted", "whenScaled")
@@ -237,7 +244,7 @@ def _deletes_claims(statefulset: Document | None) -> bool:
 
 def _evaluate_retention_policy(group: Ensemble, statefulset: Lookup[Document], *, with_name: bool) -> CheckEvidence:
     if statefulset.value is None:
-        return CheckEvidence("", CheckResult.UNKNOWN, statefulset.reason)
+        return CheckEvidence(WHOLE_ENSEMBLE, CheckResult.UNKNOWN, statefulset.reason)
     policy = {
         when: get_text(statefulset.value, *_RETENTION_POLICY_PATH, when) or "Retain"
         for when in ("whenDeleted", "whenScaled")
@@ -245,7 +252,7 @@ def _evaluate_retention_policy(group: Ensemble, statefulset: Lookup[Document], *
     message = ", ".join(f"{when} {value}" for when, value in policy.items())
     owner = group.owner_names[0] if with_name else "the StatefulSet"
     result = CheckResult.WARN if _deletes_claims(statefulset.value) else CheckResult.PASS
-    return CheckEvidence("", result, f"PVC retention policy of {owner}: {message}")
+    return CheckEvidence(WHOLE_ENSEMBLE, result, f"PVC retention policy of {owner}: {message}")
 
 
 def _evaluate_without_claims(inventory: Inventory, pod: Pod) -> CheckEvidence:
@@ -259,64 +266,64 @@ def _evaluate_without_claims(inventory: Inventory, pod: Pod) -> CheckEvidence:
 
 def _check_volume_mobility(inventory: Inventory) -> Check:
     """Check whether a member's data can follow it to another node. The evidence shows the volume's node affinity."""
-
-    def iter_evidence() -> Iterator[CheckEvidence]:
-        for pod in inventory.pods:
-            claims = _get_data_claims(inventory, pod)
-            if not claims:
-                yield _evaluate_without_claims(inventory, pod)
-                continue
-            bound_volumes = [_find_volume(inventory, claim) for claim in claims.values()]
-            volumes = [volume for volume in bound_volumes if volume is not None]
-            if len(volumes) < len(bound_volumes):
-                reason = inventory.volumes.reason or "PersistentVolume not found"
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
-                continue
-            hosts = sorted({host for volume in volumes for host in _list_pinned_hosts(volume)})
-            affinity = "; ".join(
-                dict.fromkeys(_describe_node_affinity(volume) for volume in volumes if _describe_node_affinity(volume))
-            )
-            if len(hosts) == 1:
-                yield CheckEvidence(
-                    pod.name, CheckResult.WARN, f"the volume is pinned to {hosts[0]}; the member cannot move"
-                )
-            elif affinity:
-                yield CheckEvidence(pod.name, CheckResult.PASS, f"the volume requires nodes with {affinity}")
-            else:
-                yield CheckEvidence(pod.name, CheckResult.PASS, "the volume has no node affinity")
-
-    evidence = tuple(iter_evidence())
+    evidence = tuple(_evaluate_mobility(inventory, pod) for pod in inventory.pods)
+    has_failure = any(item.result is CheckResult.FAIL for item in evidence)
     return Check(
-        "storage.movable",
-        Chapter.STORAGE,
-        "Volume node affinity",
-        evidence,
-        _NO_CLAIM_ADVICE if any(e.result is CheckResult.FAIL for e in evidence) else _LOCAL_VOLUME_ADVICE,
+        code="storage.movable",
+        chapter=Chapter.STORAGE,
+        title="Volume node affinity",
+        evidence=evidence,
+        advice=_NO_CLAIM_ADVICE if has_failure else _LOCAL_VOLUME_ADVICE,
         manual_command="kubectl get pv -o yaml",
     )
+
+
+def _evaluate_mobility(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    claims = _get_data_claims(inventory, pod)
+    if not claims:
+        return _evaluate_without_claims(inventory, pod)
+
+    hosts: set[str] = set()
+    affinities: list[str] = []
+    for claim in claims.values():
+        volume = _find_volume(inventory, claim)
+        if volume is None:
+            reason = inventory.volumes.reason or "PersistentVolume not found"
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
+        hosts.update(_list_pinned_hosts(volume))
+        affinity = _describe_node_affinity(volume)
+        if affinity and affinity not in affinities:
+            affinities.append(affinity)
+
+    if len(hosts) == 1:
+        (host,) = hosts
+        return CheckEvidence(pod.name, CheckResult.WARN, f"the volume is pinned to {host}; the member cannot move")
+    if affinities:
+        return CheckEvidence(pod.name, CheckResult.PASS, f"the volume requires nodes with {'; '.join(affinities)}")
+    return CheckEvidence(pod.name, CheckResult.PASS, "the volume has no node affinity")
 
 
 def _describe_node_affinity(volume: Document) -> str:
     """Describe the volume's required node affinity like `kubectl describe pv`. Its terms are alternatives."""
     terms = get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
-    return " or ".join(" and ".join(map(_format_expression, get_objects(term, "matchExpressions"))) for term in terms)
+    alternatives = [" and ".join(map(_format_expression, get_objects(term, "matchExpressions"))) for term in terms]
+    return " or ".join(alternatives)
 
 
 def _format_expression(expression: Document) -> str:
-    key, operator = get_text(expression, "key"), get_text(expression, "operator").lower()
+    key = get_text(expression, "key")
+    operator = get_text(expression, "operator").lower()
     return f"{key} {operator} {', '.join(get_strings(expression, 'values'))}".rstrip()
 
 
 def _list_pinned_hosts(volume: Document) -> tuple[str, ...]:
     """Return the host names to which the volume's required node affinity restricts it, if any."""
-    terms = get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
-    return tuple(
-        host
-        for term in terms
-        for expression in get_objects(term, "matchExpressions")
-        if get_text(expression, "key") == HOSTNAME_TOPOLOGY and get_text(expression, "operator") == "In"
-        for host in get_strings(expression, "values")
-    )
+    hosts: list[str] = []
+    for term in get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"):
+        for expression in get_objects(term, "matchExpressions"):
+            if get_text(expression, "key") == HOSTNAME_TOPOLOGY and get_text(expression, "operator") == "In":
+                hosts += get_strings(expression, "values")
+    return tuple(hosts)
 
 
 def _check_disk_space(inventory: Inventory) -> Check:
@@ -325,19 +332,22 @@ def _check_disk_space(inventory: Inventory) -> Check:
     def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
             inspection = inventory.get_inspection(pod.name)
-            if (storage := inspection.storage) is None or storage.denied:
+            storage = inspection.storage
+            if storage is None or storage.denied:
                 # The same reason as in the other checks, so that the report gives it once.
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, inspection.get_output("id").reason or NO_EXEC_REASON)
             else:
                 yield CheckEvidence(pod.name, *_evaluate_disks(storage, data_bytes))
 
     return Check(
-        "storage.room",
-        Chapter.STORAGE,
-        "Disk space",
-        tuple(iter_evidence()),
-        "A server stops when it cannot write its transaction log, or the snapshot of a start or an election. Purge old "
-        "snapshots and logs, or expand the PVCs (the StorageClass needs allowVolumeExpansion).",
+        code="storage.room",
+        chapter=Chapter.STORAGE,
+        title="Disk space",
+        evidence=tuple(iter_evidence()),
+        advice=(
+            "A server stops when it cannot write its transaction log, or the snapshot of a start or an election. "
+            "Purge old snapshots and logs, or expand the PVCs (the StorageClass needs allowVolumeExpansion)."
+        ),
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- df -h /var/lib/zookeeper; done",
     )
 
@@ -349,6 +359,7 @@ def _evaluate_disks(storage: MemberStorage, data_bytes: int | None) -> tuple[Che
         f"{format_size(disk.free)} free"
         for mount, disk in disks.items()
     )
+
     if (shortage := find_shortage(storage, data_bytes)) is not None:
         return CheckResult.FAIL, f"{summary}; the next start or election needs {format_size(shortage.needed)}"
     worst = max((disk.percent for disk in disks.values()), default=0)
@@ -358,7 +369,9 @@ def _evaluate_disks(storage: MemberStorage, data_bytes: int | None) -> tuple[Che
         return CheckResult.UNKNOWN, storage.error
     if (shortage := find_possible_shortage(storage, data_bytes)) is not None:
         return CheckResult.WARN, f"{summary}; the next start or election may need up to {format_size(shortage.needed)}"
-    return CheckResult.WARN if worst >= WARN_USAGE_PERCENT else CheckResult.PASS, summary
+    if worst >= WARN_USAGE_PERCENT:
+        return CheckResult.WARN, summary
+    return CheckResult.PASS, summary
 
 
 def _check_autopurge(inventory: Inventory) -> Check:
@@ -370,14 +383,20 @@ def _check_autopurge(inventory: Inventory) -> Check:
                 continue
             yield _evaluate_autopurge(pod.name, parse_settings(output.value))
 
-    return Check(
-        "storage.autopurge",
-        Chapter.STORAGE,
-        "Snapshot and log purging",
-        tuple(iter_evidence()),
+    advice = (
         "Without purging, snapshots and transaction logs grow until the disk is full. Set autopurge.purgeInterval "
         "(in hours)"
-        + (describe_fix(inventory, Setting.CONFIG, ".") if is_operator_managed(inventory) else _PURGE_ADVICE_SUFFIX),
+    )
+    if is_operator_managed(inventory):
+        advice += describe_fix(inventory, Setting.CONFIG, ".")
+    else:
+        advice += _PURGE_ADVICE_SUFFIX
+    return Check(
+        code="storage.autopurge",
+        chapter=Chapter.STORAGE,
+        title="Snapshot and log purging",
+        evidence=tuple(iter_evidence()),
+        advice=advice,
         manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
     )
 
@@ -389,15 +408,16 @@ _PURGE_ADVICE_SUFFIX = (
 
 
 def _evaluate_autopurge(member: str, settings: Mapping[str, str]) -> CheckEvidence:
-    misspelled = [k for k in settings if k.lower().startswith("autopurge.purge") and k != _PURGE_INTERVAL_KEY]
-    hours = settings.get(_PURGE_INTERVAL_KEY, "")
+    hours = settings.get(_PURGE_INTERVAL_KEY) or "not set"
     if hours.isdecimal() and int(hours) > 0:
         retain_count = settings.get("autopurge.snapRetainCount", str(DEFAULT_SNAP_RETAIN_COUNT))
         return CheckEvidence(member, CheckResult.PASS, f"purges every {hours}h, keeps {retain_count} snapshots")
-    if misspelled:
-        message = f"purging is off: {misspelled[0]}={settings[misspelled[0]]} is a misspelling of {_PURGE_INTERVAL_KEY}"
-        return CheckEvidence(member, CheckResult.FAIL, message)
-    return CheckEvidence(member, CheckResult.WARN, f"purging is off: {_PURGE_INTERVAL_KEY} is {hours or 'not set'}")
+
+    for key, value in settings.items():
+        if key.lower().startswith("autopurge.purge") and key != _PURGE_INTERVAL_KEY:
+            message = f"purging is off: {key}={value} is a misspelling of {_PURGE_INTERVAL_KEY}"
+            return CheckEvidence(member, CheckResult.FAIL, message)
+    return CheckEvidence(member, CheckResult.WARN, f"purging is off: {_PURGE_INTERVAL_KEY} is {hours}")
 
 
 def _check_data_files(inventory: Inventory) -> Check:
@@ -409,23 +429,28 @@ def _check_data_files(inventory: Inventory) -> Check:
             if snapshots.value is None or logs.value is None:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, snapshots.reason or logs.reason)
                 continue
-            sizes = {m["name"]: int(m["size"]) for m in _DATA_FILE_PATTERN.finditer(f"{snapshots.value}\n{logs.value}")}
+
+            files = _DATA_FILE_PATTERN.finditer(f"{snapshots.value}\n{logs.value}")
+            sizes = {file["name"]: int(file["size"]) for file in files}
             snapshot_sizes = [size for name, size in sizes.items() if name.startswith("snapshot.")]
             log_sizes = [size for name, size in sizes.items() if name.startswith("log.")]
             message = f"{_describe_files(snapshot_sizes, 'snapshot')}, {_describe_files(log_sizes, 'log')}"
             yield CheckEvidence(pod.name, CheckResult.PASS if log_sizes else CheckResult.WARN, message)
 
     return Check(
-        "storage.files",
-        Chapter.STORAGE,
-        "Snapshot and transaction log files",
-        tuple(iter_evidence()),
-        "If the configured directory has no transaction log, either nothing has been written yet, or the server uses "
-        "another directory. Check dataLogDir.",
+        code="storage.files",
+        chapter=Chapter.STORAGE,
+        title="Snapshot and transaction log files",
+        evidence=tuple(iter_evidence()),
+        advice=(
+            "If the configured directory has no transaction log, either nothing has been written yet, or the server "
+            "uses another directory. Check dataLogDir."
+        ),
         manual_command="kubectl exec zk-0 -- ls -l /var/lib/zookeeper/data/version-2",
     )
 
 
 def _describe_files(sizes: Sequence[int], noun: str) -> str:
     """Describe the number of files and their size according to `ls`, which includes a log's preallocated space."""
-    return format_count(len(sizes), noun) + (f" ({format_size(sum(sizes))})" if sizes else "")
+    count = format_count(len(sizes), noun)
+    return f"{count} ({format_size(sum(sizes))})" if sizes else count
