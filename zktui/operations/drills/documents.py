@@ -31,14 +31,14 @@ def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> 
         steps.append("Wait for the container to restart and the member to rejoin.")
     role = " It is the leader, so an election follows." if review.is_leader else ""
     return OperationPreview(
-        f"Kills the ZooKeeper process in pod {review.ensemble.namespace}/{review.member}.{role}",
-        (
+        summary=f"Kills the ZooKeeper process in pod {review.ensemble.namespace}/{review.member}.{role}",
+        details=(
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Checks", map(_build_gate_paragraph, review.gates)),
         ),
-        obstacles,
-        review.findings,
-        review.confirmation,
+        obstacles=obstacles,
+        findings=review.findings,
+        confirmation=review.confirmation,
         can_start=not obstacles,
         waiting_checks=len(review.waiting_gates),
     )
@@ -48,9 +48,12 @@ def build_process_result(outcome: ProcessOutcome) -> OperationResult:
     outage = f"No quorum for {format_duration(outcome.outage_seconds)}." if outcome.outage_seconds else ""
     if outcome.succeeded and outcome.rejoined is not None:
         rejoined = f"{outcome.member} rejoined after {format_duration(outcome.rejoined)}"
-        text = f"Drill passed: {rejoined}. {outage or 'No quorum loss was observed.'}"
+        quorum = outage or "No quorum loss was observed."
+        text = f"Drill passed: {rejoined}. {quorum}"
     else:
-        text = f"Drill failed: {to_sentence(outcome.error or f'{outcome.member} did not rejoin')} {outage}".rstrip()
+        error = outcome.error or f"{outcome.member} did not rejoin"
+        text = f"Drill failed: {to_sentence(error)} {outage}".rstrip()
+
     times = _list_times(
         ("Member down", outcome.stopped),
         ("Leader elected", outcome.elected),
@@ -68,20 +71,21 @@ def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> 
         *_list_read_only_obstacles(read_only_reason),
     )
     effect = "Its pods keep running." if review.orphan else "All members stop at once, which causes an outage."
+    cascade = "orphan" if review.orphan else "background"
     steps = (
         "Save the manifest to a file and create a test znode.",
-        f"Delete the StatefulSet (--cascade={'orphan' if review.orphan else 'background'}) and recreate it unchanged.",
+        f"Delete the StatefulSet (--cascade={cascade}) and recreate it unchanged.",
         "Read the test znode from every member, then delete it.",
     )
     return OperationPreview(
-        f"Deletes and recreates StatefulSet {review.ensemble.namespace}/{review.ensemble.name}. {effect}",
-        (
+        summary=f"Deletes and recreates StatefulSet {review.ensemble.namespace}/{review.ensemble.name}. {effect}",
+        details=(
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Notes", (Paragraph(to_sentence(remark), BULLET) for remark in review.remarks)),
         ),
-        obstacles,
-        review.findings,
-        review.confirmation,
+        obstacles=obstacles,
+        findings=review.findings,
+        confirmation=review.confirmation,
         can_start=not obstacles,
         waiting_checks=len({gate.name for gate in review.gates if gate.status is GateStatus.WAITING}),
     )
@@ -110,11 +114,13 @@ def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> Op
 def build_storage_result(outcome: StorageOutcome) -> OperationResult:
     if not outcome.succeeded:
         unverified = f"the test znode was not verified on {format_count(len(outcome.missing), 'member')}"
-        text = f"Drill failed: {to_sentence(outcome.error or unverified)}"
+        error = outcome.error or unverified
+        text = f"Drill failed: {to_sentence(error)}"
     elif outcome.data_checked:
         text = f"Drill passed: the test znode survived on all members of {outcome.name}."
     else:
         text = f"Drill finished: all members of {outcome.name} are up. There was no test znode left to verify."
+
     rows = _list_times(
         ("StatefulSet deleted", outcome.deleted),
         ("StatefulSet recreated", outcome.recreated),
@@ -125,6 +131,7 @@ def build_storage_result(outcome: StorageOutcome) -> OperationResult:
     rows += (("Drill files", str(outcome.folder)),)
     if not outcome.succeeded:
         rows += (("Recovery steps", str(outcome.folder / INSTRUCTIONS_FILE)),)
+
     missing = (Paragraph(reason, FAILED, indent=1) for reason in outcome.missing)
     details = (build_section("", missing), build_section("", Fields(rows, indent=1)))
     return OperationResult(outcome.succeeded, text, details)

@@ -17,10 +17,11 @@ def check_latest_poll(
     monitor: MemberMonitor, pods: Sequence[Pod], restart: Restart, facts: RestartFacts | None = None
 ) -> tuple[Finding, ...]:
     """Return the findings on the latest poll. Without a review's `facts`, those that are read only once are missing."""
-    snapshot, ensemble = monitor.snapshot, monitor.ensemble
+    snapshot = monitor.snapshot
+    ensemble = monitor.ensemble
     return (
         *check_restarts(snapshot, ensemble, pods, replaces_pod=restart is not Restart.CONTAINER),
-        *check_restart_facts(snapshot, ensemble, facts or RestartFacts(), pods, restart),
+        *check_restart_facts(snapshot, ensemble, facts=facts or RestartFacts(), pods=pods, restart=restart),
     )
 
 
@@ -29,12 +30,12 @@ async def review_restarts(
 ) -> tuple[Finding, ...]:
     """Return all findings about the pods in the monitor's latest snapshot."""
     inspection = InspectionClients(
-        clients.cluster,
-        clients.members,
-        clients.clock,
-        clients.executor,
-        clients.logs,
-        clients.objects,
+        cluster=clients.cluster,
+        members=clients.members,
+        clock=clients.clock,
+        executor=clients.executor,
+        logs=clients.logs,
+        objects=clients.objects,
         read_only=clients.read_only,
     )
     if restart is Restart.CONTAINER:

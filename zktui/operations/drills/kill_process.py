@@ -9,6 +9,7 @@ Always).
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from zktui.core import command_hints
@@ -48,10 +49,12 @@ async def review_process_drill(clients: DrillClients, ensemble: Ensemble, member
         clients.cluster, clients.clock, ensemble.namespace, observations=clients.lease_observations
     )
     monitor = create_monitor(clients, ensemble)
-    review = await _evaluate(clients, monitor, member, None)
+    review = await _evaluate(clients, monitor, member, lease=None)
+
     remedy = f"For details: {command_hints.format_zktui('where')}"
     lease_gate = Gate(GateName.ALONE, GateStatus.BLOCKED, conflict, clients.clock.now(), remedy=remedy)
     gates = tuple(lease_gate if conflict and gate.name is GateName.ALONE else gate for gate in review.gates)
+
     findings = await review_restarts(clients, monitor, (review.pod,), Restart.CONTAINER) if review.pod else ()
     return replace(review, gates=gates, findings=findings)
 
@@ -62,10 +65,14 @@ async def _evaluate(
     # An exec can take a second or two, so a snapshot that is read concurrently would already be too old.
     process = await _find_server_process(clients, monitor.ensemble, member)
     snapshot = await monitor.poll(storage_max_age=STORAGE_MAX_AGE, moving_nodes=frozenset())
-    ensemble, pod = monitor.ensemble, monitor.find_pod(member)
+    ensemble = monitor.ensemble
+    pod = monitor.find_pod(member)
     if pod is None:
         reason = snapshot.pods[ensemble.key].reason or f"Pod {member} not found in {ensemble.name}"
-        return ProcessReview(ensemble, member, None, False, (), process=None, blockers=(reason,))
+        return ProcessReview(
+            ensemble=ensemble, member=member, pod=None, is_leader=False, gates=(), process=None, blockers=(reason,)
+        )
+
     report = snapshot.reports.get(pod.uid)
     quorum, *others = monitor.evaluate_gates(pod, None, lease)
     return ProcessReview(
@@ -85,15 +92,20 @@ async def _find_server_process(clients: DrillClients, ensemble: Ensemble, member
     pod_reply = await clients.cluster.get_pod(ensemble.namespace, member)
     if not isinstance(pod_reply, Success):
         return f"Cannot read pod {member}: {failure_reason(pod_reply)}"
+
     container = ensemble.get_owner_group(pod_reply.value).container
     exec_reply = await clients.executor.run(pod_reply.value.key, container, PROCESSES_COMMAND, timeout=COMMAND_TIMEOUT)
     if not isinstance(exec_reply, Success):
         reason = exec_reply.message if isinstance(exec_reply, Rejection) else exec_reply.error
         return f"Cannot list the processes in {member}: {reason}"
     if exec_reply.value.exit_code != 0:
-        return f"Cannot list the processes in {member}: {exec_reply.value.stderr.strip() or 'no output'}"
+        error = exec_reply.value.stderr.strip() or "no output"
+        return f"Cannot list the processes in {member}: {error}"
+
     servers = filter_server_processes(parse_processes(exec_reply.value.stdout))
-    return servers[0] if len(servers) == 1 else f"Expected 1 ZooKeeper process in {member}, found {len(servers)}"
+    if len(servers) != 1:
+        return f"Expected 1 ZooKeeper process in {member}, found {len(servers)}"
+    return servers[0]
 
 
 def _check_no_rollout(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
@@ -101,10 +113,12 @@ def _check_no_rollout(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, n
     node_gate = check_node_ready(snapshot, pod)
     if node_gate is not None:
         return node_gate
+
     for group in ensemble.parts:
         pods = [candidate for candidate in snapshot.get_member_pods(ensemble) if group.owns(candidate)]
         if group.controller is not None:
-            reason, at = describe_update_in_progress(group, pods), snapshot.at
+            reason = describe_update_in_progress(group, pods)
+            at = snapshot.at
         else:
             observation = snapshot.get_statefulset(group)
             at = observation.at
@@ -114,6 +128,7 @@ def _check_no_rollout(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, n
                 reason = describe_active_update(observation.value, pods)
         if reason:
             return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, reason, at)
+
     evidence = f"none in progress; {pod.node} is Ready"
     return Gate(GateName.NO_ROLLOUT, GateStatus.OK, evidence, snapshot.at)
 
@@ -137,19 +152,21 @@ class ProcessDrill:
         self._review = review
         self._acknowledged = acknowledged
         self._monitor = create_monitor(clients, review.ensemble)
+
         drill_id = generate_run_id(clients.clock.timestamp())
         try:
             self._journal = FileJournal(state_dir / "drills" / f"{drill_id}-process.jsonl")
         except JournalError as error:
             raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error
+
         identity = format_holder(holder, OperationKind.DRILL, drill_id)
         self._lease = LeaseLock(
-            clients.cluster,
-            clients.clock,
-            review.ensemble.namespace,
-            identity,
-            lambda reason: self._emit(JournalKind.WAIT, reason),
-            clients.lease_observations,
+            cluster=clients.cluster,
+            clock=clients.clock,
+            namespace=review.ensemble.namespace,
+            holder=identity,
+            on_progress=lambda reason: self._emit(JournalKind.WAIT, reason),
+            observations=clients.lease_observations,
         )
         self._on_event = on_event
 
@@ -169,36 +186,53 @@ class ProcessDrill:
             self._journal.close()
 
     def _emit(self, kind: JournalKind, text: str, **data: str | float | bool | None) -> None:
-        event = JournalEvent(0, self._clients.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
+        event = JournalEvent(
+            seq=0, timestamp=self._clients.clock.timestamp(), kind=kind, text=text, pod=self._member, data=dict(data)
+        )
         self._on_event(self._journal.append(event))
 
     async def _kill_and_monitor(self) -> ProcessOutcome:
         pod = self._review.pod
         assert pod is not None, "a review that can start has a pod"
-        watcher = RestartWatcher(self._clients, self._monitor, pod, self._emit, self._renew_lease)
+        watcher = RestartWatcher(
+            clients=self._clients, monitor=self._monitor, pod=pod, emit=self._emit, renew_lease=self._renew_lease
+        )
         await watcher.read_baseline()
+
         review = await self._wait_for_gates()
         process = review.process
         assert process is not None, "a review that can start has a server process"
         if review.pod is None or review.pod.uid != pod.uid:
             raise RunStartError(f"Pod {pod.name} was replaced after the preview.", "Nothing was changed.")
+
         self._emit(
             JournalKind.KILL, f"Sending SIGTERM to process {process.pid} ({process.program}) in {pod.name}", uid=pod.uid
         )
         watcher.start()
-        command = ("kill", str(process.pid))
-        container = review.ensemble.get_owner_group(pod).container
-        reply = await self._clients.executor.run(pod.key, container, command, timeout=COMMAND_TIMEOUT)
-        if isinstance(reply, Rejection) or (isinstance(reply, Success) and reply.value.exit_code != 0):
-            reason = reply.message if isinstance(reply, Rejection) else reply.value.stderr.strip()
-            raise RunStartError(f"kill failed in {pod.name}: {reason}.", "The process is still running.")
-        # A missing reply proves nothing, because the exec connection closes when the container exits.
+        await self._kill(pod, review.ensemble.get_owner_group(pod).container, process)
         async with self._monitor.reporting_causes(lambda cause: self._emit(JournalKind.NOTE, cause)):
             outcome = await watcher.wait_for_rejoin()
         outcome = replace(outcome, was_leader=review.is_leader, journal=self._journal.path)
+        self._report_outcome(outcome)
+        return outcome
+
+    async def _kill(self, pod: Pod, container: str, process: Process) -> None:
+        """Send SIGTERM. Raises `RunStartError` if that is known to have failed."""
+        command = ("kill", str(process.pid))
+        reply = await self._clients.executor.run(pod.key, container, command, timeout=COMMAND_TIMEOUT)
+        if isinstance(reply, Rejection):
+            reason = reply.message
+        elif isinstance(reply, Success) and reply.value.exit_code != 0:
+            reason = reply.value.stderr.strip()
+        else:
+            return  # A missing reply proves nothing, because the exec connection closes when the container exits.
+        raise RunStartError(f"kill failed in {pod.name}: {reason}.", "The process is still running.")
+
+    def _report_outcome(self, outcome: ProcessOutcome) -> None:
+        duration = format_duration(outcome.rejoined or 0)
         self._emit(
             JournalKind.RESULT,
-            outcome.error or f"{outcome.member} rejoined {format_duration(outcome.rejoined or 0)} after the kill",
+            outcome.error or f"{outcome.member} rejoined {duration} after the kill",
             well=outcome.succeeded,
             led=outcome.was_leader,
             stopped=outcome.stopped,
@@ -208,7 +242,6 @@ class ProcessDrill:
             rejoined=outcome.rejoined,
             below=outcome.outage_seconds,
         )
-        return outcome
 
     async def _renew_lease(self) -> None:
         """Renew the Lease. If it was lost, only record that, because a killed server is monitored until it rejoins."""
@@ -222,14 +255,14 @@ class ProcessDrill:
         """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
 
         async def read_gates() -> Sequence[Gate]:
-            self._review = review = await _evaluate(self._clients, self._monitor, self._member, self._lease)
+            review = await _evaluate(self._clients, self._monitor, self._member, self._lease)
+            self._review = review
             if review.blockers:
                 raise RunStartError(f"Cannot start the drill. {review.blockers[0]}.", "Nothing was changed.")
             require_acknowledged(review.findings, self._acknowledged)
             return review.gates
 
-        for gate in await self._monitor.wait_for_gates(
-            self._lease, read_gates, lambda text: self._emit(JournalKind.WAIT, text)
-        ):
+        gates = await self._monitor.wait_for_gates(self._lease, read_gates, partial(self._emit, JournalKind.WAIT))
+        for gate in gates:
             self._emit(JournalKind.GATE, gate.summary)
         return self._review

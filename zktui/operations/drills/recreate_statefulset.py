@@ -72,7 +72,8 @@ class StorageDrill:
     ) -> StorageDrill:
         """Create a new drill with its journal. Raises `RunStartError`."""
         assert review.document is not None, "a review that can start has the StatefulSet"
-        ensemble, drill_id = review.ensemble, generate_run_id(clients.clock.timestamp())
+        ensemble = review.ensemble
+        drill_id = generate_run_id(clients.clock.timestamp())
         recovery = DrillRecovery(
             folder=state_dir / "drills" / f"{drill_id}-storage",
             namespace=ensemble.namespace,
@@ -101,6 +102,7 @@ class StorageDrill:
             raise RunStartError(
                 f"The drill in {recovery.folder} is still running on this machine.", "Wait for it to end."
             )
+
         part = len(list(recovery.folder.glob("*.jsonl"))) + 1
         journal = _open_journal(recovery.folder / f"journal.{part}.jsonl")
         identity = format_holder(holder, OperationKind.DRILL, recovery.folder.name.removesuffix("-storage"))
@@ -118,6 +120,7 @@ class StorageDrill:
             self._recovery = replace(self._recovery, manifest=storage_recovery.to_manifest(latest.document))
             storage_recovery.write_recovery_files(self._recovery)
             await self._create_test_znode(latest)
+
             # Once the StatefulSet is deleted it must be recreated, even if the caller cancels.
             task = asyncio.ensure_future(self._delete_and_recreate(latest))
             return await await_despite_cancellation(task)
@@ -137,6 +140,7 @@ class StorageDrill:
             self._started_at = self._clients.clock.now()
             if storage_recovery.is_cleared(self._recovery):
                 storage_recovery.mark_finished(self._recovery)
+
             reply = await self._read_statefulset()
             if isinstance(reply, Rejection) and reply.is_not_found:
                 self._committed = True
@@ -164,7 +168,8 @@ class StorageDrill:
         self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
     ) -> StorageReview:
         """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
-        monitor, latest = create_monitor(self._clients, review.ensemble), review
+        monitor = create_monitor(self._clients, review.ensemble)
+        latest = review
 
         async def read_gates() -> Sequence[Gate]:
             nonlocal latest
@@ -190,6 +195,7 @@ class StorageDrill:
             storage_recovery.mark_finished(recovery)
             message = f"Cannot create the test znode: {failure_reason(reply)}."
             raise RunStartError(message, "Nothing was deleted.")
+
         self._zxid = int(reply.value.zxid)
         self._emit(JournalKind.TEST_ZNODE, f"Test znode created (zxid {reply.value.zxid})")
 
@@ -201,6 +207,7 @@ class StorageDrill:
         instructions = recovery.folder / storage_recovery.INSTRUCTIONS_FILE
         text = f"Deleting StatefulSet {recovery.name} ({cascade_note}). Recovery steps: {instructions}"
         self._emit(JournalKind.DELETE, text)
+
         self._committed = True
         self._started_at = self._clients.clock.now()
         reply = await self._clients.objects.delete(
@@ -210,7 +217,9 @@ class StorageDrill:
             await self._delete_test_znode(review.ensemble, review.pods)
             storage_recovery.mark_finished(recovery)
             raise RunStartError(f"Cannot delete StatefulSet {recovery.name}: {reply.message}.", "Nothing was changed.")
-        if not await self._wait_for_deletion(review.ensemble, () if review.orphan else review.pods):
+
+        deleted_pods = () if review.orphan else review.pods
+        if not await self._wait_for_deletion(review.ensemble, deleted_pods):
             self._emit(
                 JournalKind.NOTE,
                 f"The StatefulSet or one of its pods still exists after {format_duration(DELETION_TIMEOUT)}",
@@ -222,18 +231,28 @@ class StorageDrill:
         """Return whether the StatefulSet and the given pods were deleted within `DELETION_TIMEOUT`."""
         while self._get_elapsed() < DELETION_TIMEOUT:
             await self._renew_lease()
-            reply = await self._read_statefulset()
-            if isinstance(reply, Rejection) and reply.is_not_found:
-                selector = str(ensemble.statefulset.selector or "")
-                pods_reply = await self._clients.cluster.list_pods(self._recovery.namespace, selector)
-                uids = {p.uid for p in pods_reply.value} if isinstance(pods_reply, Success) else None
-                if uids is not None and not any(p.uid in uids for p in pods):
-                    self._outcome = replace(self._outcome, deleted=self._get_elapsed())
-                    message = f"StatefulSet {self._recovery.name} deleted{' with its pods' if pods else ''}"
-                    self._emit(JournalKind.DELETED, message, seconds=self._outcome.deleted)
-                    return True
+            if await self._is_deleted(ensemble, pods):
+                self._outcome = replace(self._outcome, deleted=self._get_elapsed())
+                message = f"StatefulSet {self._recovery.name} deleted"
+                if pods:
+                    message += " with its pods"
+                self._emit(JournalKind.DELETED, message, seconds=self._outcome.deleted)
+                return True
             await self._clients.clock.sleep(POLL_INTERVAL)
         return False
+
+    async def _is_deleted(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
+        """Return whether the StatefulSet and the given pods are known to be gone."""
+        reply = await self._read_statefulset()
+        if not (isinstance(reply, Rejection) and reply.is_not_found):
+            return False
+
+        selector = str(ensemble.statefulset.selector or "")
+        pods_reply = await self._clients.cluster.list_pods(self._recovery.namespace, selector)
+        if not isinstance(pods_reply, Success):
+            return False
+        existing_uids = {pod.uid for pod in pods_reply.value}
+        return not any(pod.uid in existing_uids for pod in pods)
 
     async def _recreate(self) -> None:
         """Recreate the StatefulSet from its manifest. After a failed attempt, read it before trying again."""
@@ -251,6 +270,7 @@ class StorageDrill:
             error = f"StatefulSet {recovery.name} could not be recreated. See {recovery.folder}"
             self._outcome = replace(self._outcome, error=error)
             return
+
         self._outcome = replace(self._outcome, recreated=self._get_elapsed())
         self._emit(JournalKind.RECREATED, f"StatefulSet {recovery.name} recreated", seconds=self._outcome.recreated)
 
@@ -274,6 +294,7 @@ class StorageDrill:
         if self._outcome.error:
             self._emit(JournalKind.RESULT, self._outcome.error, well=False)
             return self._outcome
+
         ensemble, pods = await self._wait_for_recovery()
         if ensemble is None:
             timeout = format_duration(RECOVERY_TIMEOUT)
@@ -281,26 +302,41 @@ class StorageDrill:
             self._outcome = replace(self._outcome, error=reason)
             self._emit(JournalKind.RESULT, reason, well=False)
             return self._outcome
-        recreated = [p.name for p in pods if expected_pods and p.uid not in {e.uid for e in expected_pods}]
-        if recreated:
+
+        expected_uids = {pod.uid for pod in expected_pods}
+        recreated = [pod.name for pod in pods if pod.uid not in expected_uids]
+        if expected_pods and recreated:
             self._emit(JournalKind.NOTE, f"Pods recreated unexpectedly: {', '.join(recreated)}")
+
+        if has_test_znode:
+            await self._verify_test_znode(ensemble, pods)
+        else:
+            self._outcome = replace(self._outcome, verified=tuple(pod.name for pod in pods), data_checked=False)
+
+        if not self._outcome.missing and await self._delete_test_znode(ensemble, pods):
+            storage_recovery.mark_finished(self._recovery)
+
+        if not self._outcome.succeeded:
+            message = "Data not verified on all members"
+        elif has_test_znode:
+            message = "Data verified on all members"
+        else:
+            message = "No test znode left to verify"
+        self._emit(JournalKind.RESULT, message, well=self._outcome.succeeded)
+        return self._outcome
+
+    async def _verify_test_znode(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> None:
+        """Read the test znode through each member, and record the results in the outcome."""
         verified: list[str] = []
         missing: list[str] = []
         for pod in pods:
-            reason = await self._find_data_error(ensemble, pod) if has_test_znode else ""
-            missing.extend([f"{pod.name}: {reason}"] if reason else [])
-            verified.extend([] if reason else [pod.name])
-            if has_test_znode:
-                self._emit(JournalKind.DATA, f"Test znode on {pod.name}: {reason or 'verified'}")
-        self._outcome = replace(
-            self._outcome, verified=tuple(verified), missing=tuple(missing), data_checked=has_test_znode
-        )
-        if not missing and await self._delete_test_znode(ensemble, pods):
-            storage_recovery.mark_finished(self._recovery)
-        message = "Data verified on all members" if has_test_znode else "No test znode left to verify"
-        succeeded = self._outcome.succeeded
-        self._emit(JournalKind.RESULT, message if succeeded else "Data not verified on all members", well=succeeded)
-        return self._outcome
+            if error := await self._find_data_error(ensemble, pod):
+                missing.append(f"{pod.name}: {error}")
+                self._emit(JournalKind.DATA, f"Test znode on {pod.name}: {error}")
+            else:
+                verified.append(pod.name)
+                self._emit(JournalKind.DATA, f"Test znode on {pod.name}: verified")
+        self._outcome = replace(self._outcome, verified=tuple(verified), missing=tuple(missing), data_checked=True)
 
     async def _find_data_error(self, ensemble: Ensemble, pod: Pod) -> str:
         reply = await self._clients.write_checker.read(ensemble, pod, self._recovery.path)
@@ -320,17 +356,21 @@ class StorageDrill:
                 await self._renew_lease()
                 owner = await self._clients.cluster.get_statefulset(self._recovery.namespace, self._recovery.name)
                 ensemble = detect_ensemble(owner.value) if isinstance(owner, Success) else None
-                if ensemble is not None:
-                    if monitor is None or monitor.ensemble.key != ensemble.key:
-                        monitor = create_monitor(self._clients, ensemble)
-                        await stack.enter_async_context(monitor.reporting_causes(partial(self._emit, JournalKind.NOTE)))
-                    pods = (await monitor.poll()).get_member_pods(ensemble)
-                    if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
-                        self._outcome = replace(self._outcome, recovered=self._get_elapsed())
-                        self._emit(
-                            JournalKind.ALL_UP, f"{len(pods)}/{len(pods)} members up", seconds=self._outcome.recovered
-                        )
-                        return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
+                if ensemble is None:
+                    await self._clients.clock.sleep(POLL_INTERVAL)
+                    continue
+
+                if monitor is None or monitor.ensemble.key != ensemble.key:
+                    monitor = create_monitor(self._clients, ensemble)
+                    await stack.enter_async_context(monitor.reporting_causes(partial(self._emit, JournalKind.NOTE)))
+
+                snapshot = await monitor.poll()
+                pods = snapshot.get_member_pods(ensemble)
+                if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
+                    self._outcome = replace(self._outcome, recovered=self._get_elapsed())
+                    message = f"{len(pods)}/{len(pods)} members up"
+                    self._emit(JournalKind.ALL_UP, message, seconds=self._outcome.recovered)
+                    return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
                 await self._clients.clock.sleep(POLL_INTERVAL)
         return None, ()
 
@@ -364,7 +404,7 @@ class StorageDrill:
 
         A journal error raises `RunStartError` only before the deletion.
         """
-        event = JournalEvent(0, self._clients.clock.timestamp(), kind, text, data=dict(data))
+        event = JournalEvent(seq=0, timestamp=self._clients.clock.timestamp(), kind=kind, text=text, data=dict(data))
         try:
             event = self._journal.append(event)
         except JournalError as error:

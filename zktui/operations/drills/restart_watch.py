@@ -55,8 +55,9 @@ class RestartWatcher:
         self._restarts = 0
         self._leader = ""
         self._in_outage = False
-        self._started_at = self._polled_at = 0.0
-        self._outcome = ProcessOutcome(pod.name, False, Path())
+        self._started_at = 0.0
+        self._polled_at = 0.0
+        self._outcome = ProcessOutcome(pod.name, was_leader=False, journal=Path())
 
     async def read_baseline(self) -> None:
         """Read the container's state, to recognize its restart later. Raises `RunStartError` if the read fails."""
@@ -64,10 +65,12 @@ class RestartWatcher:
         if document is None:
             raise RunStartError(f"Cannot read pod {self._pod.name}.", "Nothing was changed.")
         status = self._get_container_status(document)
-        self._container_id, self._restarts = get_text(status, "containerID"), get_int(status, "restartCount") or 0
+        self._container_id = get_text(status, "containerID")
+        self._restarts = get_int(status, "restartCount") or 0
 
     def start(self) -> None:
-        self._started_at = self._polled_at = self._clients.clock.now()
+        self._started_at = self._clients.clock.now()
+        self._polled_at = self._started_at
         leader = self._monitor.snapshot.find_leader(self._ensemble)
         self._leader = leader.pod.name if leader is not None else ""
 
@@ -80,6 +83,7 @@ class RestartWatcher:
             if document is not None:
                 self._track_container(document)
                 self._track_pod(document)
+
             # Only a poll that began after the restart was seen is known to have reached the new server.
             if not restarted:
                 self._monitor.forget(self._pod)
@@ -87,24 +91,33 @@ class RestartWatcher:
                 self._update_outcome(rejoined=self._get_elapsed())
                 self._emit(JournalKind.REJOINED, f"{self._pod.name} rejoined, in sync", seconds=self._outcome.rejoined)
                 return self._outcome
-            elif any(
-                m.pod.uid == self._pod.uid for m in find_standalone_members(snapshot.list_members(self._ensemble))
-            ):
+            elif self._is_standalone(snapshot):
                 message = f"{self._pod.name} restarted in standalone mode and did not join the ensemble"
                 self._update_outcome(error=message)
                 return self._outcome
+
             try:
                 await self._renew_lease()
             except RunStartError as error:
                 self._emit(JournalKind.NOTE, error.message)  # only monitoring remains, so continue
             await self._clients.clock.sleep(POLL_INTERVAL)
-        missing_step = (
-            "exit" if self._outcome.stopped is None else "restart" if self._outcome.restarted is None else "rejoin"
-        )
-        outage = ". The ensemble still has no quorum" if self._in_outage else ""
-        message = f"{self._pod.name} did not {missing_step} within {format_duration(REJOIN_TIMEOUT)}{outage}"
-        self._update_outcome(error=self._monitor.add_causes(message))
+
+        self._update_outcome(error=self._monitor.add_causes(self._describe_timeout()))
         return self._outcome
+
+    def _is_standalone(self, snapshot: ClusterSnapshot) -> bool:
+        standalone = find_standalone_members(snapshot.list_members(self._ensemble))
+        return any(member.pod.uid == self._pod.uid for member in standalone)
+
+    def _describe_timeout(self) -> str:
+        if self._outcome.stopped is None:
+            missing_step = "exit"
+        elif self._outcome.restarted is None:
+            missing_step = "restart"
+        else:
+            missing_step = "rejoin"
+        outage = ". The ensemble still has no quorum" if self._in_outage else ""
+        return f"{self._pod.name} did not {missing_step} within {format_duration(REJOIN_TIMEOUT)}{outage}"
 
     def _get_elapsed(self) -> float:
         return self._clients.clock.now() - self._started_at
@@ -121,7 +134,7 @@ class RestartWatcher:
         empty: Document = {}
         statuses = get_objects(document, "status", "containerStatuses")
         container = self._ensemble.get_owner_group(self._pod).container
-        return next((s for s in statuses if get_text(s, "name") == container), empty)
+        return next((status for status in statuses if get_text(status, "name") == container), empty)
 
     def _track_quorum(self, snapshot: ClusterSnapshot) -> None:
         """Record changes of the quorum and the leader, from the members' own replies."""
@@ -130,40 +143,56 @@ class RestartWatcher:
         if self._outcome.stopped is None and report is not None and not report.mode.is_serving:
             self._update_outcome(stopped=self._get_elapsed())
             self._emit(JournalKind.STOPPED, f"{self._pod.name} is down", seconds=self._outcome.stopped)
+
         quorum = snapshot.evaluate_quorum(self._ensemble, now)
         # An unknown state, as on a slow machine, does not count as an outage.
         self._in_outage = quorum.health is QuorumHealth.NO_QUORUM and not quorum.late
         if self._in_outage:
             self._update_outcome(outage_seconds=self._outcome.outage_seconds + now - self._polled_at)
         self._polled_at = now
-        leaders = [r for r in snapshot.reports.values() if r.mode is ServerMode.LEADER and r.is_serving(now)]
-        leader = leaders[0] if len(leaders) == 1 else None
-        if leader is not None and leader.pod.name != self._leader:
+
+        self._track_leader(snapshot, now)
+
+    def _track_leader(self, snapshot: ClusterSnapshot, now: float) -> None:
+        reports = snapshot.reports.values()
+        leaders = [report for report in reports if report.mode is ServerMode.LEADER and report.is_serving(now)]
+        if len(leaders) != 1:
+            self._update_outcome(leader="")
+            return
+
+        (leader,) = leaders
+        if leader.pod.name != self._leader:
             if self._outcome.elected is None:
                 self._update_outcome(elected=self._get_elapsed())
             epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
             change = f"Leader changed: {self._leader} →" if self._leader else "Leader elected:"
             self._emit(JournalKind.ELECTED, f"{change} {leader.pod.name}{epoch}", seconds=self._get_elapsed())
             self._leader = leader.pod.name
-        self._update_outcome(leader=leader.pod.name if leader is not None else "")
+        self._update_outcome(leader=leader.pod.name)
 
     def _track_container(self, document: Document) -> None:
+        """Record the restart of the container when it is first seen."""
+        if self._outcome.restarted is not None or not self._has_restarted(document):
+            return
+
         status = self._get_container_status(document)
         terminated = get_mapping(status, "state", "terminated") or get_mapping(status, "lastState", "terminated")
+        exit_reason = describe_termination(terminated) if terminated else ""
+        self._update_outcome(restarted=self._get_elapsed(), exit_reason=exit_reason)
+        if self._outcome.stopped is None:  # it restarted between two polls
+            self._update_outcome(stopped=self._outcome.restarted)
+
+        message = f"{self._pod.name} restarted"
+        if exit_reason:
+            message += f"; last state: {exit_reason}"
+        self._emit(JournalKind.RESTARTED, message, seconds=self._outcome.restarted)
+
+    def _has_restarted(self, document: Document) -> bool:
+        status = self._get_container_status(document)
+        is_running = get_nested(status, "state", "running") is not None
         restart_counted = (get_int(status, "restartCount") or 0) > self._restarts
         id_changed = bool(self._container_id) and get_text(status, "containerID") != self._container_id
-        running = get_nested(status, "state", "running") is not None
-        if (
-            self._outcome.restarted is None
-            and running
-            and (restart_counted or id_changed or self._is_replaced(document))
-        ):
-            exit_reason = describe_termination(terminated) if terminated else ""
-            self._update_outcome(restarted=self._get_elapsed(), exit_reason=exit_reason)
-            if self._outcome.stopped is None:  # it restarted between two polls
-                self._update_outcome(stopped=self._outcome.restarted)
-            message = f"{self._pod.name} restarted{f'; last state: {exit_reason}' if exit_reason else ''}"
-            self._emit(JournalKind.RESTARTED, message, seconds=self._outcome.restarted)
+        return is_running and (restart_counted or id_changed or self._is_replaced(document))
 
     def _is_replaced(self, document: Document) -> bool:
         return get_text(document, "metadata", "uid") != self._pod.uid
@@ -178,6 +207,7 @@ class RestartWatcher:
                 self._emit(JournalKind.NOTE, f"Pod {pod.name} was deleted and replaced, not by this drill", uid=pod.uid)
                 self._pod = pod
             return
+
         conditions = get_objects(document, "status", "conditions")
         ready = any(get_text(c, "type") == "Ready" and get_text(c, "status") == "True" for c in conditions)
         if ready and self._outcome.ready is None:

@@ -67,10 +67,20 @@ class DrillService:
         self._require_allowed(confirmation, review.confirmation)
         require_acknowledged(review.findings, acknowledged)
         if not review.can_start:
-            gate = next(iter(review.blocked_gates), None)
-            reason = review.blockers[0] if review.blockers else gate.evidence if gate is not None else ""
-            raise RunStartError(f"Cannot start the drill. {reason}.", gate.remedy if gate is not None else "")
-        return await ProcessDrill(self._clients, review, self._state_dir, self._holder, on_event, acknowledged).run()
+            gates = review.blocked_gates
+            reason = review.blockers[0] if review.blockers else gates[0].evidence
+            remedy = gates[0].remedy if gates else ""
+            raise RunStartError(f"Cannot start the drill. {reason}.", remedy)
+
+        drill = ProcessDrill(
+            clients=self._clients,
+            review=review,
+            state_dir=self._state_dir,
+            holder=self._holder,
+            on_event=on_event,
+            acknowledged=acknowledged,
+        )
+        return await drill.run()
 
     async def review_storage(
         self, ensemble: Ensemble, *, orphan: bool = True, accept_outage: bool = False
@@ -99,12 +109,13 @@ class DrillService:
         if not review.can_start:
             raise RunStartError(f"Cannot start the drill. {review.blockers[0]}.", "Nothing was deleted.")
         require_acknowledged(review.findings, acknowledged)
+
         key = review.ensemble.key
-        unfinished = self.list_unfinished()
-        interrupted = next((r for r in unfinished if (r.namespace, r.name) == (key.namespace, key.name)), None)
-        if interrupted is not None:
-            message = f"An earlier storage drill on {key.name} is unfinished ({interrupted.folder})."
-            raise RunStartError(message, f"Finish it first: {interrupted.finish_command}")
+        for unfinished in self.list_unfinished():
+            if (unfinished.namespace, unfinished.name) == (key.namespace, key.name):
+                message = f"An earlier storage drill on {key.name} is unfinished ({unfinished.folder})."
+                raise RunStartError(message, f"Finish it first: {unfinished.finish_command}")
+
         drill = StorageDrill.from_review(self._clients, review, self._state_dir, self._holder, self._context, on_event)
         return await drill.run(review, acknowledged, accept_outage=accept_outage)
 
@@ -117,11 +128,14 @@ class DrillService:
 
         Raises `RunStartError` or `ReadOnlyError`.
         """
-        self._require_allowed("", "")
+        self._require_writable()
         return await StorageDrill.from_interrupted(self._clients, recovery, self._holder, on_event).finish()
 
-    def _require_allowed(self, confirmation: str, expected: str) -> None:
+    def _require_writable(self) -> None:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
+
+    def _require_allowed(self, confirmation: str, expected: str) -> None:
+        self._require_writable()
         if confirmation != expected:
             raise ConfirmationMissingError(f"Not confirmed. Type {expected} to confirm.", "Nothing was changed.")

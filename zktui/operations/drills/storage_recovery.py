@@ -77,7 +77,7 @@ class DrillRecovery(Struct, frozen=True):
         flags = dict(itertools.pairwise(self.kubectl))
         merged = next((arg for arg in self.kubectl if arg.startswith("KUBECONFIG=")), "")
         kubeconfig = flags.get("--kubeconfig", merged.removeprefix("KUBECONFIG="))
-        return ConnectionFlags(flags.get("--context", ""), kubeconfig, "")
+        return ConnectionFlags(flags.get("--context", ""), kubeconfig, namespace="")
 
     @property
     def finish_command(self) -> str:
@@ -107,7 +107,7 @@ class DrillRecovery(Struct, frozen=True):
 def to_manifest(document: Document) -> Document:
     """Return the object as it would be created, without the fields that the API server adds."""
     metadata = {k: v for k, v in get_mapping(document, "metadata").items() if k not in SERVER_SET_METADATA}
-    body = {k: v for k, v in document.items() if k != "status"}
+    body = {key: value for key, value in document.items() if key != "status"}
     return {"apiVersion": "apps/v1", "kind": "StatefulSet", **body, "metadata": metadata}
 
 
@@ -124,6 +124,7 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
         f"  {read_znode}\n  {delete_znode}\n\n"
         f"4. Mark the drill as finished:\n  {touch}\n"
     )
+
     record = {
         "namespace": recovery.namespace,
         "name": recovery.name,
@@ -135,6 +136,7 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
         "kubectl": list(recovery.kubectl),
         "applied": recovery.applied,
     }
+
     try:
         recovery.folder.mkdir(parents=True, mode=0o700, exist_ok=True)
         _write_durably(recovery.folder / MANIFEST_FILE, dump_json(recovery.manifest, indent=2) + "\n")
@@ -212,6 +214,7 @@ def _read_recovery(folder: Path) -> DrillRecovery | None:
         manifest = _read_json_object(folder / MANIFEST_FILE)
     except (OSError, ValueError):
         return None
+
     fields = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
     kubectl = get_nested(record, "kubectl")
     prefix = tuple(str(arg) for arg in cast("Sequence[object]", kubectl)) if isinstance(kubectl, list) else ("kubectl",)

@@ -19,7 +19,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.data_loss import describe_dirs, find_volatile_data
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update, describe_paused_update
-from zktui.maintenance.model.plan import GateName, GateStatus
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.member_queries import has_responded
@@ -30,8 +30,9 @@ from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, StorageReview
 from zktui.util.structs import replace
 
-MAX_POLLS, POLL_INTERVAL = 10, 1.0
-"""How often the members are polled while their state is unknown, and the seconds between the polls."""
+MAX_POLLS = 10
+"""How often the members are polled while their state is unknown."""
+POLL_INTERVAL = 1.0
 
 
 async def review_storage_drill(
@@ -42,7 +43,7 @@ async def review_storage_drill(
         clients.cluster, clients.clock, ensemble.namespace, observations=clients.lease_observations
     )
     monitor = create_monitor(clients, ensemble)
-    review = await evaluate_storage_drill(clients, monitor, None, orphan=orphan, accept_outage=accept_outage)
+    review = await evaluate_storage_drill(clients, monitor, lease=None, orphan=orphan, accept_outage=accept_outage)
     if not orphan:
         review = replace(review, findings=await review_restarts(clients, monitor, review.pods, Restart.UPDATE))
     return replace(review, blockers=(*review.blockers, conflict)) if conflict else review
@@ -54,27 +55,41 @@ async def evaluate_storage_drill(
     """Poll the monitor and review the drill. `lease` is the drill's own Lease, once it is acquired."""
     ensemble = monitor.ensemble
     reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    snapshot = await _poll_until_known(clients, monitor, None if orphan else STORAGE_MAX_AGE)
+    snapshot = await _poll_until_known(clients, monitor, storage_max_age=None if orphan else STORAGE_MAX_AGE)
+    members = snapshot.list_members(ensemble)
     # A standalone member comes last, so that the drill's znode is written to the ensemble.
-    pods = tuple(m.pod for m in sorted(snapshot.list_members(ensemble), key=lambda m: m.report.separate))
+    pods = tuple(member.pod for member in sorted(members, key=lambda member: member.report.separate))
     if not isinstance(reply, Success):
-        return StorageReview(ensemble, orphan, None, pods, (f"Cannot read the StatefulSet: {failure_reason(reply)}",))
+        reason = f"Cannot read the StatefulSet: {failure_reason(reply)}"
+        return StorageReview(ensemble, orphan, document=None, pods=pods, blockers=(reason,))
     document = reply.value
-    standalone = () if orphan else tuple(m.pod for m in find_standalone_members(snapshot.list_members(ensemble)))
+
     # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
     required = (GateName.ALONE,) if orphan else (GateName.SETTLED, GateName.ALONE)
-    gates = tuple(gate for pod in pods for gate in monitor.evaluate_gates(pod, None, lease) if gate.name in required)
-    blockers = (
+    gates: list[Gate] = []
+    for pod in pods:
+        gates += [gate for gate in monitor.evaluate_gates(pod, None, lease) if gate.name in required]
+
+    standalone = () if orphan else tuple(member.pod for member in find_standalone_members(members))
+    blockers = [
         *_find_statefulset_blockers(document, ensemble),
         *_find_member_blockers(snapshot, ensemble, standalone, clients.clock.now()),
         *dict.fromkeys(gate.evidence for gate in gates if gate.status is GateStatus.BLOCKED),
         *_find_data_blockers(snapshot, ensemble, orphan=orphan),
-    )
-    remarks = _build_remarks(document, pods, orphan=orphan)
+    ]
     if not orphan and not accept_outage:
-        blockers = (*blockers, "All members would stop at once. Use --accept-outage, or --cascade orphan")
-    findings = () if orphan else check_latest_poll(monitor, pods, Restart.UPDATE)
-    return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings=findings, gates=gates)
+        blockers.append("All members would stop at once. Use --accept-outage, or --cascade orphan")
+
+    return StorageReview(
+        ensemble=ensemble,
+        orphan=orphan,
+        document=document,
+        pods=pods,
+        blockers=tuple(blockers),
+        remarks=_build_remarks(document, pods, orphan=orphan),
+        findings=() if orphan else check_latest_poll(monitor, pods, Restart.UPDATE),
+        gates=tuple(gates),
+    )
 
 
 async def _poll_until_known(
@@ -83,9 +98,10 @@ async def _poll_until_known(
     """Return a snapshot in which the quorum is known and every Ready member has just replied, or else the last one."""
     snapshot = await monitor.poll(storage_max_age=storage_max_age)
     for _ in range(MAX_POLLS - 1):
-        now, members = clients.clock.now(), snapshot.list_members(monitor.ensemble)
-        is_late = any(m.pod.ready and not (has_responded(m.report) and m.report.is_fresh(now)) for m in members)
-        if not is_late and snapshot.evaluate_quorum(monitor.ensemble, now).health is not QuorumHealth.UNKNOWN:
+        now = clients.clock.now()
+        reports = [member.report for member in snapshot.list_members(monitor.ensemble) if member.pod.ready]
+        have_replied = all(has_responded(report) and report.is_fresh(now) for report in reports)
+        if have_replied and snapshot.evaluate_quorum(monitor.ensemble, now).health is not QuorumHealth.UNKNOWN:
             break
         await clients.clock.sleep(POLL_INTERVAL)
         snapshot = await monitor.poll(storage_max_age=storage_max_age)
@@ -98,10 +114,10 @@ def _find_statefulset_blockers(document: Document, ensemble: Ensemble) -> tuple[
         blockers.append("The StatefulSet was replaced by another with the same name")
     if get_nested(document, "metadata", "deletionTimestamp") is not None:
         blockers.append("The StatefulSet is already being deleted")
-    owners = [o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")]
-    blockers += [
-        f"{get_text(o, 'kind')} {get_text(o, 'name')} owns the StatefulSet and would recreate it" for o in owners
-    ]
+    for reference in get_objects(document, "metadata", "ownerReferences"):
+        if get_bool(reference, "controller"):
+            owner = f"{get_text(reference, 'kind')} {get_text(reference, 'name')}"
+            blockers.append(f"{owner} owns the StatefulSet and would recreate it")
     if get_text(document, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete":
         blockers.append("The PVCs would be deleted too (persistentVolumeClaimRetentionPolicy.whenDeleted: Delete)")
     return tuple(blockers)
@@ -111,21 +127,23 @@ def _find_member_blockers(
     snapshot: ClusterSnapshot, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float
 ) -> tuple[str, ...]:
     """Require every member to be up, except the `standalone` ones, which the data-loss finding covers."""
-    pods, quorum = snapshot.get_member_pods(ensemble), snapshot.evaluate_quorum(ensemble, now)
+    pods = snapshot.get_member_pods(ensemble)
+    quorum = snapshot.evaluate_quorum(ensemble, now)
     owner = snapshot.get_statefulset(ensemble).value
     if owner is not None and (reason := describe_active_update(owner, pods) or describe_paused_update(owner, pods)):
         # A recreated set has only the newest revision, so pods that a partition holds back would be updated.
         return (reason,)
     if quorum.health is not QuorumHealth.QUORUM:
-        return (f"The drill needs a healthy quorum: {quorum.reason or quorum.describe()}",)
+        problem = quorum.reason or quorum.describe()
+        return (f"The drill needs a healthy quorum: {problem}",)
+
+    members = [member for member in snapshot.list_members(ensemble) if member.pod not in standalone]
+    unhealthy = [member.pod.name for member in members if not (member.report.is_serving(now) and member.pod.ready)]
+    if unhealthy:
+        return (f"Not all members are up and Ready: {', '.join(unhealthy)}",)
     replicas = owner.replicas if owner is not None else 0
-    unhealthy = [
-        m.pod.name
-        for m in snapshot.list_members(ensemble)
-        if m.pod not in standalone and not (m.report.is_serving(now) and m.pod.ready)
-    ]
-    if unhealthy or len(pods) != replicas:
-        return (f"Not all members are up and Ready: {', '.join(unhealthy) or f'{len(pods)}/{replicas} pods exist'}",)
+    if len(pods) != replicas:
+        return (f"Not all members are up and Ready: {len(pods)}/{replicas} pods exist",)
     return ()
 
 
@@ -134,10 +152,13 @@ def _find_data_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble, *, orphan
     if orphan:
         return ()
     pods = snapshot.get_member_pods(ensemble)
-    volatile = {p.name: find_volatile_data(snapshot, ensemble, p, leaves_node=True) for p in pods}
+    volatile = {pod.name: find_volatile_data(snapshot, ensemble, pod, leaves_node=True) for pod in pods}
     names = [pod.name for pod in pods if volatile[pod.name] or not pod.spec.claims]
-    cause = next((f": {describe_dirs(dirs)}" for dirs in volatile.values() if dirs), "")
-    return (f"The data of {', '.join(names)} would be lost{cause or ': it is not on a PVC'}",) if names else ()
+    if not names:
+        return ()
+
+    cause = next((describe_dirs(dirs) for dirs in volatile.values() if dirs), "it is not on a PVC")
+    return (f"The data of {', '.join(names)} would be lost: {cause}",)
 
 
 def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:
@@ -145,9 +166,10 @@ def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -
     if orphan:
         remarks.append(f"The new StatefulSet adopts the running pods ({len(pods)})")
     else:
-        grace = max((p.spec.grace_period for p in pods), default=30)
+        grace = max((pod.spec.grace_period for pod in pods), default=30)
         remarks.append(f"ZooKeeper is unavailable while the pods terminate (up to {grace}s) and start again")
-    others = {m for m in list_apply_managers(document) if m != FIELD_MANAGER}
+
+    others = set(list_apply_managers(document)) - {FIELD_MANAGER}
     if others:
         names = ", ".join(sorted(others))
         remarks.append(f"Fields applied server-side by {names} will be managed by zktui after the drill")
@@ -157,7 +179,7 @@ def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -
 def list_apply_managers(document: Document) -> tuple[str, ...]:
     """Return the field managers that have changed the object through server-side apply."""
     fields = get_objects(document, "metadata", "managedFields")
-    return tuple(get_text(f, "manager") for f in fields if get_text(f, "operation") == "Apply")
+    return tuple(get_text(entry, "manager") for entry in fields if get_text(entry, "operation") == "Apply")
 
 
 def is_applied_by_zktui(document: Document) -> bool:
