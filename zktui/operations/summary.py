@@ -115,6 +115,7 @@ class OperationPreview(Struct, frozen=True):
         """The answer to the question whether the operation can start."""
         if self.is_view_only:
             return Paragraph(Styled(self.summary, TextStyle.STRONG))
+
         count = len(self.obstacles) + len(self.stops)
         if not self.can_start:
             return Paragraph(Styled(f"Blocked: {format_count(count, 'problem')}.", TextStyle.BAD), FAILED)
@@ -123,6 +124,7 @@ class OperationPreview(Struct, frozen=True):
         if self.waiting_checks:
             text = f"Can start, but will wait for {format_count(self.waiting_checks, 'check')} to pass."
             return Paragraph(Styled(text, TextStyle.WARNING), WAITING)
+
         count = sum(finding.level is not FindingLevel.INFO for finding in self.findings)
         warnings = f", with {format_count(count, 'warning')}" if count else ""
         return Paragraph(Styled(f"Ready to start{warnings}.", TextStyle.GOOD), PASSED)
@@ -136,12 +138,19 @@ class OperationPreview(Struct, frozen=True):
     def _iter_reasons(self) -> Iterator[Paragraph | Command]:
         for obstacle in self.obstacles:
             yield Paragraph(f"{to_sentence(obstacle.text)} {obstacle.hint}".rstrip(), FAILED, indent=1)
-        for finding in sorted(self.findings, key=lambda finding: not finding.needs_acknowledgment):
-            mark = BULLET if finding.level is FindingLevel.INFO else WARNING
-            yield Paragraph(to_sentence(finding.text), FAILED if finding.needs_acknowledgment else mark, indent=1)
+
+        stops_first = sorted(self.findings, key=lambda finding: not finding.needs_acknowledgment)
+        for finding in stops_first:
+            yield Paragraph(to_sentence(finding.text), _get_finding_mark(finding), indent=1)
             if finding.command:
                 yield Paragraph(finding.remedy.removesuffix(finding.command).rstrip(), indent=2)
                 yield Command(finding.command, indent=3)
+
+
+def _get_finding_mark(finding: Finding) -> Styled:
+    if finding.needs_acknowledgment:
+        return FAILED
+    return BULLET if finding.level is FindingLevel.INFO else WARNING
 
 
 class OperationResult(Struct, frozen=True):
@@ -156,17 +165,22 @@ class OperationResult(Struct, frozen=True):
 
     @property
     def document(self) -> Document:
-        mark = PASSED if self.succeeded else UNKNOWN if self.is_unknown else FAILED
-        return (Section("", (Paragraph(Styled(self.text, mark.style), mark),)), *self.details)
+        if self.succeeded:
+            mark = PASSED
+        elif self.is_unknown:
+            mark = UNKNOWN
+        else:
+            mark = FAILED
+        return (Section(title="", blocks=(Paragraph(Styled(self.text, mark.style), mark),)), *self.details)
 
 
 class ProgressKind(enum.Enum):
     STEP = enum.auto()
     """A change that is about to be made, a result or a problem."""
     WARNING = enum.auto()
-    """It must reach even a user who has turned progress off."""
+    """A line that must reach even a user who has turned progress off."""
     DETAIL = enum.auto()
-    """It is shown only on request."""
+    """A line that is shown only on request."""
     WAIT = enum.auto()
     """What the operation is waiting for now. The next event replaces it."""
 

@@ -89,12 +89,15 @@ class ApplyResult(Struct, frozen=True):
     def summary(self) -> str:
         """The line that kubectl apply prints, such as `service/zk-hs created`, with the error if there is one."""
         status = "outcome unknown" if self.status is ApplyStatus.UNKNOWN else self.status.value
-        return f"{self.title} {status}" + ("" if self.status.is_accepted else f": {self.error}")
+        line = f"{self.title} {status}"
+        return line if self.status.is_accepted else f"{line}: {self.error}"
 
     @property
     def rejection_reasons(self) -> tuple[str, ...]:
         """The reasons why the object was not accepted."""
-        return tuple(c.message for c in self.conflicts) or (() if self.status.is_accepted else (self.error,))
+        if self.conflicts:
+            return tuple(conflict.message for conflict in self.conflicts)
+        return () if self.status.is_accepted else (self.error,)
 
 
 def get_api_resource(document: Document) -> ApiResource:
@@ -106,7 +109,8 @@ def format_title(document: Document) -> str:
     """Return the kind, group and name as kubectl prints them: `service/zk-hs`, `statefulset.apps/zk`."""
     group = get_text(document, "apiVersion").rpartition("/")[0]
     kind = get_text(document, "kind").lower()
-    return f"{kind}{f'.{group}' if group else ''}/{get_text(document, 'metadata', 'name')}"
+    name = get_text(document, "metadata", "name")
+    return f"{kind}.{group}/{name}" if group else f"{kind}/{name}"
 
 
 async def preview(
@@ -124,18 +128,30 @@ async def apply_object(client: DynamicClient, document: Document, *, force: bool
 
 async def _apply_one(client: DynamicClient, document: Document, *, force: bool, dry_run: bool) -> ApplyResult:
     resource = get_api_resource(document)
-    namespace, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
+    namespace = get_text(document, "metadata", "namespace")
+    name = get_text(document, "metadata", "name")
     live_reply = await client.read(resource, namespace, name)
-    if not isinstance(live_reply, Success) and not (isinstance(live_reply, Rejection) and live_reply.is_not_found):
+    if isinstance(live_reply, Success):
+        before = live_reply.value
+        body = with_live_claim_templates(document, before)
+    elif isinstance(live_reply, Rejection) and live_reply.is_not_found:
+        before = None
+        body = document
+    else:
         return _build_failure(document, live_reply)
-    before = live_reply.value if isinstance(live_reply, Success) else None
-    body = document if before is None else with_live_claim_templates(document, before)
+
     reply = await client.apply(resource, body, force=force, dry_run=dry_run)
     if not isinstance(reply, Success):
         return _build_failure(document, reply)
+
     changes = diff_documents(before, reply.value)
-    status = ApplyStatus.CREATED if before is None else ApplyStatus.CONFIGURED if changes else ApplyStatus.UNCHANGED
-    replaces_members = before is not None and any(d.path.startswith(".spec.template") for d in changes)
+    if before is None:
+        status = ApplyStatus.CREATED
+    elif changes:
+        status = ApplyStatus.CONFIGURED
+    else:
+        status = ApplyStatus.UNCHANGED
+    replaces_members = before is not None and any(change.path.startswith(".spec.template") for change in changes)
     return ApplyResult(
         format_title(document),
         document,
@@ -154,7 +170,8 @@ def with_live_claim_templates(document: Document, live: Document) -> Document:
     The list is immutable and owned as a whole, so without the defaults it would look like a change.
     """
     path = ("spec", "volumeClaimTemplates")
-    desired, existing = get_objects(document, *path), get_objects(live, *path)
+    desired = get_objects(document, *path)
+    existing = get_objects(live, *path)
     if not desired or len(desired) != len(existing) or not all(map(_is_subset, desired, existing)):
         return document
     return {**document, "spec": {**get_mapping(document, "spec"), "volumeClaimTemplates": [*existing]}}
@@ -163,7 +180,8 @@ def with_live_claim_templates(document: Document, live: Document) -> Document:
 def _is_subset(part: object, whole: object) -> bool:
     """Return whether everything in `part` is also in `whole`."""
     if isinstance(part, dict) and isinstance(whole, dict):
-        subset, superset = cast("Document", part), cast("Document", whole)
+        subset = cast("Document", part)
+        superset = cast("Document", whole)
         return all(key in superset and _is_subset(value, superset[key]) for key, value in subset.items())
     return part == whole
 
@@ -209,7 +227,7 @@ def to_json(result: ApplyResult) -> dict[str, JsonValue]:
         "object": result.title,
         "outcome": result.status.value,
         "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in result.differences],
-        "conflicts": [{"manager": c.manager, "field": c.field} for c in result.conflicts],
+        "conflicts": [{"manager": conflict.manager, "field": conflict.field} for conflict in result.conflicts],
         "message": result.error or None,
         "replacesMembers": result.replaces_members,
         "warnings": [*result.warnings],

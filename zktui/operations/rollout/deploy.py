@@ -60,7 +60,7 @@ class DeployPlan(Struct, frozen=True):
 
     @property
     def fatal_obstacle(self) -> Obstacle | None:
-        return next((o for o in self.obstacles if o.is_fatal), None)
+        return next((obstacle for obstacle in self.obstacles if obstacle.is_fatal), None)
 
     @property
     def confirmation(self) -> str:
@@ -99,9 +99,8 @@ class DeployResult(Struct, frozen=True):
     @property
     def needs_restart(self) -> bool:
         """Whether a ConfigMap changed without a rollout. The members read it only at startup."""
-        return self.rollout is None and any(
-            r.status is ApplyStatus.CONFIGURED and r.document.get("kind") == "ConfigMap" for r in self.results
-        )
+        changed = [result.document for result in self.results if result.status is ApplyStatus.CONFIGURED]
+        return self.rollout is None and any(document.get("kind") == "ConfigMap" for document in changed)
 
 
 async def plan_deploy(
@@ -109,31 +108,50 @@ async def plan_deploy(
 ) -> DeployPlan:
     """Plan a deploy with dry runs. With `preview_only` it will not be executed, so the members are not queried."""
     reply = await clients.cluster.get_statefulset(spec.namespace, spec.name)
-    if not isinstance(reply, Success) and not (isinstance(reply, Rejection) and reply.is_not_found):
+    if isinstance(reply, Success):
+        existing = reply.value
+    elif isinstance(reply, Rejection) and reply.is_not_found:
+        existing = None
+    else:
         return DeployPlan(spec, obstacles=(obstacle_from_reply(reply, f"StatefulSet {spec.name}"),))
-    existing = reply.value if isinstance(reply, Success) else None
+
     ensemble = detect_ensemble(existing) if existing is not None else None
     if existing is not None and ensemble is None:
         text = f"StatefulSet {spec.name} already exists and does not run ZooKeeper. Choose another name"
         return DeployPlan(spec, obstacles=(Obstacle(ObstacleCode.CONFLICT, text),))
     if obstacle := find_size_conflict(spec, existing):
         return DeployPlan(spec, ensemble, obstacles=(obstacle,))
-    spec = replace(spec, members=spec.members if existing is None else existing.replicas)
+
+    if existing is not None:
+        spec = replace(spec, members=existing.replicas)
     results = await preview(clients.objects, render_manifest(spec), force=force)
-    plan = DeployPlan(spec, ensemble, results, tuple(_list_rejections(results)), force)
+    plan = DeployPlan(
+        spec=spec, existing=ensemble, results=results, obstacles=tuple(_list_rejections(results)), force=force
+    )
     if preview_only or plan.obstacles or not plan.replaces_members or ensemble is None:
         return plan
+    return await _review_rollout(clients, plan, ensemble, on_progress)
+
+
+async def _review_rollout(
+    clients: RolloutClients, plan: DeployPlan, ensemble: Ensemble, on_progress: Callable[[str], object]
+) -> DeployPlan:
+    """Return the plan with the obstacles and the findings of the rollout that it causes."""
     snapshot = await read_stable_snapshot(ensemble, clients)
     obstacles = await find_obstacles(snapshot, clients, on_progress)
-    changed = [result.document for result in results if result.status is not ApplyStatus.UNCHANGED]
+
+    statefulset = next(result.after for result in plan.results if result.replaces_members)
+    changed = [result.document for result in plan.results if result.status is not ApplyStatus.UNCHANGED]
+    applied = [RequiredObject(get_text(item, "kind"), get_text(item, "metadata", "name")) for item in changed]
+    changes_service = any(item.kind == "Service" for item in applied)
     findings = await review_replacements(
         clients,
         snapshot,
         partition=0,
-        template=next(get_mapping(r.after, "spec", "template") for r in results if r.replaces_members),
-        applied=[RequiredObject(get_text(d, "kind"), get_text(d, "metadata", "name")) for d in changed],
+        template=get_mapping(statefulset, "spec", "template"),
+        applied=applied,
         # The rollout's gate tries the paths again, after the Service was applied.
-        repairs=[PEER_CONNECTIONS_CODE] if any(get_text(d, "kind") == "Service" for d in changed) else (),
+        repairs=[PEER_CONNECTIONS_CODE] if changes_service else (),
     )
     return replace(plan, obstacles=obstacles, findings=findings)
 
@@ -175,6 +193,7 @@ async def execute_deploy(
     if not plan.replaces_members or plan.existing is None:
         result = await _apply_objects(clients, plan, on_applied, on_progress, should_stop)
         return await _wait_for_members(clients, plan.spec, result, on_progress, should_stop, timeout)
+
     lease = create_lease_lock(
         clients, plan.existing, lambda message: on_progress(ProgressEvent(clients.clock.timestamp(), message))
     )
@@ -182,15 +201,17 @@ async def execute_deploy(
         await lease.acquire()
     except RunStartError as error:
         raise type(error)(f"{error.message} Nothing was applied.", error.hint) from error
+
     try:
         await _hold_update(clients, plan.existing)
         result = await _apply_objects(clients, plan, on_applied, on_progress, should_stop)
         if result.stopped or result.rejected is not None:
             return result
+
         reply = await clients.cluster.get_statefulset(plan.spec.namespace, plan.spec.name)
-        ensemble = (detect_ensemble(reply.value) if isinstance(reply, Success) else None) or plan.existing
+        updated = detect_ensemble(reply.value) if isinstance(reply, Success) else None
         rollout = RollingUpdate(
-            ensemble,
+            updated or plan.existing,
             clients,
             on_progress,
             timeout=timeout,
@@ -199,8 +220,8 @@ async def execute_deploy(
             should_stop=should_stop,
             waivers=waivers,
         )
-        applied = next((r for r in result.results if r.replaces_members), None)
-        return replace(result, rollout=await rollout.run(None, applied))
+        applied = next((item for item in result.results if item.replaces_members), None)
+        return replace(result, rollout=await rollout.run(change=None, applied=applied))
     finally:
         await lease.release()
 
@@ -222,11 +243,14 @@ async def _apply_objects(
             return DeployResult(tuple(results), stopped=True)
         result = await apply_object(clients.objects, dry_run.document, force=plan.force)
         on_applied(result)
+
         shown = describe_warnings((*plan.results, *results))
         for warning, message in describe_warnings([result]).items():
             if warning not in shown:
                 on_progress(ProgressEvent(clients.clock.timestamp(), message))
-        results.append(replace(result, warnings=tuple(dict.fromkeys((*dry_run.warnings, *result.warnings)))))
+
+        warnings = tuple(dict.fromkeys((*dry_run.warnings, *result.warnings)))
+        results.append(replace(result, warnings=warnings))
         if not result.status.is_accepted:
             break
     return DeployResult(tuple(results))
@@ -238,6 +262,7 @@ async def _hold_update(clients: RolloutClients, ensemble: Ensemble) -> None:
     if not isinstance(live_reply, Success):
         obstacle = obstacle_from_reply(live_reply, f"StatefulSet {ensemble.name}")
         raise RunStartError(f"{obstacle.text}. Nothing was applied.")
+
     if ensemble.statefulset.update_strategy == "OnDelete":
         return
     patch = build_hold_patch(live_reply.value)
@@ -262,7 +287,9 @@ async def _wait_for_members(
     reply = await clients.cluster.get_statefulset(spec.namespace, spec.name)
     ensemble = detect_ensemble(reply.value) if isinstance(reply, Success) else None
     if ensemble is None:
-        return replace(result, error=f"StatefulSet {spec.name}: {failure_reason(reply) or 'it does not run ZooKeeper'}")
+        reason = failure_reason(reply) or "it does not run ZooKeeper"
+        return replace(result, error=f"StatefulSet {spec.name}: {reason}")
+
     snapshot = await wait_until_healthy(ensemble, clients, on_progress, timeout, should_stop)
     unready_reasons = () if is_ensemble_healthy(snapshot) else await list_unready_reasons(snapshot, clients)
     stopped = should_stop() and not is_ensemble_healthy(snapshot)

@@ -38,15 +38,19 @@ def build_deploy_preview(plan: DeployPlan, *, diff_only: bool = False) -> Operat
             f": {counts[ApplyStatus.CREATED]} to create, {counts[ApplyStatus.CONFIGURED]} to change, "
             f"{counts[ApplyStatus.UNCHANGED]} unchanged"
         )
-    restart = " Members restart one at a time." if plan.replaces_members else ""
+    sentences = ["Dry run."] if diff_only else []
+    sentences.append(f"{summary}.")
+    if plan.replaces_members:
+        sentences.append("Members restart one at a time.")
+
     objects = (line for result in plan.results for line in _describe_object(result, with_yaml=diff_only))
     warnings = (Finding(FindingLevel.WARN, message) for message in describe_warnings(plan.results).values())
     return OperationPreview(
-        f"{'Dry run. ' if diff_only else ''}{summary}.{restart}",
-        (build_section("", objects),),
-        plan.obstacles,
-        (*plan.findings, *warnings),
-        plan.confirmation,
+        summary=" ".join(sentences),
+        details=(build_section("", objects),),
+        obstacles=plan.obstacles,
+        findings=(*plan.findings, *warnings),
+        confirmation=plan.confirmation,
         can_start=plan.fatal_obstacle is None and not diff_only,
     )
 
@@ -63,13 +67,16 @@ def _describe_object(result: ApplyResult, *, with_yaml: bool) -> Iterator[Paragr
 
 
 def build_deploy_result(plan: DeployPlan, result: DeployResult) -> OperationResult:
-    name, namespace = plan.spec.name, plan.spec.namespace
+    name = plan.spec.name
+    namespace = plan.spec.namespace
     if result.rejected is not None or len(result.results) < len(plan.results):
         return _build_partial_result(plan, result)
+
     address = build_section("", Fields((("Connection string", format_connection_string(plan.spec)),), indent=1))
     if result.rollout is not None:
         rollout = build_rollout_result(result.rollout, name, namespace)
         return replace(rollout, details=(*rollout.details, address)) if rollout.succeeded else rollout
+
     steps: list[tuple[str, str]] = []
     if result.snapshot is not None and result.is_healthy:
         text = f"Deployed {namespace}/{name}: {describe_quorum(result.snapshot)}."
@@ -80,10 +87,12 @@ def build_deploy_result(plan: DeployPlan, result: DeployResult) -> OperationResu
         else:
             cause = "Stopped" if result.stopped else "Timed out"
             text = f"{cause} while waiting for the members of {namespace}/{name}. All objects were applied."
+
     if result.needs_restart:
         waivers = Waivers(overridden=list_resume_obstacles(result.snapshot))
         restart = format_rollout_command("restart", name, namespace, waivers)
         steps.append(("Restart the members to load the changed ConfigMap", restart))
+
     reasons = (Paragraph(reason, FAILED, indent=1) for reason in result.unready_reasons)
     return OperationResult(result.is_healthy, text, (build_section("", reasons), address, build_next_steps(steps)))
 
@@ -96,11 +105,8 @@ def _build_partial_result(plan: DeployPlan, result: DeployResult) -> OperationRe
         text = f"Deploy outcome unknown: {failed.title} may or may not have been applied. {to_sentence(failed.error)}"
     else:
         text = f"Deploy failed: {failed.title} was rejected. {to_sentence(failed.error)}"
-    applied = sum(outcome.status.is_accepted for outcome in result.results)
-    progress = f"Applied {'at least ' * result.is_unknown}{applied} of {len(plan.results)} objects. They are kept."
-    if not applied:
-        progress = "No other object was applied." if result.is_unknown else "No object was applied."
-    notes = [progress, "It is safe to run the same deploy again."]
+
+    notes = [_describe_applied_count(plan, result), "It is safe to run the same deploy again."]
     steps: list[tuple[str, str]] = []
     if plan.replaces_members:
         notes.append("The rollout is paused. No member will be restarted.")
@@ -108,4 +114,12 @@ def _build_partial_result(plan: DeployPlan, result: DeployResult) -> OperationRe
         resume = format_rollout_command("resume", plan.spec.name, plan.spec.namespace, waivers)
         steps.append(("Resume the rollout", resume))
     details = (build_section("", (Paragraph(note, indent=1) for note in notes)), build_next_steps(steps))
-    return OperationResult(False, text, details, result.is_unknown)
+    return OperationResult(succeeded=False, text=text, details=details, is_unknown=result.is_unknown)
+
+
+def _describe_applied_count(plan: DeployPlan, result: DeployResult) -> str:
+    applied = sum(outcome.status.is_accepted for outcome in result.results)
+    if not applied:
+        return "No other object was applied." if result.is_unknown else "No object was applied."
+    count = f"at least {applied}" if result.is_unknown else str(applied)
+    return f"Applied {count} of {len(plan.results)} objects. They are kept."

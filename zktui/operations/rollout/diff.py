@@ -9,6 +9,7 @@ from __future__ import annotations
 import difflib
 import json
 from collections.abc import Iterator, Sequence
+from itertools import zip_longest
 from typing import Any, cast
 
 from msgspec import Struct
@@ -32,24 +33,28 @@ class Difference(Struct, frozen=True):
 
     def format_lines(self) -> tuple[str, ...]:
         """Return one line for the user, or a unified diff if the value has several lines."""
-        if self.before is not None and self.after is not None and ("\n" in self.before or "\n" in self.after):
-            diff = difflib.unified_diff(self.before.splitlines(), self.after.splitlines(), lineterm="", n=1)
-            return (self.path, *(f"    {line}" for line in list(diff)[2:]))
         if self.before is None:
             return (f"{self.path}: {_abbreviate(self.after)} (new)",)
         if self.after is None:
             return (f"{self.path}: {_abbreviate(self.before)} (removed)",)
+        if "\n" in self.before or "\n" in self.after:
+            diff = difflib.unified_diff(self.before.splitlines(), self.after.splitlines(), lineterm="", n=1)
+            without_header = list(diff)[2:]
+            return (self.path, *(f"    {line}" for line in without_header))
         return (f"{self.path}: {self.before} -> {self.after}",)
 
 
 def _abbreviate(value: str | None) -> str:
-    lines = (value or "").splitlines()
-    return f"{lines[0]} ... ({len(lines)} lines)" if len(lines) > 1 else value or '""'
+    if not value:
+        return '""'
+    lines = value.splitlines()
+    return f"{lines[0]} ... ({len(lines)} lines)" if len(lines) > 1 else value
 
 
 def diff_documents(before: Document | None, after: Document) -> tuple[Difference, ...]:
     """Return all differences except in the status and server-set fields. If `before` is None, everything is new."""
-    return tuple(_compare("", _strip_server_fields(before) if before is not None else {}, _strip_server_fields(after)))
+    old: Document = _strip_server_fields(before) if before is not None else {}
+    return tuple(_compare("", old, _strip_server_fields(after)))
 
 
 def _strip_server_fields(document: Document) -> Document:
@@ -63,27 +68,32 @@ def _strip_server_fields(document: Document) -> Document:
 def _compare(path: str, before: object, after: object) -> Iterator[Difference]:
     if before == after:
         return
-    old, new = _as_mapping(before), _as_mapping(after)
-    if old is not None and new is not None:
-        for key in [*old, *(key for key in new if key not in old)]:
-            yield from _compare(f"{path}{_format_path_segment(key)}", old.get(key, _ABSENT), new.get(key, _ABSENT))
-        return
-    lists = [cast("list[object]", side) for side in (before, after) if isinstance(side, list)]
-    if len(lists) == 2 or (_ABSENT in (before, after) and lists and _find_merge_key(*lists)):
-        yield from _compare_lists(
-            path, *(cast("list[object]", s) if isinstance(s, list) else [] for s in (before, after))
-        )
-        return
-    if before is _ABSENT and new:
-        yield from _compare(path, {}, new)
-    elif after is _ABSENT and old:
-        yield from _compare(path, old, {})
+
+    if before is _ABSENT:
+        before = _get_empty_counterpart(after)
+    elif after is _ABSENT:
+        after = _get_empty_counterpart(before)
+
+    if isinstance(before, dict) and isinstance(after, dict):
+        yield from _compare_mappings(path, cast("Document", before), cast("Document", after))
+    elif isinstance(before, list) and isinstance(after, list):
+        yield from _compare_lists(path, cast("list[object]", before), cast("list[object]", after))
     else:
         yield Difference(path or ".", _format_value(cast("Any", before)), _format_value(cast("Any", after)))
 
 
-def _as_mapping(value: object) -> Document | None:
-    return cast("Document", value) if isinstance(value, dict) else None
+def _get_empty_counterpart(value: object) -> object:
+    """Return what an added or removed value is compared with: an empty container if its parts are listed singly."""
+    if isinstance(value, dict) and value:
+        return {}
+    if isinstance(value, list) and _find_merge_key(cast("list[object]", value)):
+        return []
+    return _ABSENT
+
+
+def _compare_mappings(path: str, before: Document, after: Document) -> Iterator[Difference]:
+    for key in {**before, **after}:
+        yield from _compare(path + _format_path_segment(key), before.get(key, _ABSENT), after.get(key, _ABSENT))
 
 
 def _format_path_segment(key: str) -> str:
@@ -91,20 +101,16 @@ def _format_path_segment(key: str) -> str:
 
 
 def _compare_lists(path: str, before: list[object], after: list[object]) -> Iterator[Difference]:
-    key = _find_merge_key(before, after)
-    if not key:
-        if all(not isinstance(item, dict) for item in (*before, *after)):
-            yield Difference(path, _format_value(before), _format_value(after))
-            return
-        for index in range(max(len(before), len(after))):
-            old = before[index] if index < len(before) else _ABSENT
-            new = after[index] if index < len(after) else _ABSENT
+    if key := _find_merge_key(before, after):
+        old_items = _index_by(key, before)
+        new_items = _index_by(key, after)
+        for name in old_items | new_items:
+            yield from _compare(f"{path}[{key}={name}]", old_items.get(name, _ABSENT), new_items.get(name, _ABSENT))
+    elif any(isinstance(item, dict) for item in (*before, *after)):
+        for index, (old, new) in enumerate(zip_longest(before, after, fillvalue=_ABSENT)):
             yield from _compare(f"{path}[{index}]", old, new)
-        return
-    old_items, new_items = _index_by(key, before), _index_by(key, after)
-    for name in [*old_items, *(name for name in new_items if name not in old_items)]:
-        item_path = f"{path}[{key}={name}]"
-        yield from _compare(item_path, old_items.get(name, _ABSENT), new_items.get(name, _ABSENT))
+    else:
+        yield Difference(path, _format_value(before), _format_value(after))
 
 
 def _find_merge_key(*lists: Sequence[object]) -> str:
@@ -112,12 +118,11 @@ def _find_merge_key(*lists: Sequence[object]) -> str:
     items = [item for values in lists for item in values]
     if not items or not all(isinstance(item, dict) for item in items):
         return ""
+
     documents = [cast("Document", item) for item in items]
     for key in _MERGE_KEYS:
-        distinct = all(
-            len({json.dumps(cast("Document", i).get(key)) for i in values}) == len(values) for values in lists
-        )
-        if distinct and all(isinstance(item.get(key), str | int) for item in documents):
+        is_always_set = all(isinstance(document.get(key), str | int) for document in documents)
+        if is_always_set and all(len(_index_by(key, values)) == len(values) for values in lists):
             return key
     return ""
 

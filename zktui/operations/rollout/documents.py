@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
@@ -72,17 +73,12 @@ CHANGE_OUTCOMES = {
 
 def build_status_preview(snapshot: RolloutSnapshot) -> OperationPreview:
     """Describe how far the rollout is, for the ensemble and for each member."""
-    sts, name = snapshot.statefulset, f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}"
+    sts = snapshot.statefulset
+    name = f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}"
     if snapshot.failed:
         return OperationPreview(f"Rollout status of {name} is unknown: {to_sentence(snapshot.error)}", can_start=False)
-    outdated = list_outdated(snapshot, 0)
-    if not is_update_open(snapshot):
-        state = "is complete" if is_ensemble_healthy(snapshot) else "is waiting for members"
-    elif sts.update_strategy == "OnDelete":
-        state = "is waiting for pods to be deleted"
-    else:
-        is_paused = outdated and not list_outdated(snapshot, sts.first_ordinal + sts.partition)
-        state = "is paused" if is_paused else "is in progress"
+
+    outdated = list_outdated(snapshot, min_ordinal=0)
     partition = f", partition {sts.partition}" if sts.partition else ""
     rows = [
         ("Quorum", describe_quorum(snapshot)),
@@ -90,45 +86,69 @@ def build_status_preview(snapshot: RolloutSnapshot) -> OperationPreview:
         ("Strategy", f"{sts.update_strategy}{partition}"),
     ]
     if outdated:
-        rows.append(("Remaining", plan_order(snapshot, outdated, on_delete=sts.update_strategy == "OnDelete")[1]))
+        _, order = plan_order(snapshot, outdated, on_delete=sts.update_strategy == "OnDelete")
+        rows.append(("Remaining", order))
+
     updated = len(snapshot.members) - len(outdated)
     return OperationPreview(
-        f"Rollout of {name} {state}: {updated}/{sts.replicas} members up to date.",
+        f"Rollout of {name} {_describe_state(snapshot)}: {updated}/{sts.replicas} members up to date.",
         (build_section("", Fields(tuple(rows))), build_section("", _build_member_table(snapshot))),
         can_start=False,
     )
+
+
+def _describe_state(snapshot: RolloutSnapshot) -> str:
+    sts = snapshot.statefulset
+    if not is_update_open(snapshot):
+        return "is complete" if is_ensemble_healthy(snapshot) else "is waiting for members"
+    if sts.update_strategy == "OnDelete":
+        return "is waiting for pods to be deleted"
+
+    outdated = list_outdated(snapshot, min_ordinal=0)
+    released = list_outdated(snapshot, min_ordinal=sts.first_ordinal + sts.partition)
+    return "is paused" if outdated and not released else "is in progress"
 
 
 def build_history_document(revisions: Sequence[Revision], snapshot: RolloutSnapshot) -> Document:
     """List the revisions, newest last. Below the list come the members, cause and changes of each, newest first."""
     if not revisions:
         return (build_section("", Paragraph("No revisions found.")),)
-    members = {r.name: [m.pod.name for m in snapshot.members if m.pod.revision == r.name] for r in revisions}
-    prefix = f"{snapshot.ensemble.name}-"
-    rows = tuple(
-        (str(r.number), r.name.removeprefix(prefix), r.created, "?" if snapshot.failed else str(len(members[r.name])))
-        for r in revisions
+
+    rows: list[tuple[str, ...]] = []
+    sections: list[Section] = []
+    for revision in revisions:
+        members = [member.pod.name for member in snapshot.members if member.pod.revision == revision.name]
+        revision_hash = revision.name.removeprefix(f"{snapshot.ensemble.name}-")
+        count = "?" if snapshot.failed else str(len(members))
+        rows.append((str(revision.number), revision_hash, revision.created, count))
+
+        placeholder = "unknown" if snapshot.failed else "none"
+        sections.append(_build_revision_section(revision, members=", ".join(members) or placeholder))
+    return (build_section("", Table(REVISION_COLUMNS, tuple(rows))), *reversed(sections))
+
+
+def _build_revision_section(revision: Revision, members: str) -> Section:
+    return build_section(
+        f"Revision {revision.number} ({revision.name})",
+        Paragraph(f"Members: {members}"),
+        Paragraph(f"Change cause: {revision.cause}") if revision.cause else None,
+        (Paragraph(line) for difference in revision.changes for line in difference.format_lines()),
     )
-    sections = (
-        build_section(
-            f"Revision {revision.number} ({revision.name})",
-            Paragraph(f"Members: {', '.join(members[revision.name]) or ('unknown' if snapshot.failed else 'none')}"),
-            Paragraph(f"Change cause: {revision.cause}") if revision.cause else None,
-            (Paragraph(line) for difference in revision.changes for line in difference.format_lines()),
-        )
-        for revision in reversed(revisions)
-    )
-    return (build_section("", Table(REVISION_COLUMNS, rows)), *sections)
 
 
 def _build_member_table(snapshot: RolloutSnapshot) -> Table:
     def build_cells(member: Member) -> tuple[Text, ...]:
-        role_style = TextStyle.PLAIN if snapshot.is_serving(member) else TextStyle.WARNING
+        if member.role is ServerMode.LEADER:
+            role_style = TextStyle.LEADER
+        elif snapshot.is_serving(member):
+            role_style = TextStyle.PLAIN
+        else:
+            role_style = TextStyle.WARNING
         return (
             member.pod.name,
             member.pod.status,
             "yes" if member.pod.ready else Styled("no", TextStyle.WARNING),
-            Styled(member.role.label, TextStyle.LEADER if member.role is ServerMode.LEADER else role_style),
+            Styled(member.role.label, role_style),
             Styled("no", TextStyle.WARNING) if snapshot.is_outdated(member) else "yes",
         )
 
@@ -139,19 +159,21 @@ def _build_member_table(snapshot: RolloutSnapshot) -> Table:
 
 
 def build_update_preview(plan: UpdatePlan) -> OperationPreview:
-    fatal, snapshot = plan.fatal_obstacle, plan.snapshot
+    fatal = plan.fatal_obstacle
+    snapshot = plan.snapshot
     if fatal is not None and fatal.code is ObstacleCode.NO_CHANGE:
         return OperationPreview(f"Nothing to do. {to_sentence(fatal.text)} {fatal.hint}".rstrip(), can_start=False)
+
     details = [build_section("Changes", map(Paragraph, plan.changes))]
     if snapshot is not None and not snapshot.failed:
         details.append(build_section("Order", Paragraph(plan.order) if fatal is None else None))
         details.append(build_section("Members", Paragraph(describe_quorum(snapshot)), _build_member_table(snapshot)))
     return OperationPreview(
-        _summarize_update(plan),
-        tuple(details),
-        plan.obstacles,
-        plan.findings,
-        plan.confirmation,
+        summary=_summarize_update(plan),
+        details=tuple(details),
+        obstacles=plan.obstacles,
+        findings=plan.findings,
+        confirmation=plan.confirmation,
         can_start=fatal is None,
     )
 
@@ -164,7 +186,9 @@ def _summarize_update(plan: UpdatePlan) -> str:
         case UpdateAction.RESUME:
             return f"Resumes the rollout of {name}. Outdated members restart one at a time."
         case UpdateAction.PAUSE:
-            return f"Pauses rollouts of {name}." + ("" if plan.manager else " No member is updated until you resume.")
+            if plan.manager:
+                return f"Pauses rollouts of {name}."
+            return f"Pauses rollouts of {name}. No member is updated until you resume."
         case UpdateAction.SET_RESOURCES:
             return f"Changes the resources of {name}. Members restart one at a time."
         case UpdateAction.UNDO:
@@ -173,27 +197,48 @@ def _summarize_update(plan: UpdatePlan) -> str:
             return f"Rolls {name} back to {target}. Members restart one at a time."
 
 
+class _NextStep(NamedTuple):
+    action: str
+    verb: str
+    """The subcommand of `zktui rollout`."""
+
+
+_CHECK_STEP = _NextStep("Check the rollout", "status")
+_RESUME_STEP = _NextStep("Resume the rollout", "resume")
+
+
 def build_update_result(plan: UpdatePlan, result: RolloutResult) -> OperationResult:
-    name, namespace = plan.ensemble.name, plan.ensemble.namespace
+    name = plan.ensemble.name
+    namespace = plan.ensemble.namespace
     if plan.request.action is not UpdateAction.PAUSE:
         return build_rollout_result(result, name, namespace)
     is_paused = result.status is RolloutStatus.DONE
-    steps = [("Resume the rollout", "resume") if is_paused else ("Check the rollout", "status")]
+    steps = [_RESUME_STEP if is_paused else _CHECK_STEP]
     details = _build_rollout_steps(steps, result, name, namespace)
-    return OperationResult(is_paused, to_sentence(result.message), details, result.cause is AbortCause.OUTCOME_UNKNOWN)
+    is_unknown = result.cause is AbortCause.OUTCOME_UNKNOWN
+    return OperationResult(is_paused, to_sentence(result.message), details, is_unknown)
 
 
 def build_rollout_result(result: RolloutResult, name: str, namespace: str) -> OperationResult:
     """Describe how a rolling update ended, what it cost, and how to continue it."""
-    is_done, is_unknown = result.status is RolloutStatus.DONE, result.cause is AbortCause.OUTCOME_UNKNOWN
-    state = "complete" if is_done else "state unknown" if is_unknown else result.status.value
-    text = f"Rollout {state}. {to_sentence(result.message)}"
-    note = None
+    is_done = result.status is RolloutStatus.DONE
+    is_unknown = result.cause is AbortCause.OUTCOME_UNKNOWN
+    message = to_sentence(result.message)
     if result.takeover is not None:
-        text = f"Rollout taken over. {to_sentence(result.message)} {_summarize_takeover(result.takeover)}"
-    elif not is_done and result.changed and result.outdated and result.cause not in UNPAUSED_CAUSES:
+        text = f"Rollout taken over. {message} {_summarize_takeover(result.takeover)}"
+    elif is_done:
+        text = f"Rollout complete. {message}"
+    elif is_unknown:
+        text = f"Rollout state unknown. {message}"
+    else:
+        text = f"Rollout {result.status.value}. {message}"
+
+    is_unfinished = not is_done and result.changed and bool(result.outdated)
+    note = None
+    if is_unfinished and result.takeover is None and result.cause not in UNPAUSED_CAUSES:
         risk = f", unless {result.manager} resets the StatefulSet" if result.manager else ""
         note = Paragraph(f"The rollout is paused. No more members will be restarted{risk}.", indent=1)
+
     details = (
         build_section("", note, Fields(tuple(_iter_statistics(result)), indent=1)),
         *_build_rollout_steps(_list_steps(result), result, name, namespace),
@@ -203,37 +248,53 @@ def build_rollout_result(result: RolloutResult, name: str, namespace: str) -> Op
 
 def _summarize_takeover(takeover: Takeover) -> str:
     count = len(set(takeover.unchecked))
-    restarts = f"{format_count(count, 'member')} {'was' if count == 1 else 'were'}" if count else "No member was"
+    verb = "was" if count == 1 else "were"
+    restarts = f"{format_count(count, 'member')} {verb}" if count else "No member was"
     so_far = "" if takeover.finished else " so far, and more may follow"
     return f"{restarts} restarted without zktui's checks{so_far}. {CHANGE_OUTCOMES[takeover.change]}"
 
 
-def _list_steps(result: RolloutResult) -> list[tuple[str, str]]:
-    """Return each action that makes sense after this ending, with its verb."""
-    check, takeover = ("Check the rollout", "status"), result.takeover
-    if result.status is RolloutStatus.DONE or not (result.changed or result.cause is AbortCause.OUTCOME_UNKNOWN):
+def _list_steps(result: RolloutResult) -> list[_NextStep]:
+    """Return each action that makes sense after this ending."""
+    may_have_changed = result.changed or result.cause is AbortCause.OUTCOME_UNKNOWN
+    if result.status is RolloutStatus.DONE or not may_have_changed:
         return []
-    if takeover is not None:
-        if not takeover.finished:
-            return [check]
-        if takeover.change is not ChangeOutcome.KEPT:
-            return [("List the revisions", "history")]
+
+    if result.takeover is not None:
+        if not result.takeover.finished:
+            return [_CHECK_STEP]
+        if result.takeover.change is not ChangeOutcome.KEPT:
+            return [_NextStep("List the revisions", "history")]
         # A manager would take the rollout over again.
-        return [("Resume the rollout", "resume")] if result.outdated and result.paused and not result.manager else []
+        can_resume = result.outdated and result.paused and not result.manager
+        return [_RESUME_STEP] if can_resume else []
+
     if result.cause in (AbortCause.OUTCOME_UNKNOWN, AbortCause.READ_FAILED, AbortCause.RECREATED, AbortCause.DATA_LOSS):
-        return [check]
-    condition = " once that is resolved" if result.cause in UNRESOLVED_CAUSES else ""
-    steps = [(f"Resume the rollout{condition}", "resume") if result.outdated or result.paused else check]
-    return steps if result.rollback else [*steps, ("Or roll back", "undo")]
+        return [_CHECK_STEP]
+
+    if not result.outdated and not result.paused:
+        steps = [_CHECK_STEP]
+    elif result.cause in UNRESOLVED_CAUSES:
+        steps = [_NextStep("Resume the rollout once that is resolved", "resume")]
+    else:
+        steps = [_RESUME_STEP]
+    if not result.rollback:
+        steps.append(_NextStep("Or roll back", "undo"))
+    return steps
 
 
 def _build_rollout_steps(
-    steps: Sequence[tuple[str, str]], result: RolloutResult, name: str, namespace: str
+    steps: Sequence[_NextStep], result: RolloutResult, name: str, namespace: str
 ) -> tuple[Section, ...]:
     """List the commands with the flags without which they would be refused, and say what --override accepts."""
-    waivers = {verb: result.waivers if verb in ("resume", "undo") else NO_WAIVERS for _, verb in steps}
-    commands = ((action, format_rollout_command(verb, name, namespace, waivers[verb])) for action, verb in steps)
-    reasons = " ".join(dict.fromkeys(to_sentence(o.text) for w in waivers.values() for o in w.overridden))
+    commands: list[tuple[str, str]] = []
+    overridden: list[str] = []
+    for step in steps:
+        waivers = result.waivers if step.verb in ("resume", "undo") else NO_WAIVERS
+        commands.append((step.action, format_rollout_command(step.verb, name, namespace, waivers)))
+        overridden += [to_sentence(obstacle.text) for obstacle in waivers.overridden]
+
+    reasons = " ".join(dict.fromkeys(overridden))
     note = Paragraph(f"--override accepts this: {reasons} Each restart is still checked.", indent=1)
     return build_next_steps(commands), build_section("", note if reasons else None)
 
@@ -247,20 +308,31 @@ def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
         yield "Updated", join_names(result.replaced)
     if result.outdated:
         yield "Not updated", join_names(result.outdated)
+
     yield "Duration", format_duration(result.seconds)
     if result.min_serving is not None and result.changed:
-        yield "Elections", f"{result.elections}{' so far' if takeover is not None and not takeover.finished else ''}"
+        so_far = " so far" if takeover is not None and not takeover.finished else ""
+        yield "Elections", f"{result.elections}{so_far}"
         yield "Minimum up", _describe_minimum(result.min_serving, result)
     if (sessions := result.sessions) is not None:
         yield "Sessions expired", sessions.describe_expired()
         yield "Ephemeral znodes", sessions.describe_ephemerals()
+
     if takeover is not None:
-        lost, unknown = takeover.seconds_without_quorum, takeover.seconds_unknown
-        loss = f"about {format_duration(lost)}, including elections" if lost else "none seen"
-        yield "Quorum loss", loss + (f" (unknown for {format_duration(unknown)})" if unknown else "")
+        yield "Quorum loss", _describe_quorum_loss(takeover)
         yield "Last seen", takeover.quorum
         if result.manager:
             yield "Managed by", result.manager
+
+
+def _describe_quorum_loss(takeover: Takeover) -> str:
+    if takeover.seconds_without_quorum:
+        text = f"about {format_duration(takeover.seconds_without_quorum)}, including elections"
+    else:
+        text = "none seen"
+    if takeover.seconds_unknown:
+        text += f" (unknown for {format_duration(takeover.seconds_unknown)})"
+    return text
 
 
 def _describe_minimum(serving: int, result: RolloutResult) -> str:

@@ -37,16 +37,24 @@ async def review_replacements(
     """
     min_ordinal = snapshot.statefulset.first_ordinal + partition
     pods = [member.pod for member in reversed(snapshot.members)]
-    replaced = [
-        pod for pod in pods if parse_ordinal(pod.name) >= min_ordinal and (not revision or pod.revision != revision)
-    ]
+    released = [pod for pod in pods if parse_ordinal(pod.name) >= min_ordinal]
+    replaced = [pod for pod in released if not revision or pod.revision != revision]
     if not replaced:
         return ()
-    cluster_snapshot, ensemble = snapshot.cluster_snapshot, snapshot.ensemble
+
+    cluster_snapshot = snapshot.cluster_snapshot
+    ensemble = snapshot.ensemble
     if template:
-        cluster_snapshot = _assume_required(snapshot, [r for r in iter_required_objects(template) if r not in applied])
-    findings = await _review_restarts(clients, cluster_snapshot, ensemble, replaced, TemplateChange(template, patch))
-    return tuple(Finding(FindingLevel.WARN, f.text, code=f.code) if f.code in repairs else f for f in findings)
+        required = [item for item in iter_required_objects(template) if item not in applied]
+        cluster_snapshot = _assume_required(snapshot, required)
+    findings = await _review_restarts(
+        clients, snapshot=cluster_snapshot, ensemble=ensemble, pods=replaced, change=TemplateChange(template, patch)
+    )
+    return tuple(_to_warning(finding) if finding.code in repairs else finding for finding in findings)
+
+
+def _to_warning(finding: Finding) -> Finding:
+    return Finding(FindingLevel.WARN, finding.text, code=finding.code)
 
 
 async def read_restart_cost(clients: RolloutClients, ensemble: Ensemble) -> str:
@@ -64,24 +72,25 @@ async def _review_restarts(
     change: TemplateChange = NO_CHANGE,
 ) -> tuple[Finding, ...]:
     inspection = InspectionClients(
-        clients.cluster,
-        clients.members,
-        clients.clock,
-        clients.executor,
-        clients.logs,
-        clients.objects,
+        cluster=clients.cluster,
+        members=clients.members,
+        clock=clients.clock,
+        executor=clients.executor,
+        logs=clients.logs,
+        objects=clients.objects,
         read_only=clients.read_only,
     )
     facts = await read_restart_facts(inspection, snapshot, ensemble, change=change)
     facts = replace(facts, changed_config_maps={})  # To apply such a change is what a rollout is for.
     return (
         *check_restarts(facts.add_to(snapshot), ensemble, reversed(pods)),
-        *check_restart_facts(snapshot, ensemble, facts, pods, Restart.UPDATE),
+        *check_restart_facts(snapshot, ensemble, facts, pods, restart=Restart.UPDATE),
     )
 
 
 def _assume_required(snapshot: RolloutSnapshot, required: Collection[RequiredObject]) -> ClusterSnapshot:
-    current, namespace = snapshot.statefulset, snapshot.ensemble.namespace
+    current = snapshot.statefulset
+    namespace = snapshot.ensemble.namespace
     changed = replace(current, template=replace(current.template, required_objects=tuple(required)))
     statefulsets = replace(snapshot.cluster_snapshot.statefulsets[namespace], value=(changed,))
     return replace(snapshot.cluster_snapshot, statefulsets={namespace: statefulsets})

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from zktui.core import command_hints
 from zktui.core.kube.manager_profiles import Setting, build_patch_arguments
 from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
@@ -16,25 +18,21 @@ HELM_CODE = "helm"
 
 def check_manager(statefulset: Document, timestamp: float, plan: UpdatePlan | None = None) -> tuple[Finding, ...]:
     """Return the warning about the StatefulSet's manager or Helm release. It is never a stop. A deploy has no plan."""
-    manager, action = find_manager(statefulset), plan.request.action if plan is not None else None
+    manager = find_manager(statefulset)
+    action = plan.request.action if plan is not None else None
     if manager is None:
         is_lasting = action in (None, UpdateAction.SET_RESOURCES, UpdateAction.UNDO)
         text = describe_helm_upgrade(statefulset) if is_lasting else ""
         return (Finding(FindingLevel.WARN, text, code=HELM_CODE),) if text else ()
-    name, profile = get_text(statefulset, "metadata", "name"), manager.profile
-    risk = "revert the change or reset the partition. Kubernetes then restarts the members without zktui's checks"
-    if action is UpdateAction.PAUSE:
-        risk = "reset the partition, which ends the pause"
-    elif get_text(statefulset, "spec", "updateStrategy", "type") == "OnDelete":
-        risk = "revert the change and restart the members without zktui's checks"
-    subject = "Its operator" if manager.name and not profile.is_gitops else "It"
-    sentences = [f"StatefulSet {name} is managed by {manager}", f"{subject} may {risk}"]
+
+    name = get_text(statefulset, "metadata", "name")
+    sentences = [f"StatefulSet {name} is managed by {manager}", _describe_risk(statefulset, manager, action)]
     if action not in (UpdateAction.PAUSE, UpdateAction.RESTART, UpdateAction.RESUME):
-        source = "Git" if profile.is_gitops else manager if manager.name else "its configuration"
-        field = profile.fields.get(Setting.RESOURCES) if action is UpdateAction.SET_RESOURCES else None
-        sentences.append(f"Make lasting changes in {source}" + (f" ({field})" if field else ""))
-    advice, arguments = _suggest_change(manager, plan, timestamp) if plan is not None else ("", ())
-    text = ". ".join(filter(None, (*sentences, profile.suspend_advice, advice)))
+        sentences.append(_describe_lasting_change(manager, action))
+    advice, arguments = _suggest_change(manager, plan, timestamp) if plan is not None else _Suggestion()
+    sentences += [manager.profile.suspend_advice, advice]
+    text = ". ".join(sentence for sentence in sentences if sentence)
+
     if not arguments:
         return (Finding(FindingLevel.WARN, text, code=MANAGED_CODE),)
     command = command_hints.format_kubectl(*arguments, namespace=get_text(statefulset, "metadata", "namespace"))
@@ -42,17 +40,54 @@ def check_manager(statefulset: Document, timestamp: float, plan: UpdatePlan | No
     return (Finding(FindingLevel.WARN, text, remedy, MANAGED_CODE, command=command),)
 
 
-def _suggest_change(manager: Manager, plan: UpdatePlan, timestamp: float) -> tuple[str, tuple[str, ...]]:
-    """Return a sentence and the arguments of kubectl for the requested change. Either may be empty."""
-    profile, request = manager.profile, plan.request
+def _describe_risk(statefulset: Document, manager: Manager, action: UpdateAction | None) -> str:
+    if action is UpdateAction.PAUSE:
+        risk = "reset the partition, which ends the pause"
+    elif get_text(statefulset, "spec", "updateStrategy", "type") == "OnDelete":
+        risk = "revert the change and restart the members without zktui's checks"
+    else:
+        risk = "revert the change or reset the partition. Kubernetes then restarts the members without zktui's checks"
+    subject = "Its operator" if manager.name and not manager.profile.is_gitops else "It"
+    return f"{subject} may {risk}"
+
+
+def _describe_lasting_change(manager: Manager, action: UpdateAction | None) -> str:
+    if manager.profile.is_gitops:
+        source = "Git"
+    elif manager.name:
+        source = str(manager)
+    else:
+        source = "its configuration"
+
+    field = manager.profile.fields.get(Setting.RESOURCES)
+    if field and action is UpdateAction.SET_RESOURCES:
+        source += f" ({field})"
+    return f"Make lasting changes in {source}"
+
+
+class _Suggestion(NamedTuple):
+    """How to make a change through the manager. Either field may be empty."""
+
+    advice: str = ""
+    kubectl_arguments: tuple[str, ...] = ()
+
+
+def _suggest_change(manager: Manager, plan: UpdatePlan, timestamp: float) -> _Suggestion:
+    profile = manager.profile
+    request = plan.request
     if plan.snapshot is None or request.action not in (UpdateAction.RESTART, UpdateAction.SET_RESOURCES):
-        return "", ()
+        return _Suggestion()
+
     cost = describe_restart_cost(plan.snapshot.members, plan.snapshot.config, plan.findings)
     if request.action is UpdateAction.RESTART and not (cost or plan.obstacles):
         arguments = manager.build_restart_arguments(plan.ensemble.owner_names[0], timestamp)
-        return "" if arguments else profile.restart_advice, arguments
+        if arguments:
+            return _Suggestion(kubectl_arguments=arguments)
+        return _Suggestion(advice=profile.restart_advice)
+
     is_server = request.container in ("", plan.ensemble.container)
     if request.action is UpdateAction.SET_RESOURCES and is_server and profile.resource:
         field = profile.fields[Setting.RESOURCES]
-        return cost, build_patch_arguments(profile.resource, manager.name, field, request.resources.to_document())
-    return cost, ()
+        arguments = build_patch_arguments(profile.resource, manager.name, field, request.resources.to_document())
+        return _Suggestion(advice=cost, kubectl_arguments=arguments)
+    return _Suggestion(advice=cost)

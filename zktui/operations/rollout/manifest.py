@@ -17,7 +17,8 @@ from zktui.core.kube.unstructured import Document, get_objects, get_strings, get
 from zktui.core.zookeeper.jvm_heap import find_max_heap
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
 
-DEFAULT_MANIFEST, TUTORIAL_MANIFEST = "zookeeper.yaml", "tutorial-3.4.yaml"
+DEFAULT_MANIFEST = "zookeeper.yaml"
+TUTORIAL_MANIFEST = "tutorial-3.4.yaml"
 DEFAULT_NAME = "zk"
 """The ensemble's name in the manifests, and the prefix of all their object names."""
 
@@ -121,6 +122,7 @@ def _rename_objects(value: Any, names: set[str], name: str) -> Any:
 def _customize_statefulset(sts_spec: dict[str, Any], deploy_spec: DeploySpec) -> None:
     if deploy_spec.members is not None:
         sts_spec["replicas"] = deploy_spec.members
+
     for container in sts_spec["template"]["spec"]["containers"]:
         if deploy_spec.image:
             container["image"] = deploy_spec.image
@@ -130,6 +132,7 @@ def _customize_statefulset(sts_spec: dict[str, Any], deploy_spec: DeploySpec) ->
         container["resources"]["requests"] = {key: canonicalize_quantity(str(value)) for key, value in requests.items()}
         flags = {"servers": str(deploy_spec.members or ""), "heap": deploy_spec.heap}
         container["command"] = [_with_flags(arg, flags) for arg in container["command"]]
+
     for claim in sts_spec["volumeClaimTemplates"]:
         if deploy_spec.storage_class:
             claim["spec"]["storageClassName"] = deploy_spec.storage_class

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -12,32 +13,39 @@ from zktui.operations.rollout.snapshot import RolloutSnapshot
 
 def list_outdated(snapshot: RolloutSnapshot, min_ordinal: int) -> tuple[Member, ...]:
     """Return the members at or above `min_ordinal` that still run an old template, highest ordinal first."""
-    return tuple(
-        m for m in reversed(snapshot.members) if snapshot.is_outdated(m) and parse_ordinal(m.pod.name) >= min_ordinal
-    )
+    outdated = (member for member in reversed(snapshot.members) if snapshot.is_outdated(member))
+    return tuple(member for member in outdated if parse_ordinal(member.pod.name) >= min_ordinal)
 
 
-def plan_order(
-    snapshot: RolloutSnapshot, outdated: Sequence[Member], *, on_delete: bool
-) -> tuple[tuple[str, ...], str]:
+class ReplacementOrder(NamedTuple):
+    names: tuple[str, ...]
+    explanation: str
+
+
+def plan_order(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, on_delete: bool) -> ReplacementOrder:
     """Return the replacement order and a sentence that explains it. The leader is last if the strategy allows it.
 
     RollingUpdate always goes from the highest ordinal down. OnDelete leaves the order to the caller.
     """
-    names = [m.pod.name for m in outdated]
+    names = tuple(member.pod.name for member in outdated)
     leader = snapshot.quorum.leader
     if not on_delete:
-        name_list = ", ".join(names)
-        order = f"Highest ordinal first: {name_list}."
-        if leader not in names:
-            return tuple(names), order
-        if names[-1] == leader:
-            return tuple(names), f"{order} The leader is last, so there is only one election."
-        return tuple(names), f"{order} The leader is not last, which can cause extra elections."
-    broken = [m.pod.name for m in outdated if not snapshot.is_healthy(m)]
-    names = [*broken, *(n for n in names if n not in broken and n != leader)]
-    names += [leader] if leader in {m.pod.name for m in outdated} and leader not in names else []
-    return tuple(names), f"Evicted by zktui (OnDelete), leader last: {', '.join(names)}."
+        return ReplacementOrder(names, _describe_ordinal_order(names, leader))
+
+    broken = [member.pod.name for member in outdated if not snapshot.is_healthy(member)]
+    healthy = [name for name in names if name not in broken]
+    leader_last = sorted(healthy, key=lambda name: name == leader)
+    order = (*broken, *leader_last)
+    return ReplacementOrder(order, f"Evicted by zktui (OnDelete), leader last: {', '.join(order)}.")
+
+
+def _describe_ordinal_order(names: Sequence[str], leader: str) -> str:
+    order = f"Highest ordinal first: {', '.join(names)}."
+    if leader not in names:
+        return order
+    if names[-1] == leader:
+        return f"{order} The leader is last, so there is only one election."
+    return f"{order} The leader is not last, which can cause extra elections."
 
 
 def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member], *, rollback: bool) -> Member | None:
@@ -49,7 +57,8 @@ def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member
     """
     current = snapshot.statefulset.current_revision
     for member in sorted(candidates, key=lambda m: parse_ordinal(m.pod.name)):
-        if not snapshot.is_healthy(member) and (rollback or member.pod.revision != current or member.report.separate):
+        may_help = rollback or member.pod.revision != current or member.report.separate
+        if not snapshot.is_healthy(member) and may_help:
             return member
     return None
 
@@ -61,7 +70,7 @@ def describe_order(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rol
     on_delete = snapshot.statefulset.update_strategy == "OnDelete"
     broken = None if on_delete else find_member_to_repair(snapshot, outdated[1:], rollback=rollback)
     if broken is None:
-        return plan_order(snapshot, outdated, on_delete=on_delete)[1]
+        return plan_order(snapshot, outdated, on_delete=on_delete).explanation
     return f"{broken.pod.name} is down, so it restarts first. The others follow, highest ordinal first."
 
 
@@ -86,9 +95,13 @@ def describe_quorum(snapshot: RolloutSnapshot) -> str:
     quorum = snapshot.quorum
     if quorum.health is QuorumHealth.UNKNOWN or not quorum.voters:
         return f"Quorum unknown: {quorum.reason}"
-    leader = "leader unknown" if quorum.health is QuorumHealth.QUORUM else "no leader"
+
     if quorum.leader:
         leader = f"leader {quorum.leader}"
+    elif quorum.health is QuorumHealth.QUORUM:
+        leader = "leader unknown"
+    else:
+        leader = "no leader"
     return f"{quorum.serving}/{quorum.voters} up, {leader}"
 
 

@@ -35,7 +35,11 @@ def is_paused(document: Document) -> bool:
 def get_original_partition(document: Document) -> int:
     """Return the partition that the StatefulSet had before zktui held the update."""
     saved = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
-    return 0 if saved == NO_PARTITION else int(saved) if saved.isdecimal() else get_partition(document)
+    if saved == NO_PARTITION:
+        return 0
+    if saved.isdecimal():
+        return int(saved)
+    return get_partition(document)
 
 
 def build_partition_patch(partition: int) -> Document:
@@ -59,20 +63,24 @@ def build_release_patch(document: Document) -> Document:
     if get_text(document, "metadata", "annotations", HELD_ANNOTATION) == NO_PARTITION:
         other_fields = {**get_mapping(document, "spec", "updateStrategy", "rollingUpdate")}
         other_fields.pop("partition", None)
-        rolling_update = {"partition": None} if other_fields.items() - ROLLING_UPDATE_DEFAULTS.items() else None
+        custom_fields = other_fields.items() - ROLLING_UPDATE_DEFAULTS.items()
+        rolling_update = {"partition": None} if custom_fields else None
     strategy = {"type": "RollingUpdate", "rollingUpdate": rolling_update}
-    return {"metadata": _build_metadata(document, None), "spec": {"updateStrategy": strategy}}
+    return {"metadata": _build_metadata(document, saved=None), "spec": {"updateStrategy": strategy}}
 
 
 def build_forget_patch(document: Document) -> Document:
     """Return a patch that removes the saved partition and leaves the spec alone."""
-    return {"metadata": _build_metadata(document, None)}
+    return {"metadata": _build_metadata(document, saved=None)}
 
 
 def _build_metadata(document: Document, saved: str | None) -> Document:
     """Return a patch's metadata. The UID makes the server reject the patch if the StatefulSet was recreated."""
-    uid = get_text(document, "metadata", "uid")
-    return {**({"uid": uid} if uid else {}), "annotations": {HELD_ANNOTATION: saved}}
+    metadata: dict[str, object] = {}
+    if uid := get_text(document, "metadata", "uid"):
+        metadata["uid"] = uid
+    metadata["annotations"] = {HELD_ANNOTATION: saved}
+    return metadata
 
 
 def is_patch_applied(patch: Document, before: Document, after: Document) -> bool:
@@ -92,6 +100,7 @@ def merge_patches(base: Document, override: Document) -> Document:
     """Merge two patches. `override` wins on conflicts."""
     merged: dict[str, object] = {**base}
     for key, value in override.items():
-        base_child, override_child = get_mapping(base, key), get_mapping(override, key)
+        base_child = get_mapping(base, key)
+        override_child = get_mapping(override, key)
         merged[key] = merge_patches(base_child, override_child) if base_child and override_child else value
     return merged

@@ -35,12 +35,16 @@ class Waivers(Struct, frozen=True):
 
     def to_flags(self, name: str) -> tuple[str, ...]:
         """Return the flags that grant these exceptions to another command for the StatefulSet of this name."""
-        return (
-            *(("--override", name) if self.overridden else ()),
-            *(() if self.spare is None else ("--spare", str(self.spare))),
-            *(word for code in sorted(self.acknowledged) for word in ("--acknowledge", code)),
-            *(("--yes",) if self.unattended else ()),
-        )
+        flags: list[str] = []
+        if self.overridden:
+            flags += ["--override", name]
+        if self.spare is not None:
+            flags += ["--spare", str(self.spare)]
+        for code in sorted(self.acknowledged):
+            flags += ["--acknowledge", code]
+        if self.unattended:
+            flags.append("--yes")
+        return tuple(flags)
 
 
 NO_WAIVERS = Waivers()
@@ -86,6 +90,7 @@ async def find_obstacles(
     """
     if snapshot.failed:  # Without the pods no stop can be checked, so this cannot be overridden.
         return (Obstacle(ObstacleCode.READ_FAILED, snapshot.error),)
+
     try:
         await wait_until_free(
             clients.cluster,
@@ -97,29 +102,45 @@ async def find_obstacles(
     except RunStartError as error:
         code = ObstacleCode.FORBIDDEN if isinstance(error, LeaseDeniedError) else ObstacleCode.MAINTENANCE
         return (Obstacle(code, error.message.rstrip("."), error.hint),)
+
     if clients.clock.now() - snapshot.at > SNAPSHOT_MAX_AGE:
         snapshot = await read_stable_snapshot(snapshot.ensemble, clients)
     return tuple(_iter_ensemble_obstacles(snapshot, allow_open_update=allow_open_update))
 
 
 def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bool) -> Iterator[Obstacle]:
-    sts, quorum = snapshot.statefulset, snapshot.quorum
+    sts = snapshot.statefulset
     for disruption in find_foreign_disruptions(snapshot.cluster_snapshot, snapshot.ensemble, frozenset()):
         yield Obstacle(ObstacleCode.DISRUPTED, disruption.text, subject=disruption.subject)
+
     if snapshot.error:
         yield Obstacle(ObstacleCode.UNKNOWN, snapshot.error)
         if sts.replicas == 1:
             yield Obstacle(ObstacleCode.OUTAGE, "Restarting the only member causes an outage")
         return
+
+    yield from _iter_health_obstacles(snapshot)
+    yield from _iter_outage_obstacles(snapshot)
+
+    is_updating = sts.is_updating or any(snapshot.is_outdated(member) for member in snapshot.members)
+    if is_updating and not allow_open_update:
+        paused = f" (paused at partition {sts.partition})" if sts.partition else ""
+        undo = "" if sts.update_revision == sts.current_revision else " or undo"
+        hint = f"Resume{undo} it first. To resume: {format_resume_command(snapshot)}"
+        yield Obstacle(ObstacleCode.UPDATE_IN_PROGRESS, f"Another rollout is unfinished{paused}", hint)
+
+
+def _iter_health_obstacles(snapshot: RolloutSnapshot) -> Iterator[Obstacle]:
+    sts = snapshot.statefulset
+    quorum = snapshot.quorum
     if quorum.health is not QuorumHealth.QUORUM:
-        yield Obstacle(
-            ObstacleCode.QUORUM,
-            f"{'Quorum unknown' if quorum.health is QuorumHealth.UNKNOWN else 'No quorum'}: {quorum.reason}",
-        )
+        state = "Quorum unknown" if quorum.health is QuorumHealth.UNKNOWN else "No quorum"
+        yield Obstacle(ObstacleCode.QUORUM, f"{state}: {quorum.reason}")
     elif quorum.serving < quorum.voters:
         leftovers = find_leftover_voters(snapshot.ensemble, snapshot.members, snapshot.config)
         hint = f"First {describe_removal(snapshot.ensemble, leftovers)[0]}" if leftovers else ""
         yield Obstacle(ObstacleCode.MEMBERS, f"Only {quorum.serving}/{quorum.voters} voters are up", hint)
+
     for member in snapshot.members:
         if not snapshot.is_serving(member):
             reason = member.report.error or member.role.label
@@ -128,17 +149,17 @@ def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bo
             yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not Ready")
     if len(snapshot.members) < sts.replicas:
         yield Obstacle(ObstacleCode.MEMBERS, f"Only {len(snapshot.members)}/{sts.replicas} pods exist")
+
+
+def _iter_outage_obstacles(snapshot: RolloutSnapshot) -> Iterator[Obstacle]:
+    """Yield an obstacle for the restarts that lose quorum even if all other members are up."""
+    quorum = snapshot.quorum
+    config = snapshot.config
     if 0 < quorum.voters < 3:
-        yield Obstacle(
-            ObstacleCode.OUTAGE, f"With only {format_count(quorum.voters, 'voter')}, each restart causes an outage"
-        )
-    elif (config := snapshot.config) is not None and config.is_hierarchical:
-        for name in (m.pod.name for m in snapshot.members if is_indispensable(config, m.myid)):
-            yield Obstacle(
-                ObstacleCode.OUTAGE, f"Restarting {name} causes an outage, because the weighted quorum needs it"
-            )
-    if not allow_open_update and (sts.is_updating or any(snapshot.is_outdated(m) for m in snapshot.members)):
-        paused = f" (paused at partition {sts.partition})" if sts.partition else ""
-        undo = "" if sts.update_revision == sts.current_revision else " or undo"
-        hint = f"Resume{undo} it first. To resume: {format_resume_command(snapshot)}"
-        yield Obstacle(ObstacleCode.UPDATE_IN_PROGRESS, f"Another rollout is unfinished{paused}", hint)
+        text = f"With only {format_count(quorum.voters, 'voter')}, each restart causes an outage"
+        yield Obstacle(ObstacleCode.OUTAGE, text)
+    elif config is not None and config.is_hierarchical:
+        for member in snapshot.members:
+            if is_indispensable(config, member.myid):
+                text = f"Restarting {member.pod.name} causes an outage, because the weighted quorum needs it"
+                yield Obstacle(ObstacleCode.OUTAGE, text)

@@ -22,7 +22,8 @@ class RolloutProgress:
         self._sessions = sessions
         self._reported_steps: tuple[StepExpiries, ...] = ()
         self._members: dict[str, str] = {}
-        self._quorum = self._leader = ""
+        self._quorum = ""
+        self._leader = ""
         self._expected_at: float | None = None
         """When the ensemble last had a quorum, and lacked no more than the member that was restarting."""
         self._is_announced: bool = False
@@ -54,50 +55,82 @@ class RolloutProgress:
         return self._sessions.count(ExpiryStep.RESTART, self.restarted[-1].name)
 
     def record(self, snapshot: RolloutSnapshot, now: float) -> None:
-        quorum = snapshot.quorum
         self.latest = snapshot
         self._report_expiries()
         self._sessions.update(snapshot.cluster_snapshot, self.released)
-        restart_count = len(self.restarted)
-        self.seconds[quorum.health] += 0.0 if self._polled_at is None else now - self._polled_at
+
+        if self._polled_at is not None:
+            self.seconds[snapshot.quorum.health] += now - self._polled_at
         self._polled_at = now
         if not snapshot.failed:
             self.latest_read = snapshot
-            self._pods |= {m.pod.uid: m.pod.key for m in snapshot.members}
-            running = {m.pod.uid for m in snapshot.members if not m.pod.is_terminating}
-            self.restarted += [p for p in self._pods.values() if p.uid not in running and p not in self.restarted]
-        if self.restarted[restart_count:] or any(m.pod.is_terminating for m in snapshot.members):
-            self._sessions.ledger.record_disruption(now)
-        if quorum.epoch is not None:
-            if self._epoch is not None and quorum.epoch > self._epoch:
-                # Each election starts an epoch, even between two polls. A standalone server's epoch is 0.
-                self.elections += quorum.epoch - self._epoch if self._epoch else 1
-            self._epoch = quorum.epoch
-        if quorum.voters and quorum.health is not QuorumHealth.UNKNOWN:
-            started = (m for m in snapshot.members if m.pod.phase == "Running" and not m.pod.is_terminating)
-            serving = quorum.serving, not all(is_conclusive(m.report, now) for m in started)
-            self.min_serving = min(self.min_serving or serving, serving)
+
+        self._track_restarts(snapshot, now)
+        self._track_elections(snapshot.quorum.epoch)
+        self._track_min_serving(snapshot, now)
         self._report_members(snapshot)
         self._report_quorum(snapshot, now)
 
+    def _track_restarts(self, snapshot: RolloutSnapshot, now: float) -> None:
+        pods = [member.pod for member in snapshot.members]
+        newly_deleted: list[PodKey] = []
+        if not snapshot.failed:
+            self._pods |= {pod.uid: pod.key for pod in pods}
+            running = {pod.uid for pod in pods if not pod.is_terminating}
+            newly_deleted = [pod for pod in self._pods.values() if pod.uid not in running and pod not in self.restarted]
+
+        self.restarted += newly_deleted
+        if newly_deleted or any(pod.is_terminating for pod in pods):
+            self._sessions.ledger.record_disruption(now)
+
+    def _track_elections(self, epoch: int | None) -> None:
+        if epoch is None:
+            return
+        if self._epoch is not None and epoch > self._epoch:
+            # Each election starts an epoch, even between two polls.
+            was_standalone = self._epoch == 0
+            self.elections += 1 if was_standalone else epoch - self._epoch
+        self._epoch = epoch
+
+    def _track_min_serving(self, snapshot: RolloutSnapshot, now: float) -> None:
+        quorum = snapshot.quorum
+        if not quorum.voters or quorum.health is QuorumHealth.UNKNOWN:
+            return
+
+        running = (member for member in snapshot.members if member.pod.phase == "Running")
+        started = (member for member in running if not member.pod.is_terminating)
+        is_uncertain = not all(is_conclusive(member.report, now) for member in started)
+        serving = (quorum.serving, is_uncertain)
+        if self.min_serving is None or serving < self.min_serving:
+            self.min_serving = serving
+
     def _report_members(self, snapshot: RolloutSnapshot) -> None:
-        states = {m.pod.name: describe_member(snapshot, m) for m in snapshot.members}
-        for pod in (m.pod for m in snapshot.members if self._members.get(m.pod.name) != states[m.pod.name]):
-            kind = ProgressKind.STEP if pod.is_terminating and pod.uid not in self.released else ProgressKind.DETAIL
-            self._on_change(f"{pod.name}: {states[pod.name]}", pod.name, kind)
+        states = {member.pod.name: describe_member(snapshot, member) for member in snapshot.members}
+        for member in snapshot.members:
+            pod = member.pod
+            if self._members.get(pod.name) != states[pod.name]:
+                is_unexpected = pod.is_terminating and pod.uid not in self.released
+                kind = ProgressKind.STEP if is_unexpected else ProgressKind.DETAIL
+                self._on_change(f"{pod.name}: {states[pod.name]}", pod.name, kind)
         self._members = states
 
     def _report_quorum(self, snapshot: RolloutSnapshot, now: float) -> None:
         """Report a new leader, a lasting state that one restart does not explain, and its end. The rest is detail."""
-        quorum, summary = snapshot.quorum, describe_quorum(snapshot)
+        quorum = snapshot.quorum
+        summary = describe_quorum(snapshot)
         if self._leader and quorum.leader not in ("", self._leader):
             self._on_change(f"Leader changed: {self._leader} → {quorum.leader}", "", ProgressKind.STEP)
-        if self._expected_at is None or (quorum.health is QuorumHealth.QUORUM and quorum.serving >= quorum.voters - 1):
+
+        is_expected = quorum.health is QuorumHealth.QUORUM and quorum.serving >= quorum.voters - 1
+        if self._expected_at is None or is_expected:
             self._expected_at = now
         is_lasting = now - self._expected_at >= ANNOUNCE_AFTER
         if summary != self._quorum or is_lasting != self._is_announced:
-            self._on_change(summary, "", ProgressKind.STEP if is_lasting or self._is_announced else ProgressKind.DETAIL)
-        self._quorum, self._is_announced = summary, is_lasting
+            kind = ProgressKind.STEP if is_lasting or self._is_announced else ProgressKind.DETAIL
+            self._on_change(summary, "", kind)
+
+        self._quorum = summary
+        self._is_announced = is_lasting
         self._leader = quorum.leader or self._leader
 
     def _report_expiries(self) -> None:

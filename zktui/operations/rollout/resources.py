@@ -28,7 +28,8 @@ class ResourceRequirements(Struct, frozen=True):
 
     def to_document(self) -> Document:
         """Return a container's `resources` with only these values."""
-        return {key: dict(part) for key, part in (("requests", self.requests), ("limits", self.limits)) if part}
+        parts = {"requests": self.requests, "limits": self.limits}
+        return {key: dict(quantities) for key, quantities in parts.items() if quantities}
 
 
 def parse_resources(argument: str) -> dict[str, str]:
@@ -53,7 +54,7 @@ def build_resources_patch(container: str, requirements: ResourceRequirements) ->
 
 def find_template_container(statefulset: Document, name: str) -> Document | None:
     containers = get_objects(statefulset, "spec", "template", "spec", "containers")
-    return next((c for c in containers if get_text(c, "name") == name), None)
+    return next((container for container in containers if get_text(container, "name") == name), None)
 
 
 def get_effective_resources(
@@ -73,15 +74,18 @@ def find_resources_error(container: Document, requirements: ResourceRequirements
     """Return why members could not run or would be killed with these resources, or ""."""
     requests, limits = get_effective_resources(container, requirements)
     for name in RESOURCE_NAMES:
-        requested, limit = parse_quantity(requests.get(name, "")), parse_quantity(limits.get(name, ""))
+        requested = parse_quantity(requests.get(name, ""))
+        limit = parse_quantity(limits.get(name, ""))
         if requested is not None and limit is not None and requested > limit:
             return f"The {name} request ({requests[name]}) exceeds the limit ({limits[name]})"
+
     argv = [*get_strings(container, "command"), *get_strings(container, "args")]
-    heap, limit = find_max_heap(argv, get_environment(container)), parse_quantity(limits.get("memory", ""))
+    heap = find_max_heap(argv, get_environment(container))
+    limit = parse_quantity(limits.get("memory", ""))
     if heap is not None and limit is not None and heap >= limit:
         return f"The JVM heap ({heap >> 20} MiB) does not fit the memory limit ({limits['memory']})"
     return ""
 
 
 def get_environment(container: Document) -> dict[str, str]:
-    return {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}
+    return {get_text(entry, "name"): get_text(entry, "value") for entry in get_objects(container, "env")}

@@ -39,9 +39,7 @@ async def list_revisions(client: DynamicClient, sts: StatefulSet) -> Reply[tuple
 
 def parse_revisions(documents: Sequence[Document], uid: str) -> tuple[Revision, ...]:
     """Return the revisions that belong to the StatefulSet with this UID."""
-    owned = [
-        d for d in documents if any(get_text(o, "uid") == uid for o in get_objects(d, "metadata", "ownerReferences"))
-    ]
+    owned = [document for document in documents if _is_owned_by(document, uid)]
     revisions: list[Revision] = []
     for document in sorted(owned, key=lambda d: get_int(d, "revision") or 0):
         template = {k: v for k, v in get_mapping(document, "data", "spec", "template").items() if k != "$patch"}
@@ -59,6 +57,10 @@ def parse_revisions(documents: Sequence[Document], uid: str) -> tuple[Revision, 
     return tuple(revisions)
 
 
+def _is_owned_by(document: Document, uid: str) -> bool:
+    return any(get_text(owner, "uid") == uid for owner in get_objects(document, "metadata", "ownerReferences"))
+
+
 def is_rollback(sts: StatefulSet, revisions: Sequence[Revision]) -> bool:
     """Return whether the open update restores an earlier template, so that an undo would reapply the rejected one."""
     reused = len(revisions) > 1 and revisions[-1].created < revisions[-2].created
@@ -67,11 +69,13 @@ def is_rollback(sts: StatefulSet, revisions: Sequence[Revision]) -> bool:
 
 def select_undo_target(revisions: Sequence[Revision], to_revision: int | None) -> Revision | Rejection:
     """Return the revision with this number, or by default the one before the newest, as kubectl rollout undo does."""
-    if to_revision is not None:
-        revision = next((r for r in revisions if r.number == to_revision), None)
-        available = ", ".join(str(r.number) for r in revisions)
-        message = f"Revision {to_revision} not found. Available: {available or 'none'}"
-        return revision or Rejection(404, "NotFound", message, 0.0)
-    if len(revisions) < 2:
-        return Rejection(404, "NotFound", "There is no previous revision", 0.0)
-    return revisions[-2]
+    if to_revision is None:
+        if len(revisions) < 2:
+            return Rejection(404, "NotFound", "There is no previous revision", at=0.0)
+        return revisions[-2]
+
+    for revision in revisions:
+        if revision.number == to_revision:
+            return revision
+    available = ", ".join(str(revision.number) for revision in revisions) or "none"
+    return Rejection(404, "NotFound", f"Revision {to_revision} not found. Available: {available}", at=0.0)

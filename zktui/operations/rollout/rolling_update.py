@@ -181,6 +181,12 @@ class _Attempt:
     """The condition that the attempt is waiting for."""
     topic: str = ""
 
+    def start_over(self, pod: PodKey) -> None:
+        self.pod = pod
+        self.partition = None
+        self.may_evict = True
+        self.watermark = None
+
 
 class RollingUpdate:
     """One rolling update. Call `run` only once."""
@@ -245,14 +251,21 @@ class RollingUpdate:
         started_at = self._clients.clock.now()
         try:
             message = await self._run_with_lease(change or {}, applied)
-            status, cause, forbidden = RolloutStatus.DONE, None, False
+            status = RolloutStatus.DONE
+            cause = None
+            forbidden = False
         except _RolloutAbortedError as aborted:
-            message, cause, forbidden = str(aborted), aborted.cause, aborted.forbidden
+            message = str(aborted)
+            cause = aborted.cause
+            forbidden = aborted.forbidden
             status = ABORT_STATUSES[cause]
             if status is RolloutStatus.BLOCKED:
                 message = self._monitor.add_causes(message)
+
         last = self._progress.latest_read
-        outdated = tuple(m.pod.name for m in last.members if last.is_outdated(m)) if last is not None else ()
+        outdated: tuple[str, ...] = ()
+        if last is not None:
+            outdated = tuple(member.pod.name for member in last.members if last.is_outdated(member))
         seconds = self._clients.clock.now() - started_at
         min_serving, uncertain = self._progress.min_serving or (None, False)
         changed = self._change is not None or applied is not None
@@ -284,6 +297,7 @@ class RollingUpdate:
             denied = isinstance(error, LeaseDeniedError)
             message = f"{error.message} Nothing was changed"
             raise _RolloutAbortedError(AbortCause.LEASE, message, forbidden=denied) from error
+
         try:
             if self._should_stop():
                 raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
@@ -299,35 +313,51 @@ class RollingUpdate:
             await self._lease.release()
 
     async def _roll_out(self, change: Document, applied: ApplyResult | None) -> str:
-        ensemble, clients = self._ensemble, self._clients
         await self._poll()  # Without the pods and the epoch from before the change, an immediate restart is missed.
-        reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(reply, Success):
-            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}. It was not changed"
-            raise _RolloutAbortedError(AbortCause.READ_FAILED, message)
-        self._document = reply.value
-        on_delete = get_text(reply.value, "spec", "updateStrategy", "type") == "OnDelete"
-        original_partition = get_original_partition(reply.value)
+        original = await self._read_original()
+        self._document = original
+
+        on_delete = get_text(original, "spec", "updateStrategy", "type") == "OnDelete"
+        original_partition = get_original_partition(original)
         if on_delete:
             if change:
                 await self._patch(change)
         else:
             if applied is None or not is_held(applied.before or {}):
-                await self._patch(merge_patches(change, build_hold_patch(reply.value)))
-            self._partition = get_replicas(reply.value)
-        before, after = (applied.before, applied.after) if applied is not None else (None, None)
-        is_superseded = (get_int(after, "metadata", "generation") or self._generation) < self._generation
-        self._change = TemplateChange(before or reply.value, after if after and is_superseded else self._document)
+                await self._patch(merge_patches(change, build_hold_patch(original)))
+            self._partition = get_replicas(original)
+        self._change = self._build_change(original, applied)
+
         snapshot = await self._wait_until("the StatefulSet controller to observe the change", self._is_current)
         self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else original_partition)
         if outdated := list_outdated(snapshot, self._min_ordinal):
             self._emit(describe_order(snapshot, outdated, rollback=self._rollback), kind=ProgressKind.DETAIL)
         while await self._replace_next():
             pass
+
         if not on_delete:
             await self._patch(build_release_patch(self._document))
         updated = format_count(len(self._replaced), "member")
         return f"Updated {updated}." if self._replaced else "No member needed a restart."
+
+    async def _read_original(self) -> Document:
+        """Read the StatefulSet before the first change, or abort the rollout."""
+        ensemble = self._ensemble
+        reply = await self._clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+        if not isinstance(reply, Success):
+            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}. It was not changed"
+            raise _RolloutAbortedError(AbortCause.READ_FAILED, message)
+        return reply.value
+
+    def _build_change(self, original: Document, applied: ApplyResult | None) -> TemplateChange:
+        """Return the change to roll out. For a deploy, it excludes what others have changed since it was applied."""
+        before = None
+        after = None
+        if applied is not None:
+            before = applied.before
+            after = applied.after
+        is_superseded = (get_int(after, "metadata", "generation") or self._generation) < self._generation
+        return TemplateChange(before or original, after if after and is_superseded else self._document)
 
     async def _replace_next(self) -> bool:
         """Replace the next outdated member, and wait until it has rejoined. Return False when none is left.
@@ -335,7 +365,8 @@ class RollingUpdate:
         Until a pod is really deleted, the choice and the gates are evaluated again at each poll. When a gate closes,
         the update is held again.
         """
-        started_at, attempt = self._clients.clock.now(), _Attempt()
+        started_at = self._clients.clock.now()
+        attempt = _Attempt()
         storage_max_age = 0.0
         await self._sessions.read_now()  # A member's count dies with it. This is also the last read of the rollout.
         while True:
@@ -348,6 +379,7 @@ class RollingUpdate:
                 return True
             if self._is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
                 return False
+
             timeout = self._timeout + self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
             if self._should_stop() or self._clients.clock.now() - started_at > timeout:
                 await self._hold_again(attempt)
@@ -355,6 +387,7 @@ class RollingUpdate:
                     raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
                 message = f"Timed out after {format_duration(timeout)}. {attempt.status}"
                 raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
+
             if attempt.pod is None or attempt.pod.uid not in self._evicted:
                 await self._advance(snapshot, attempt)
             self._emit(attempt.status, kind=ProgressKind.WAIT)
@@ -383,42 +416,54 @@ class RollingUpdate:
         gate = self._find_closed_gate(snapshot, member) if member is not None else None
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
+
         if member is not None and gate is not None:
-            remedy = f" ({gate.remedy})" if gate.remedy else ""
-            message = f"{member.pod.name} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
-            topic = f"{member.pod.name} {gate.name} {gate.status}"
-            kind = ProgressKind.STEP if gate.status is GateStatus.BLOCKED else ProgressKind.DETAIL
-            self._report_waiting(attempt, message, member.pod.name, topic=topic, kind=kind)
+            self._report_closed_gate(attempt, member.pod.name, gate)
         elif member is not None and self._is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
             attempt.status = snapshot.error or "The StatefulSet controller has not observed the change"
 
+    def _report_closed_gate(self, attempt: _Attempt, member: str, gate: Gate) -> None:
+        remedy = f" ({gate.remedy})" if gate.remedy else ""
+        message = f"{member} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
+        topic = f"{member} {gate.name} {gate.status}"
+        kind = ProgressKind.STEP if gate.status is GateStatus.BLOCKED else ProgressKind.DETAIL
+        self._report_waiting(attempt, message, member, topic=topic, kind=kind)
+
     async def _release_member(self, snapshot: RolloutSnapshot, member: Member, attempt: _Attempt) -> None:
         """Release or evict a member that has just passed the gates."""
-        pod, sts = member.pod, snapshot.statefulset
+        pod = member.pod
+        sts = snapshot.statefulset
         self._sessions.start_reads()
         on_delete = self._partition is None
         repair = not on_delete and member is not list_outdated(snapshot, self._min_ordinal)[0]
+
         if attempt.pod != pod.key:
-            attempt.pod, attempt.partition, attempt.may_evict, attempt.watermark = pod.key, None, True, None
+            attempt.start_over(pod.key)
             note = f" first, at revision {sts.current_revision}, because it is down" if repair else ""
             self._emit(f"Restarting {pod.name}{note}{describe_budget(snapshot.cluster_snapshot, pod)}", pod.name)
         if is_only_copy(snapshot.cluster_snapshot, snapshot.ensemble, pod):
             attempt.watermark = take_watermark(member.report, attempt.watermark)
+
         if attempt.may_evict:
             attempt.status = f"Pod {pod.name} was not deleted yet"
-        if not (on_delete or repair or attempt.partition == self._partition):
+        is_released = attempt.partition == self._partition
+        if not (on_delete or repair or is_released):
             attempt.partition = parse_ordinal(pod.name) - sts.first_ordinal
             self._progress.released.add(pod.uid)
             await self._set_partition(attempt.partition)
             return
+
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
         stuck = sts.pod_management == "OrderedReady" and not pod.ready
         if on_delete or repair or stuck:
             if attempt.may_evict and not pod.is_terminating:
                 await self._evict(pod, attempt)
-        elif unready := [m.pod.name for m in snapshot.members if m is not member and not m.pod.ready]:
+            return
+
+        unready = [other.pod.name for other in snapshot.members if other is not member and not other.pod.ready]
+        if unready:
             message = f"The StatefulSet controller will not replace {pod.name}. Not Ready: {join_names(unready)}"
             self._report_waiting(attempt, message, pod.name, topic=message)
 
@@ -428,7 +473,8 @@ class RollingUpdate:
         if not outdated:
             return None
         if self._partition is None:
-            return snapshot.find_member(plan_order(snapshot, outdated, on_delete=True)[0][0])
+            order = plan_order(snapshot, outdated, on_delete=True)
+            return snapshot.find_member(order.names[0])
         highest, *lower = outdated
         untried = [member for member in lower if member.pod.name not in self._moved]
         return find_member_to_repair(snapshot, untried, rollback=self._rollback) or highest
@@ -438,13 +484,34 @@ class RollingUpdate:
 
         Raises `_RolloutAbortedError` at a data-loss stop that was not acknowledged.
         """
-        pod, waivers = member.pod, self._waivers
         if not self._lease_valid:
             return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
+
+        for gate in self._evaluate_shared_gates(snapshot, member):
+            if not gate.is_open:
+                return gate
+
+        # The controller would wait for such a member, and then act on a decision as old as that wait.
+        pods = [other.pod for other in snapshot.members]
+        if unavailable := describe_not_yet_available(snapshot.statefulset, pods, member.pod.uid):
+            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
+
+        try:
+            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (member.pod,))
+            require_acknowledged(findings, self._waivers.acknowledged)
+        except UnacknowledgedFindingError as error:
+            message = f"{error.message} {error.hint}".rstrip(".")
+            raise _RolloutAbortedError(AbortCause.UNACKNOWLEDGED, message) from error
+        return None
+
+    def _evaluate_shared_gates(self, snapshot: RolloutSnapshot, member: Member) -> tuple[Gate, ...]:
+        waivers = self._waivers
         accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
-        acknowledged = waivers.acknowledged | RESTART_CODES if self._rollback else waivers.acknowledged
-        gates = self._monitor.evaluate_gates(
-            pod,
+        acknowledged = waivers.acknowledged
+        if self._rollback:
+            acknowledged = acknowledged | RESTART_CODES
+        return self._monitor.evaluate_gates(
+            member.pod,
             Options(
                 accept_outage=accept_outage,
                 spare=waivers.spare,
@@ -457,27 +524,15 @@ class RollingUpdate:
             evicted=frozenset(self._evicted),
             accepted_disruptions=frozenset(obstacle.subject for obstacle in waivers.overridden),
         )
-        if closed := next((gate for gate in gates if not gate.is_open), None):
-            return closed
-        # The controller would wait for such a member, and then act on a decision as old as that wait.
-        if unavailable := describe_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members], pod.uid):
-            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
-        try:
-            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,))
-            require_acknowledged(findings, waivers.acknowledged)
-        except UnacknowledgedFindingError as error:
-            raise _RolloutAbortedError(
-                AbortCause.UNACKNOWLEDGED, f"{error.message} {error.hint}".rstrip(".")
-            ) from error
-        return None
 
     def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
         """Return the members that have the new template, in the form that the settled gate takes."""
-        pods = [m.pod for m in snapshot.members if not snapshot.is_outdated(m)]
-        steps = {True: PodStep.REJOINED, False: PodStep.SCHEDULED}
-        return tuple(
-            MovedMember(p.name, snapshot.ensemble.key.uid, steps[self._monitor.has_rejoined(p)], p.uid) for p in pods
-        )
+        updated: list[MovedMember] = []
+        for member in snapshot.members:
+            if not snapshot.is_outdated(member):
+                step = PodStep.REJOINED if self._monitor.has_rejoined(member.pod) else PodStep.SCHEDULED
+                updated.append(MovedMember(member.pod.name, snapshot.ensemble.key.uid, step, member.pod.uid))
+        return tuple(updated)
 
     async def _set_partition(self, partition: int) -> None:
         self._partition = partition
@@ -492,6 +547,7 @@ class RollingUpdate:
             if isinstance(reply, NoResponse):
                 self._report_waiting(attempt, f"Eviction of {pod.name} has an unknown outcome: {reply.error}", pod.name)
             return
+
         delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
         hint = "" if self._partition is None else f". To delete the pod manually: {delete_command}"
         rejection = reply.message.rstrip(".") + hint
@@ -512,40 +568,57 @@ class RollingUpdate:
         """Record what the attempt waits for, and emit it unless the last line had the same `topic`."""
         if not topic or topic != attempt.topic:
             self._emit(status, member, kind)
-        attempt.status, attempt.topic = status, topic
+        attempt.status = status
+        attempt.topic = topic
 
     async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
         """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
-        name, started_at = old.name, self._clients.clock.now()
+        name = old.name
+        started_at = self._clients.clock.now()
         while True:
             snapshot = await self._poll()
             member = snapshot.find_member(name)
-            pod = member.pod if member is not None and member.pod.uid != old.uid else None
-            if member is not None and pod and watermark is not None and (current := take_watermark(member.report)):
-                self._check_data(old, compare_watermarks(watermark, current))
-                watermark = None
-            unavailable = find_pods_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members])
-            if (
-                member is not None
-                and pod
-                and self._monitor.has_rejoined(pod, self._stabilization_seconds)
-                and pod not in unavailable
-            ):
-                if not snapshot.is_outdated(member):
-                    self._replaced.append(name)
-                text = f"{name} rejoined, in sync ({format_duration(self._clients.clock.now() - started_at)})"
-                self._emit(text + describe_budget(snapshot.cluster_snapshot, pod), name)
-                return
+            successor = member if member is not None and member.pod.uid != old.uid else None
+
+            if successor is not None:
+                if watermark is not None and (current := take_watermark(successor.report)):
+                    self._check_data(old, compare_watermarks(watermark, current))
+                    watermark = None
+                if self._is_stable(snapshot, successor.pod):
+                    self._record_rejoin(snapshot, successor, started_at)
+                    return
+
             timeout = self._timeout
-            if pod is not None and self._monitor.has_rejoined(pod):
+            if successor is not None and self._monitor.has_rejoined(successor.pod):
                 timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
-            missing = "the replacement pod was not created" if member is None else "its old pod is terminating"
-            state = snapshot.error or (missing if pod is None else self._monitor.describe_absence(pod))
+            state = self._describe_rejoin_state(snapshot, old)
             if self._clients.clock.now() - started_at > timeout:
                 message = f"{name} did not rejoin within {format_duration(timeout)}: {state}"
                 raise _RolloutAbortedError(AbortCause.NOT_REJOINED, message)
             self._emit(f"Waiting for {name} to rejoin: {state}", name, ProgressKind.WAIT)
             await self._sleep_or_stop()
+
+    def _is_stable(self, snapshot: RolloutSnapshot, pod: Pod) -> bool:
+        """Return whether the pod has served for the stabilization period, and the controller counts it as available."""
+        unavailable = find_pods_not_yet_available(snapshot.statefulset, [member.pod for member in snapshot.members])
+        return self._monitor.has_rejoined(pod, self._stabilization_seconds) and pod not in unavailable
+
+    def _record_rejoin(self, snapshot: RolloutSnapshot, member: Member, started_at: float) -> None:
+        name = member.pod.name
+        if not snapshot.is_outdated(member):
+            self._replaced.append(name)
+        text = f"{name} rejoined, in sync ({format_duration(self._clients.clock.now() - started_at)})"
+        self._emit(text + describe_budget(snapshot.cluster_snapshot, member.pod), name)
+
+    def _describe_rejoin_state(self, snapshot: RolloutSnapshot, old: PodKey) -> str:
+        if snapshot.error:
+            return snapshot.error
+        member = snapshot.find_member(old.name)
+        if member is None:
+            return "the replacement pod was not created"
+        if member.pod.uid == old.uid:
+            return "its old pod is terminating"
+        return self._monitor.describe_absence(member.pod)
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:
         """Report any loss from the only copy of the data. Aborts the rollout unless that loss was acknowledged."""
@@ -579,6 +652,7 @@ class RollingUpdate:
             self._lease_valid = await self._lease.renew()
         except RunStartError as error:
             raise _RolloutAbortedError(AbortCause.LEASE, error.message.rstrip(".")) from error
+
         snapshot = await self._observe(storage_max_age)
         if snapshot.recreated:
             raise _RolloutAbortedError(AbortCause.RECREATED, snapshot.error)
@@ -613,15 +687,18 @@ class RollingUpdate:
 
     async def _takeover_reason(self, snapshot: RolloutSnapshot) -> str:
         """Return what another client has changed under the rollout, or ""."""
-        sts, change = snapshot.statefulset, self._change
+        sts = snapshot.statefulset
+        change = self._change
         if change is None or snapshot.failed or sts.generation < self._generation:
             return ""
         if reason := partition_lost_reason(sts, self._partition):
             return reason
+
         if sts.generation > self._generation:
             await self._refresh_document()
         if change.is_intact(self._document):
             return ""
+
         # While no member is released, an addition to the template restarts nothing, and can be rolled out too.
         is_all_held = self._partition is None or self._partition >= sts.replicas
         if is_all_held and not self._is_current(snapshot):
@@ -633,7 +710,8 @@ class RollingUpdate:
 
     async def _watch_takeover(self, reason: str) -> None:
         """Follow the members until the restarts end, and record what happened. The Lease keeps other runs out."""
-        progress, clock = self._progress, self._clients.clock
+        progress = self._progress
+        clock = self._clients.clock
 
         async def poll() -> RolloutSnapshot:
             with suppress(RunStartError):  # Watching needs no Lease.
@@ -641,11 +719,16 @@ class RollingUpdate:
             return await self._observe()
 
         self._warn(f"{reason}. zktui no longer controls this rollout, and only watches it")
-        finished = await watch_restarts(poll, progress, clock, self._warn, self._should_stop, self._timeout)
-        snapshot, outcome = progress.latest or await poll(), ChangeOutcome.UNKNOWN
+        finished = await watch_restarts(
+            poll, progress, clock, on_warning=self._warn, should_stop=self._should_stop, timeout=self._timeout
+        )
+
+        snapshot = progress.latest or await poll()
+        outcome = ChangeOutcome.UNKNOWN
         if await self._refresh_document() and self._change is not None:
             outcome = self._change.evaluate(self._document, snapshot.statefulset.update_revision)
             await self._clean_up(snapshot)
+
         restarted = tuple(pod.name for pod in progress.restarted)
         self._replaced = list(dict.fromkeys(restarted))
         self._takeover = Takeover(
@@ -678,13 +761,15 @@ class RollingUpdate:
 
         If the reply is lost, read the StatefulSet to see whether the patch was applied.
         """
-        ensemble, client = self._ensemble, self._clients.objects
+        ensemble = self._ensemble
+        client = self._clients.objects
         body = merge_patches(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
         reply = await client.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
         if isinstance(reply, Rejection):
             unchanged_note = ". Nothing was changed" if self._partition is None else ""
             message = f"The API server rejected the patch: {reply.message.rstrip('.')}{unchanged_note}"
             raise _RolloutAbortedError(AbortCause.PATCH_REJECTED, message, forbidden=reply.is_forbidden)
+
         if not isinstance(reply, Success):
             read_reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
             if not isinstance(read_reply, Success) or not is_patch_applied(patch, self._document, read_reply.value):
@@ -698,5 +783,10 @@ def create_lease_lock(clients: RolloutClients, ensemble: Ensemble, on_progress: 
     """Return the Lease lock for one rolling update. `on_progress` receives the reason for any wait to acquire it."""
     holder = format_holder(clients.identity, OperationKind.ROLLOUT, generate_run_id(clients.clock.timestamp()))
     return LeaseLock(
-        clients.cluster, clients.clock, ensemble.namespace, holder, on_progress, clients.lease_observations
+        cluster=clients.cluster,
+        clock=clients.clock,
+        namespace=ensemble.namespace,
+        holder=holder,
+        on_progress=on_progress,
+        observations=clients.lease_observations,
     )

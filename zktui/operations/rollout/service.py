@@ -96,19 +96,29 @@ class RolloutService:
 
         `on_progress` receives the reason for any wait on the Lease.
         """
-        client, action = self.clients.objects, request.action
+        client = self.clients.objects
+        action = request.action
         reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
             obstacle = obstacle_from_reply(reply, f"StatefulSet {ensemble.name}")
             return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+
         ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
         revisions = await list_revisions(client, ensemble.statefulset) if ends_update else None
         snapshot = None if action is UpdateAction.PAUSE else await read_stable_snapshot(ensemble, self.clients)
-        plan = build_update_plan(request, ensemble, reply.value, snapshot, revisions, self.clients.clock.timestamp())
+        plan = build_update_plan(
+            request,
+            ensemble,
+            document=reply.value,
+            snapshot=snapshot,
+            history=revisions,
+            timestamp=self.clients.clock.timestamp(),
+        )
         if plan.fatal_obstacle is not None:
             return plan
         if self.read_only:
             return replace(plan, obstacles=(self._read_only_obstacle,))
+
         if snapshot is not None:  # A pause only keeps members from being stopped.
             plan = await self._review(plan, reply.value, snapshot, on_progress)
         warnings = check_manager(reply.value, self.clients.clock.timestamp(), plan)
@@ -122,13 +132,15 @@ class RolloutService:
         obstacles = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
         if pause := find_foreign_pause(statefulset, snapshot):
             obstacles = tuple(
-                replace(o, hint=pause.hint) if o.code is ObstacleCode.UPDATE_IN_PROGRESS else o for o in obstacles
+                replace(obstacle, hint=pause.hint) if obstacle.code is ObstacleCode.UPDATE_IN_PROGRESS else obstacle
+                for obstacle in obstacles
             )
         if is_paused(statefulset) and not ends_update and not is_update_open(snapshot):
             held = Obstacle(
                 ObstacleCode.HELD, "Rollouts are paused", f"Resume first: {format_resume_command(snapshot)}"
             )
             obstacles = (*obstacles, held)
+
         findings = await review_replacements(
             self.clients,
             snapshot,
@@ -161,6 +173,7 @@ class RolloutService:
         if plan.request.action is UpdateAction.PAUSE:
             # Never cancel a change that is in flight.
             return await asyncio.shield(self._pause(plan, should_stop))
+
         rollout = RollingUpdate(
             plan.ensemble,
             self.clients,
@@ -174,10 +187,12 @@ class RolloutService:
         return await rollout.run(plan.patch)
 
     async def _pause(self, plan: UpdatePlan, should_stop: Callable[[], bool]) -> RolloutResult:
-        ensemble, started_at = plan.ensemble, self.clients.clock.now()
+        ensemble = plan.ensemble
+        started_at = self.clients.clock.now()
         change = plan.patch or {}
         reply = await self.clients.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, change)
         seconds = self.clients.clock.now() - started_at
+
         if isinstance(reply, Success):
             if plan.manager and (failure := await self._verify_pause(plan, should_stop)) is not None:
                 return failure
@@ -185,15 +200,19 @@ class RolloutService:
             message = f"Rollouts of {ensemble.name} are paused (partition {plan.replicas}){condition}."
             waivers = Waivers(overridden=list_resume_obstacles(await read_snapshot(ensemble, self.clients)))
             return RolloutResult(RolloutStatus.DONE, message, seconds, waivers=waivers)
+
         if isinstance(reply, Rejection):
-            message, cause = f"Cannot pause the rollout: {reply.message}", AbortCause.PATCH_REJECTED
+            message = f"Cannot pause the rollout: {reply.message}"
+            cause = AbortCause.PATCH_REJECTED
             return RolloutResult(RolloutStatus.FAILED, message, seconds, forbidden=reply.is_forbidden, cause=cause)
         message = f"The rollout may or may not be paused: {failure_reason(reply)}"
         return RolloutResult(RolloutStatus.FAILED, message, seconds, cause=AbortCause.OUTCOME_UNKNOWN)
 
     async def _verify_pause(self, plan: UpdatePlan, should_stop: Callable[[], bool]) -> RolloutResult | None:
         """Watch the partition for `PAUSE_WATCH_SECONDS`. Return None if the last read shows that it held."""
-        clock, objects, ensemble = self.clients.clock, self.clients.objects, plan.ensemble
+        clock = self.clients.clock
+        objects = self.clients.objects
+        ensemble = plan.ensemble
         started_at = clock.now()
         while True:
             await clock.sleep(POLL_INTERVAL)
@@ -207,6 +226,7 @@ class RolloutService:
                 )
                 cause = AbortCause.PARTITION_CHANGED
                 return RolloutResult(RolloutStatus.BLOCKED, message, seconds, cause=cause, manager=plan.manager)
+
             is_over = seconds >= PAUSE_WATCH_SECONDS
             if is_over and isinstance(reply, Success):
                 return None

@@ -18,8 +18,9 @@ from zktui.maintenance.state.lease import LeaseObservations
 from zktui.util.structs import replace
 
 POLL_INTERVAL = 1.0
-READ_ATTEMPTS, READ_RETRY_DELAY = 3, 0.5
-"""How often an ensemble is read before it counts as unhealthy, and the seconds between attempts."""
+READ_ATTEMPTS = 3
+"""How often an ensemble is read before it counts as unhealthy."""
+READ_RETRY_DELAY = 0.5
 
 
 class RolloutClients(Struct, frozen=True):
@@ -64,7 +65,7 @@ class RolloutSnapshot(Struct, frozen=True):
         return self.ensemble.statefulset
 
     def find_member(self, name: str) -> Member | None:
-        return next((m for m in self.members if m.pod.name == name), None)
+        return next((member for member in self.members if member.pod.name == name), None)
 
     def is_serving(self, member: Member) -> bool:
         return member.report.has_serving_role and not member.pod.is_terminating
@@ -93,20 +94,34 @@ async def take_snapshot(
         pods = monitor.snapshot.get_member_pods(monitor.ensemble)
         moving_nodes = frozenset(pod.node for pod in pods if pod.name not in replaced)
     cluster_snapshot = await monitor.poll(storage_max_age=storage_max_age, moving_nodes=moving_nodes)
-    ensemble, now = monitor.ensemble, clock.now()
-    statefulset, pods = cluster_snapshot.get_statefulset(ensemble), cluster_snapshot.pods[ensemble.key]
-    name_exists = any(s.name == ensemble.name for s in cluster_snapshot.statefulsets[ensemble.namespace].value or ())
+
+    ensemble = monitor.ensemble
+    now = clock.now()
+    statefulset = cluster_snapshot.get_statefulset(ensemble)
+    pods = cluster_snapshot.pods[ensemble.key]
+    statefulsets = cluster_snapshot.statefulsets[ensemble.namespace].value or ()
+    name_exists = any(other.name == ensemble.name for other in statefulsets)
     if name_exists and statefulset.absent:
         error = f"StatefulSet {ensemble.name} was deleted and recreated"
         return replace(_build_failed_snapshot(cluster_snapshot, ensemble, error), recreated=True)
     if statefulset.value is None or pods.value is None:
         return _build_failed_snapshot(cluster_snapshot, ensemble, statefulset.reason or pods.reason)
+
     members = tuple(sorted(cluster_snapshot.list_members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
-    config, quorum = cluster_snapshot.get_config(ensemble), cluster_snapshot.evaluate_quorum(ensemble, now)
+    config = cluster_snapshot.get_config(ensemble)
+    quorum = cluster_snapshot.evaluate_quorum(ensemble, now)
     error = ""
     if config is None and not quorum.voters:  # A single standalone server is a voter without a configuration.
         error = describe_separate_servers(members) or cluster_snapshot.configs[ensemble.key].reason
-    return RolloutSnapshot(cluster_snapshot.at, ensemble, members, quorum, cluster_snapshot, error=error, config=config)
+    return RolloutSnapshot(
+        at=cluster_snapshot.at,
+        ensemble=ensemble,
+        members=members,
+        quorum=quorum,
+        cluster_snapshot=cluster_snapshot,
+        error=error,
+        config=config,
+    )
 
 
 async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> RolloutSnapshot:
@@ -126,5 +141,15 @@ async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> R
 
 
 def _build_failed_snapshot(cluster_snapshot: ClusterSnapshot, ensemble: Ensemble, error: str) -> RolloutSnapshot:
-    quorum = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, problem=QuorumReason(QuorumCause.PODS_UNREAD, error=error))
-    return RolloutSnapshot(cluster_snapshot.at, ensemble, (), quorum, cluster_snapshot, error, failed=True)
+    quorum = QuorumStatus(
+        QuorumHealth.UNKNOWN, voters=0, serving=0, problem=QuorumReason(QuorumCause.PODS_UNREAD, error=error)
+    )
+    return RolloutSnapshot(
+        at=cluster_snapshot.at,
+        ensemble=ensemble,
+        members=(),
+        quorum=quorum,
+        cluster_snapshot=cluster_snapshot,
+        error=error,
+        failed=True,
+    )

@@ -64,11 +64,16 @@ class TemplateChange(Struct, frozen=True):
         """Return what the live StatefulSet has made of the change. Fields that others only added do not affect it."""
         if self.is_intact(live):
             return ChangeOutcome.KEPT
-        template, status = _get_template(live), get_mapping(self.before, "status")
-        is_old_revision = update_revision == get_text(status, "currentRevision") != get_text(status, "updateRevision")
+
+        template = _get_template(live)
+        old_revision = get_text(self.before, "status", "currentRevision")
+        was_updating = old_revision != get_text(self.before, "status", "updateRevision")
+        is_old_revision = was_updating and update_revision == old_revision
         if is_old_revision or template == _get_template(self.before):
             return ChangeOutcome.REVERTED
-        only_added = all(d.before is None for d in diff_documents(_get_template(self.after), template))
+
+        differences = diff_documents(_get_template(self.after), template)
+        only_added = all(difference.before is None for difference in differences)
         return ChangeOutcome.KEPT if only_added else ChangeOutcome.OVERWRITTEN
 
 
@@ -78,7 +83,8 @@ def _get_template(statefulset: Document) -> Document:
 
 def partition_lost_reason(statefulset: StatefulSet, partition: int | None) -> str:
     """Return how the strategy differs from the rollout's, or "". `partition` is None for a rollout under OnDelete."""
-    if statefulset.update_strategy != ("OnDelete" if partition is None else "RollingUpdate"):
+    expected_strategy = "OnDelete" if partition is None else "RollingUpdate"
+    if statefulset.update_strategy != expected_strategy:
         return f"Another client changed the update strategy to {statefulset.update_strategy}"
     if partition not in (None, statefulset.partition):
         return f"Another client changed the partition from {partition} to {statefulset.partition}"
@@ -98,25 +104,35 @@ async def watch_restarts(
     `timeout` starts again with each further member. A member that is restarted repeatedly does not extend it.
     """
     snapshot = progress.latest or await poll()
-    quiet_since = progressed_at = clock.now()
-    generation, members, warned = snapshot.statefulset.generation, set[str](), False
-    earlier = len(progress.restarted)
+    quiet_since = clock.now()
+    progressed_at = quiet_since
+    generation = snapshot.statefulset.generation
+    earlier_restarts = len(progress.restarted)
+    restarted_members: set[str] = set()
+    warned = False
+
     while True:
-        now, sts = clock.now(), snapshot.statefulset
+        now = clock.now()
+        sts = snapshot.statefulset
         is_known = not snapshot.failed and is_spec_observed(sts)
         is_rolling = is_known and sts.update_strategy == "RollingUpdate"
         is_pending = is_rolling and bool(list_outdated(snapshot, sts.first_ordinal + sts.partition))
         if not warned and (is_pending or progress.list_unchecked()):
             on_warning(UNCHECKED_WARNING)
             warned = True
+
         restarted = (snapshot.find_member(pod.name) for pod in progress.restarted)
         are_up = all(member is not None and snapshot.is_healthy(member) for member in restarted)
         if not is_known or is_pending or not are_up or sts.generation != generation:
-            quiet_since, generation = now, sts.generation
+            quiet_since = now
+            generation = sts.generation
         if now - quiet_since >= QUIET_PERIOD:
             return True
-        if (names := {pod.name for pod in progress.restarted[earlier:]}) != members:
-            progressed_at, members = now, names
+
+        names = {pod.name for pod in progress.restarted[earlier_restarts:]}
+        if names != restarted_members:
+            progressed_at = now
+            restarted_members = names
         if should_stop() or now - progressed_at > timeout + sts.min_ready_seconds + QUIET_PERIOD:
             return False
         await clock.sleep(POLL_INTERVAL)

@@ -83,7 +83,7 @@ class UpdatePlan(Struct, frozen=True):
     @property
     def fatal_obstacle(self) -> Obstacle | None:
         """The first obstacle that no confirmation can override."""
-        return next((o for o in self.obstacles if o.is_fatal), None)
+        return next((obstacle for obstacle in self.obstacles if obstacle.is_fatal), None)
 
     @property
     def confirmation(self) -> str:
@@ -93,16 +93,17 @@ class UpdatePlan(Struct, frozen=True):
 
 def is_update_open(snapshot: RolloutSnapshot) -> bool:
     """Return whether members still run an older template."""
-    return snapshot.statefulset.is_updating or any(snapshot.is_outdated(m) for m in snapshot.members)
+    return snapshot.statefulset.is_updating or any(snapshot.is_outdated(member) for member in snapshot.members)
 
 
 def find_foreign_pause(document: Document, snapshot: RolloutSnapshot | None) -> Obstacle | None:
     """Return an obstacle if only a partition that zktui did not set holds the update. A resume preserves that one."""
-    if snapshot is None or is_held(document) or not list_outdated(snapshot, 0):
+    if snapshot is None or is_held(document) or not list_outdated(snapshot, min_ordinal=0):
         return None
     sts = snapshot.statefulset
     if sts.update_strategy == "OnDelete" or list_outdated(snapshot, sts.first_ordinal + sts.partition):
         return None
+
     arguments = ("annotate", f"statefulset/{sts.name}", f"{HELD_ANNOTATION}=0")
     command = command_hints.format_kubectl(*arguments, namespace=sts.namespace)
     text = f"The remaining members are below partition {sts.partition}, which zktui did not set"
@@ -127,13 +128,7 @@ def build_update_plan(
             template = {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: restarted_at}}}
             plan = UpdatePlan(ensemble, request, patch={"spec": {"template": template}})
         case UpdateAction.RESUME:
-            up_to_date = snapshot is not None and not is_update_open(snapshot) and not is_held(document)
-            obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "No rollout is paused or in progress"),) if up_to_date else ()
-            if foreign_pause := find_foreign_pause(document, snapshot):
-                obstacles = (foreign_pause,)
-            sts = snapshot.statefulset if snapshot is not None else ensemble.statefulset
-            rollback = is_rollback(sts, history.value if isinstance(history, Success) else ())
-            plan = UpdatePlan(ensemble, request, obstacles=obstacles, revision=sts.update_revision, rollback=rollback)
+            plan = _plan_resume(request, ensemble, document, snapshot, history)
         case UpdateAction.UNDO:
             plan = _plan_undo(request, ensemble, history)
         case UpdateAction.PAUSE:
@@ -144,18 +139,39 @@ def build_update_plan(
 
 
 def _with_order(plan: UpdatePlan, snapshot: RolloutSnapshot) -> UpdatePlan:
-    outdated = [m for m in reversed(snapshot.members) if not plan.revision or m.pod.revision != plan.revision]
+    outdated = list(reversed(snapshot.members))
+    if plan.revision:
+        outdated = [member for member in outdated if member.pod.revision != plan.revision]
     return replace(plan, order=describe_order(snapshot, outdated, rollback=plan.rollback), snapshot=snapshot)
 
 
+def _plan_resume(
+    request: UpdateRequest,
+    ensemble: Ensemble,
+    document: Document,
+    snapshot: RolloutSnapshot | None,
+    history: Reply[tuple[Revision, ...]] | None,
+) -> UpdatePlan:
+    if foreign_pause := find_foreign_pause(document, snapshot):
+        obstacles = (foreign_pause,)
+    elif snapshot is not None and not is_update_open(snapshot) and not is_held(document):
+        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "No rollout is paused or in progress"),)
+    else:
+        obstacles = ()
+
+    sts = snapshot.statefulset if snapshot is not None else ensemble.statefulset
+    revisions = history.value if isinstance(history, Success) else ()
+    rollback = is_rollback(sts, revisions)
+    return UpdatePlan(ensemble, request, obstacles=obstacles, revision=sts.update_revision, rollback=rollback)
+
+
 def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[Revision, ...]] | None) -> UpdatePlan:
-    if not isinstance(history, Success):
-        obstacle = (
-            Obstacle(ObstacleCode.READ_FAILED, "The revisions were not read")
-            if history is None
-            else obstacle_from_reply(history, "the revisions")
-        )
+    if history is None:
+        obstacle = Obstacle(ObstacleCode.READ_FAILED, "The revisions were not read")
         return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+    if not isinstance(history, Success):
+        return UpdatePlan(ensemble, request, obstacles=(obstacle_from_reply(history, "the revisions"),))
+
     target = select_undo_target(history.value, request.revision)
     if isinstance(target, Rejection):
         history_command = format_rollout_command("history", ensemble.name, ensemble.namespace)
@@ -164,6 +180,7 @@ def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[
     if target is history.value[-1]:
         message = f"The StatefulSet is already at revision {target.number}"
         return UpdatePlan(ensemble, request, obstacles=(Obstacle(ObstacleCode.NO_CHANGE, message),))
+
     differences = diff_documents(history.value[-1].template, target.template)
     changes = tuple(line for difference in differences for line in difference.format_lines())
     return UpdatePlan(
@@ -172,18 +189,27 @@ def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[
 
 
 def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
-    no_change_reason = ""
     if get_text(document, "spec", "updateStrategy", "type") == "OnDelete":
-        no_change_reason = "The OnDelete strategy never restarts members automatically"
+        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The OnDelete strategy never restarts members automatically"),)
     elif get_partition(document) >= get_replicas(document):
-        no_change_reason = f"Rollouts are already paused (partition {get_partition(document)})"
-    obstacles = (Obstacle(ObstacleCode.NO_CHANGE, no_change_reason),) if no_change_reason else ()
-    patch, manager = build_hold_patch(document), str(find_manager(document) or "")
-    return UpdatePlan(ensemble, request, (), patch, obstacles, replicas=get_replicas(document), manager=manager)
+        text = f"Rollouts are already paused (partition {get_partition(document)})"
+        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, text),)
+    else:
+        obstacles = ()
+
+    return UpdatePlan(
+        ensemble,
+        request,
+        patch=build_hold_patch(document),
+        obstacles=obstacles,
+        replicas=get_replicas(document),
+        manager=str(find_manager(document) or ""),
+    )
 
 
 def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
-    name, requirements = request.container or ensemble.container, request.resources
+    name = request.container or ensemble.container
+    requirements = request.resources
     container = find_template_container(document, name)
     if not requirements:
         hint = "Specify requests or limits, such as cpu=300m."
@@ -192,15 +218,26 @@ def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Docume
     if container is None:
         obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, f"Container {name} not found")
         return UpdatePlan(ensemble, request, obstacles=(obstacle,))
-    current = get_mapping(container, "resources")
-    parts = (("requests", requirements.requests), ("limits", requirements.limits))
-    requested = [(kind, key, value) for kind, part in parts for key, value in part.items()]
-    changes = tuple(
-        f"{kind}.{key}: {get_text(current, kind, key) or 'not set'} -> {value}" for kind, key, value in requested
-    )
+
+    changes: list[str] = []
+    differs = False
+    for kind, quantities in (("requests", requirements.requests), ("limits", requirements.limits)):
+        current = get_mapping(container, "resources", kind)
+        for resource, quantity in quantities.items():
+            old_quantity = get_text(current, resource) or "not set"
+            changes.append(f"{kind}.{resource}: {old_quantity} -> {quantity}")
+            if current.get(resource) != quantity:
+                differs = True
+
     obstacles: tuple[Obstacle, ...] = ()
     if error := find_resources_error(container, requirements):
         obstacles = (Obstacle(ObstacleCode.CONFLICT, error, "Choose other requests or limits."),)
-    elif all(get_mapping(current, kind).get(key) == value for kind, key, value in requested):
+    elif not differs:
         obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The StatefulSet already has these resources"),)
-    return UpdatePlan(ensemble, request, changes, build_resources_patch(name, requirements), obstacles)
+    return UpdatePlan(
+        ensemble=ensemble,
+        request=request,
+        changes=tuple(changes),
+        patch=build_resources_patch(name, requirements),
+        obstacles=obstacles,
+    )

@@ -36,32 +36,35 @@ async def wait_until_healthy(
 
     Each change of a member is reported as `kubectl get pods -w` would show it, with its role.
     """
+
+    def report(text: str, member: str = "", kind: ProgressKind = ProgressKind.STEP) -> None:
+        on_progress(ProgressEvent(clients.clock.timestamp(), text, member, kind))
+
     deadline = clients.clock.now() + timeout
     last_states: dict[str, str] = {}
     last_summary = ""
     monitor = create_monitor(clients, ensemble)
-    async with monitor.reporting_causes(lambda cause: on_progress(ProgressEvent(clients.clock.timestamp(), cause))):
+    async with monitor.reporting_causes(report):
         while True:
             snapshot = await take_snapshot(monitor, clients.clock)
             for member in snapshot.members:
                 state = describe_pod(member)
                 if last_states.get(member.pod.name) != state:
                     last_states[member.pod.name] = state
-                    line = f"{member.pod.name}  {state}"
-                    on_progress(ProgressEvent(clients.clock.timestamp(), line, member.pod.name, ProgressKind.DETAIL))
+                    report(f"{member.pod.name}  {state}", member.pod.name, ProgressKind.DETAIL)
+
             summary = describe_quorum(snapshot) if snapshot.quorum.voters else ""
             if summary and summary != last_summary:
-                on_progress(ProgressEvent(clients.clock.timestamp(), summary, kind=ProgressKind.DETAIL))
+                report(summary, kind=ProgressKind.DETAIL)
                 last_summary = summary
-            if (
-                (is_ensemble_healthy(snapshot) and monitor.have_all_rejoined())
-                or should_stop()
-                or clients.clock.now() > deadline
-            ):
+
+            is_done = is_ensemble_healthy(snapshot) and monitor.have_all_rejoined()
+            if is_done or should_stop() or clients.clock.now() > deadline:
                 return snapshot
-            waiting = (f"{m.pod.name} ({m.pod.status})" for m in snapshot.members if not snapshot.is_healthy(m))
-            text = f"Waiting for {join_names(waiting, 'the members')} to join"
-            on_progress(ProgressEvent(clients.clock.timestamp(), text, kind=ProgressKind.WAIT))
+
+            unhealthy = [member.pod for member in snapshot.members if not snapshot.is_healthy(member)]
+            waiting = [f"{pod.name} ({pod.status})" for pod in unhealthy]
+            report(f"Waiting for {join_names(waiting, 'the members')} to join", kind=ProgressKind.WAIT)
             await clients.clock.sleep(POLL_INTERVAL)
 
 
@@ -76,16 +79,21 @@ async def list_unready_reasons(snapshot: RolloutSnapshot, clients: RolloutClient
     """Return what each unhealthy member is waiting for, using the API server's message if there is one."""
     if snapshot.error and not snapshot.members:
         return (snapshot.error,)
+
     reasons: list[str] = []
     for member in snapshot.members:
         if not snapshot.is_healthy(member):
             reply = await clients.objects.read(PODS, member.pod.namespace, member.pod.name)
-            reason = pod_waiting_reason(reply.value) if isinstance(reply, Success) else ""
-            reasons.append(f"{member.pod.name}: {reason or member.report.error or member.pod.status}")
+            waiting_reason = pod_waiting_reason(reply.value) if isinstance(reply, Success) else ""
+            reason = waiting_reason or member.report.error or member.pod.status
+            reasons.append(f"{member.pod.name}: {reason}")
+
     missing = snapshot.statefulset.replicas - len(snapshot.members)
     if missing > 0:
         reasons.append(f"{format_count(missing, 'pod')} of {snapshot.statefulset.replicas} not created yet")
-    return tuple(reasons) or (snapshot.quorum.reason or snapshot.error or "Not all voters are up",)
+    if not reasons:
+        reasons.append(snapshot.quorum.reason or snapshot.error or "Not all voters are up")
+    return tuple(reasons)
 
 
 def pod_waiting_reason(pod: Document) -> str:
