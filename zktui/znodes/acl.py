@@ -6,7 +6,11 @@ from collections.abc import Iterable
 
 from zktui.core.interfaces.znodes import AclEntry, ClientCredentials
 
-READ, WRITE, CREATE, DELETE, ADMIN = 1, 2, 4, 8, 16
+READ = 1
+WRITE = 2
+CREATE = 4
+DELETE = 8
+ADMIN = 16
 ALL_PERMS = 31
 WORLD_ID = ("world", "anyone")
 OPEN_ACL = (AclEntry(ALL_PERMS, *WORLD_ID),)
@@ -31,7 +35,9 @@ def parse_entry(text: str) -> AclEntry:
     """Parse one entry. The id may contain colons, and the permissions may be empty. Raises `InvalidAclError`."""
     scheme, first_colon, rest = text.partition(":")
     name, last_colon, letters = rest.rpartition(":")
-    if not (scheme and first_colon and last_colon) or set(letters) - set(_PERM_LETTERS):
+    has_all_parts = scheme and first_colon and last_colon
+    unknown_letters = set(letters) - set(_PERM_LETTERS)
+    if not has_all_parts or unknown_letters:
         raise InvalidAclError(
             f"{text[:80]!r} is not a valid ACL entry. Use SCHEME:ID:PERMS, such as world:anyone:cdrwa."
         )
@@ -69,18 +75,21 @@ def is_world_readable(acl: Iterable[AclEntry]) -> bool:
 
 def keeps_readers(old: tuple[AclEntry, ...], new: tuple[AclEntry, ...]) -> bool:
     """Return whether every client that may read under `old` may also read under `new`."""
-    old_readers, new_readers = ({(e.scheme, e.id) for e in acl if e.perms & READ} for acl in (old, new))
+    old_readers = {(entry.scheme, entry.id) for entry in old if entry.perms & READ}
+    new_readers = {(entry.scheme, entry.id) for entry in new if entry.perms & READ}
     return WORLD_ID in new_readers or old_readers <= new_readers
 
 
 def format_login_hint(credentials: ClientCredentials, how_to_log_in: str, how_to_change: str = "") -> str:
     """Return the advice after an ACL has denied access: `how_to_log_in` only if the session is anonymous."""
-    login, tls = credentials.login, credentials.tls
+    login = credentials.login
+    tls = credentials.tls
     identities = [f"as {login.scheme}:{login.user}"] if login else []
     if tls is not None and tls.cert:
         identities.append("with a TLS client certificate")
     if not identities:
         return how_to_log_in
+
     # ZooKeeper accepts any digest password. A wrong one only yields an id that no ACL names.
     action = "Check the password, or use" if login and login.scheme == "digest" else "Use"
     state = f"You are logged in {' and '.join(identities)}."
@@ -88,4 +97,7 @@ def format_login_hint(credentials: ClientCredentials, how_to_log_in: str, how_to
 
 
 def _mask_entry(entry: AclEntry) -> AclEntry:
-    return entry._replace(id=f"{entry.id.partition(':')[0]}:{_MASKED_HASH}") if entry.scheme == "digest" else entry
+    if entry.scheme != "digest":
+        return entry
+    user = entry.id.partition(":")[0]
+    return entry._replace(id=f"{user}:{_MASKED_HASH}")

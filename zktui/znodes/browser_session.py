@@ -45,7 +45,7 @@ class AnonymousConnector:
 
 
 def order_pods(pods: Sequence[Pod], failed: Collection[str]) -> list[Pod]:
-    """Return the pods with those named in `failed` last."""
+    """Return the pods, with the ones named in `failed` last."""
     return sorted(pods, key=lambda pod: pod.name in failed)
 
 
@@ -67,9 +67,9 @@ class FailoverSession:
         client = self._client
         if client is None or self._closed or not client.is_alive:
             return ""
-        return (
-            f"{client.member_name} (no quorum: read-only, may be stale)" if client.is_read_only else client.member_name
-        )
+        if client.is_read_only:
+            return f"{client.member_name} (no quorum: read-only, may be stale)"
+        return client.member_name
 
     async def get_children(self, path: str) -> ZnodeChildren:
         def read(client: ZnodeClient) -> ZnodeChildren:
@@ -127,34 +127,41 @@ class FailoverSession:
         requested_at = time.monotonic()
         with self._lock:
             if not self._closed and (self._client is None or not self._client.is_alive):
-                failed_at, reason = self._last_failure
-                if failed_at > requested_at:  # another read tried every member while this one waited for the lock
-                    raise ConnectionLostError(reason)
-                if self._client is not None:
-                    self._client.close()
-                try:
-                    self._client = self._open_client(failed)
-                except ConnectionLostError as error:
-                    self._last_failure = time.monotonic(), error.reason
-                    raise
-                if self._closed:
-                    self._client.close()
+                self._reconnect(failed, requested_at)
             if self._closed or self._client is None:
                 raise BrowserError(_CLOSED_MESSAGE)
             return self._client
+
+    def _reconnect(self, failed: Collection[str], requested_at: float) -> None:
+        """Replace the client. The caller holds the lock."""
+        failed_at, reason = self._last_failure
+        if failed_at > requested_at:  # another read tried every member while this one waited for the lock
+            raise ConnectionLostError(reason)
+
+        if self._client is not None:
+            self._client.close()
+        try:
+            self._client = self._open_client(failed)
+        except ConnectionLostError as error:
+            self._last_failure = (time.monotonic(), error.reason)
+            raise
+
+        if self._closed:  # `close` does not take the lock, so it may have missed the new client
+            self._client.close()
 
 
 def _read_stat(client: ZnodeClient, path: str) -> Znode:
     """Return the stat, with the ACL if it is readable."""
     (reply,) = client.get_acls([path], timeout=READ_TIMEOUT)
     if isinstance(reply, ZnodeAcl):
-        return Znode(path, b"", reply.stat, tuple(map(format_entry, reply.entries)))
+        return Znode(path, data=b"", stat=reply.stat, acl=tuple(map(format_entry, reply.entries)))
     if reply.not_found:
         raise reply
-    return Znode(path, b"", _unwrap(client.get_stats([path], timeout=READ_TIMEOUT)))
+    return Znode(path, data=b"", stat=_unwrap(client.get_stats([path], timeout=READ_TIMEOUT)))
 
 
 def _unwrap(replies: Sequence[T | ZnodeError]) -> T:
-    if isinstance(reply := replies[0], ZnodeError):
+    reply = replies[0]
+    if isinstance(reply, ZnodeError):
         raise reply
     return reply

@@ -47,7 +47,8 @@ def batched(items: Iterable[T], get_size: Callable[[T], int], max_count: int = M
         size = get_size(item)
         if batch and (len(batch) == max_count or total + size > TARGET_REPLY_BYTES):
             yield batch
-            batch, total = [], 0
+            batch = []
+            total = 0
         batch.append(item)
         total += size
     if batch:
@@ -56,12 +57,16 @@ def batched(items: Iterable[T], get_size: Callable[[T], int], max_count: int = M
 
 def fetch_stats(client: ZnodeClient, paths: Sequence[str]) -> list[ZnodeState | None]:
     """Return the stat of each path, or None if it does not exist."""
-    return [
-        make_tuple(ZnodeState, (path, reply, None, None, ""))
-        if isinstance(reply, Stat)
-        else _resolve_error(ZnodeState(path, Stat()), reply)
-        for path, reply in zip(paths, client.get_stats(paths) if paths else (), strict=True)
-    ]
+    if not paths:
+        return []
+
+    znodes: list[ZnodeState | None] = []
+    for path, reply in zip(paths, client.get_stats(paths), strict=True):
+        if isinstance(reply, Stat):
+            znodes.append(make_tuple(ZnodeState, (path, reply, None, None, "")))
+        else:
+            znodes.append(_resolve_error(ZnodeState(path, Stat()), reply))
+    return znodes
 
 
 def fetch_acls(client: ZnodeClient, paths: Sequence[str]) -> list[ZnodeState | None]:
@@ -69,12 +74,14 @@ def fetch_acls(client: ZnodeClient, paths: Sequence[str]) -> list[ZnodeState | N
     replies = client.get_acls(paths) if paths else []
     denied = [reply.path for reply in replies if isinstance(reply, ZnodeError) and reply.denied]
     stats = dict(zip(denied, fetch_stats(client, denied), strict=True))  # older servers give a stat to any client
-    return [
-        make_tuple(ZnodeState, (path, reply.stat, None, reply.entries, ""))
-        if isinstance(reply, ZnodeAcl)
-        else _resolve_error(stats.get(path) or ZnodeState(path, Stat()), reply)
-        for path, reply in zip(paths, replies, strict=True)
-    ]
+
+    znodes: list[ZnodeState | None] = []
+    for path, reply in zip(paths, replies, strict=True):
+        if isinstance(reply, ZnodeAcl):
+            znodes.append(make_tuple(ZnodeState, (path, reply.stat, None, reply.entries, "")))
+        else:
+            znodes.append(_resolve_error(stats.get(path) or ZnodeState(path, Stat()), reply))
+    return znodes
 
 
 def fetch_values(client: ZnodeClient, znodes: Iterable[ZnodeState | None]) -> Iterator[ZnodeState | None]:
@@ -83,7 +90,10 @@ def fetch_values(client: ZnodeClient, znodes: Iterable[ZnodeState | None]) -> It
         paths = [znode.path for znode in batch if znode is not None and not znode.read_error]
         replies = iter(client.read(paths)[0] if paths else ())
         for znode in batch:
-            yield znode if znode is None or znode.read_error else _with_value(znode, next(replies))
+            if znode is None or znode.read_error:
+                yield znode
+            else:
+                yield _with_value(znode, next(replies))
 
 
 def fetch_znodes(client: ZnodeClient, paths: Sequence[str]) -> Iterator[ZnodeState | None]:
@@ -94,8 +104,10 @@ def fetch_znodes(client: ZnodeClient, paths: Sequence[str]) -> Iterator[ZnodeSta
 def fetch_znode(client: ZnodeClient, path: str, *, value: bool = True) -> ZnodeState:
     """Return one znode with its ACL. Raises `ZnodeError` if it does not exist or cannot be read."""
     (znode,) = fetch_znodes(client, [path]) if value else fetch_acls(client, [path])
-    if znode is None or znode.read_error:
-        raise ZnodeError(path, ZnodeErrorReason.NO_NODE if znode is None else ZnodeErrorReason.NO_AUTH)
+    if znode is None:
+        raise ZnodeError(path, ZnodeErrorReason.NO_NODE)
+    if znode.read_error:
+        raise ZnodeError(path, ZnodeErrorReason.NO_AUTH)
     return znode
 
 
@@ -117,7 +129,8 @@ class ChildLister:
 
     def fetch(self, znodes: Iterable[ZnodeState]) -> Iterator[list[str] | ZnodeError]:
         for batch in batched(znodes, self.estimate_size):
-            for names in self._client.read((), [znode.path for znode in batch])[1]:
+            _, child_lists = self._client.read((), [znode.path for znode in batch])
+            for names in child_lists:
                 if isinstance(names, list) and names:
                     self._name_bytes = max(self._name_bytes, 3 * sum(map(len, names)) // len(names))
                 yield names

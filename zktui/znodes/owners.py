@@ -59,7 +59,8 @@ class OwnerResolver:
 
     def set_ensemble(self, view: EnsembleView | None) -> None:
         if view is None or self._view is None or view.key != self._view.key:
-            self._clients, self._fetched_at = {}, -CACHE_TTL
+            self._clients = {}
+            self._fetched_at = -CACHE_TTL
         self._view = view
 
     async def resolve(self, stat: Stat) -> str:
@@ -73,7 +74,8 @@ class OwnerResolver:
         return f"pod {pod}" if pod else client
 
     async def _refresh_clients(self) -> None:
-        view, self._fetched_at = self._view, time.monotonic()
+        view = self._view
+        self._fetched_at = time.monotonic()
         if view is None:
             return
         pods = [member.pod for member in view.members if member.role.is_serving]
@@ -92,7 +94,8 @@ async def explain_znode(
     lines = [describe_known_znode(znode.path, text)]
     if session := get_owner_session(znode.stat):
         owner = await owners.resolve(znode.stat)
-        lines.append(f"Ephemeral: session {session}{f' of {owner}' if owner else ''}")
+        owner_note = f" of {owner}" if owner else ""
+        lines.append(f"Ephemeral: session {session}{owner_note}")
     with suppress(BrowserError):  # the holder has just disconnected, or the ACL forbids reading
         lines.append(await _describe_queue(reader, owners, znode, names))
     lines.append(_describe_encoded_name(get_basename(znode.path)))
@@ -110,44 +113,70 @@ def _describe_encoded_name(name: str) -> str:
 
 async def _describe_queue(reader: ZnodeReader, owners: OwnerResolver, znode: Znode, names: Sequence[str]) -> str:
     """Describe the lock's holder and its waiters in order. The znode may be the lock or an entry in its queue."""
-    stat, path = znode.stat, znode.path
-    basename = get_basename(path)
-    own_name = basename if get_owner_session(stat) and parse_sequence_number(basename) is not None else ""
-    if own_name:
-        path = get_parent_path(path)
-        stat = (await reader.stat(path)).stat
-    elif not (
-        stat.num_children and (sort_by_sequence(names[:MAX_QUEUE_LENGTH]) or _QUEUE_NAME_PATTERN.search(basename))
-    ):
+    name = get_basename(znode.path)
+    is_entry = bool(get_owner_session(znode.stat)) and parse_sequence_number(name) is not None
+    if is_entry:
+        path = get_parent_path(znode.path)
+        lock = await reader.stat(path)
+        queue = await _read_queue(reader, path, lock.stat)
+    elif _may_be_queue(znode, names):
+        path = znode.path
+        queue = await _read_queue(reader, path, znode.stat, known_names=names)
+    else:
         return ""
-    if stat.num_children > MAX_QUEUE_LENGTH:
-        return ""
-    queue = sort_by_sequence(names if names and not own_name else (await reader.get_children(path)).names)
     if not queue:
         return ""
+
     first = await reader.get(join_path(path, queue[0]))
     if not get_owner_session(first.stat):
         return ""  # a work queue, not waiting clients
     prefix = "Leader is" if re.search(r"latch|elect|leader|/n_", f"{path}/{queue[0]}") else "Lock held by"
     line = f"{prefix} {await _describe_client(owners, first)}"
-    if own_name:
-        position = queue.index(own_name) if own_name in queue else 0
+    if is_entry:
+        position = queue.index(name) if name in queue else 0
         line = "First in line" if position == 0 else f"Queued behind {position}: {line[0].lower()}{line[1:]}"
-    waiting = queue[1:]
-    if not waiting:
-        return f"{line}; no waiters"
-    waiter_names = [
-        await _describe_client(owners, await reader.get(join_path(path, name))) for name in waiting[:MAX_NAMED_WAITERS]
-    ]
-    more = ", …" if len(waiting) > MAX_NAMED_WAITERS else ""
-    return f"{line}; {len(waiting)} waiting: {', '.join(waiter_names)}{more}"
+
+    waiters = await _describe_waiters(reader, owners, path, queue[1:])
+    return f"{line}; {waiters}"
+
+
+def _may_be_queue(znode: Znode, child_names: Sequence[str]) -> bool:
+    if not znode.stat.num_children:
+        return False
+    has_sequential_child = bool(sort_by_sequence(child_names[:MAX_QUEUE_LENGTH]))
+    return has_sequential_child or _QUEUE_NAME_PATTERN.search(get_basename(znode.path)) is not None
+
+
+async def _read_queue(reader: ZnodeReader, path: str, stat: Stat, known_names: Sequence[str] = ()) -> list[str]:
+    """Return the names of the sequential children in order, or none if there are too many children."""
+    if stat.num_children > MAX_QUEUE_LENGTH:
+        return []
+    if known_names:
+        return sort_by_sequence(known_names)
+    children = await reader.get_children(path)
+    return sort_by_sequence(children.names)
+
+
+async def _describe_waiters(reader: ZnodeReader, owners: OwnerResolver, path: str, names: Sequence[str]) -> str:
+    if not names:
+        return "no waiters"
+
+    clients: list[str] = []
+    for name in names[:MAX_NAMED_WAITERS]:
+        entry = await reader.get(join_path(path, name))
+        clients.append(await _describe_client(owners, entry))
+    if len(names) > MAX_NAMED_WAITERS:
+        clients.append("…")
+    return f"{len(names)} waiting: {', '.join(clients)}"
 
 
 async def _describe_client(owners: OwnerResolver, znode: Znode) -> str:
     """Return the client's pod or address, or else the name that it stored in the znode, or else its session."""
     text = (await _extract_text(znode)).strip()
-    stored_name = text if 0 < len(text) <= MAX_NAME_LENGTH and "\n" not in text and not text.startswith("{") else ""
-    return await owners.resolve(znode.stat) or stored_name or f"session {get_owner_session(znode.stat)}"
+    if client := await owners.resolve(znode.stat):
+        return client
+    is_name = 0 < len(text) <= MAX_NAME_LENGTH and "\n" not in text and not text.startswith("{")
+    return text if is_name else f"session {get_owner_session(znode.stat)}"
 
 
 async def _extract_text(znode: Znode) -> str:

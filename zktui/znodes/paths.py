@@ -49,12 +49,16 @@ def is_within(path: str, root: str) -> bool:
 
 def to_relative(path: str, root: str) -> str:
     """Return the path relative to `root`, where `root` itself is "/"."""
-    return path if root == "/" else path[len(root) :] or "/"
+    if root == "/":
+        return path
+    return path[len(root) :] or "/"
 
 
 def to_absolute(path: str, root: str) -> str:
     """Return a path from `to_relative`, placed below `root`."""
-    return path if root == "/" else root if path == "/" else root + path
+    if root == "/":
+        return path
+    return root if path == "/" else root + path
 
 
 def normalize_path(text: str) -> str:

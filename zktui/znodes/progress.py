@@ -51,6 +51,7 @@ class Progress:
         self.byte_count += size
         self.last_path = last_path or self.last_path
         self.on_progress()
+
         now = time.monotonic()
         cost_seconds = (count + size / _BYTES_PER_ZNODE) / self._rate
         self._next_request_at = max(self._next_request_at, now - _BURST_SECONDS) + cost_seconds

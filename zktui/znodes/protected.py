@@ -45,8 +45,11 @@ def to_server_path(chroot: str, path: str) -> str:
 def protection_reason(chroot: str, path: str) -> str:
     """Return what the znode holds if it is protected, or ""."""
     names = tuple(to_server_path(chroot, path).rsplit("/", _LONGEST_SUFFIX)[1:])
-    suffixes = (names[start:] for start in range(len(names)))
-    return next((_PROTECTED_SUFFIXES[suffix] for suffix in suffixes if suffix in _PROTECTED_SUFFIXES), "")
+    for start in range(len(names)):
+        suffix = names[start:]
+        if suffix in _PROTECTED_SUFFIXES:
+            return _PROTECTED_SUFFIXES[suffix]
+    return ""
 
 
 def is_reserved(chroot: str, path: str) -> bool:

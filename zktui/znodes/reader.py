@@ -19,9 +19,11 @@ def rank_pods(view: EnsembleView) -> tuple[Pod, ...]:
     """Return the running pods to read through, best first: serving non-leaders, then the leader, then the rest."""
 
     def rank(mode: ServerMode) -> int:
-        return 2 if not mode.is_serving else 1 if mode is ServerMode.LEADER else 0
+        if not mode.is_serving:
+            return 2
+        return 1 if mode is ServerMode.LEADER else 0
 
-    members = [m for m in view.members if not m.pod.is_terminating and m.pod.phase == "Running"]
+    members = [member for member in view.members if not member.pod.is_terminating and member.pod.phase == "Running"]
     return tuple(member.pod for member in sorted(members, key=lambda member: rank(member.role)))
 
 
@@ -78,12 +80,12 @@ class ZnodeReader:
         try:
             return await read(session)
         except BrowserError as error:
-            # Retry if the session was closed during this read, or if its pods have been replaced.
-            if error.not_found or (
-                self._get_pod_uids(self._view) == self._session_pod_uids and session is self._session
-            ):
+            if error.not_found:
                 raise
+            # Retry if the session was closed during this read, or if its pods have been replaced.
             if session is self._session:
+                if self._get_pod_uids(self._view) == self._session_pod_uids:
+                    raise
                 self._discard_session()
         return await read(self._ensure_session())
 
@@ -104,7 +106,8 @@ class ZnodeReader:
         return frozenset(pod.uid for pod in pods)
 
     def _discard_session(self) -> None:
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             task = spawn_task(session.close(), "close znode session", self._report_error)
             self._closing.add(task)

@@ -79,7 +79,8 @@ def list_decoded_forms(data: bytes, progress: Progress) -> Sequence[DecodedForm]
         return ()
     progress.raise_if_stopped()
     decoded = decode_layers(data)
-    progress.too_large_count += decoded.truncated
+    if decoded.truncated:
+        progress.too_large_count += 1
 
     contents = [decoded.data]
     if text := decoded.readable_text:
@@ -178,7 +179,7 @@ def grep(znodes: Iterable[ZnodeState], pattern: SearchPattern[bytes], progress: 
 def _grep_lines(path: str, data: bytes, pattern: SearchPattern[bytes], decoded: str = "") -> Iterator[GrepMatch]:
     """Locate the matches in data that has some. As in grep(1), data that contains a NUL counts as binary."""
     if b"\0" in data:
-        yield GrepMatch(path, 0, b"", decoded)
+        yield GrepMatch(path, line=0, text=b"", decoded=decoded)
         return
     for number, line in enumerate(data.split(b"\n"), 1):
         if pattern.matches(line, path):
@@ -213,11 +214,16 @@ def compute_usage(znodes: Iterable[ZnodeState], root: str, depth: int = 1) -> It
             yield _pop_usage(stack)
         if _get_depth(znode.path) - root_depth <= depth:
             stack.append(SubtreeUsage(znode.path))
+
         totals = stack[-1]
         totals.znodes += 1
         totals.size += znode.stat.data_length
-        totals.ephemerals += get_znode_kind(znode.stat) is ZnodeKind.EPHEMERAL
-        totals.denied += bool(znode.read_error and (znode.stat.num_children or not znode.stat.czxid))
+        if get_znode_kind(znode.stat) is ZnodeKind.EPHEMERAL:
+            totals.ephemerals += 1
+        # A stat that was denied is all zeros, so the znode may have children.
+        if znode.read_error and (znode.stat.num_children or not znode.stat.czxid):
+            totals.denied += 1
+
     while stack:
         yield _pop_usage(stack)
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 MAX_SEQUENCE = 2**31 - 1
 _COUNTER_WIDTH = 10
 _LOW_COUNTER = 1_000_000
-"""Only one timestamp in 10,000 ends in ten digits that are below this."""
+"""The bound of a likely counter. Only one timestamp in 10,000 ends in ten digits that are below it."""
 _SECONDS_PATTERN = re.compile(r"1[4-9]\d{8}|20[1-3]\d{7}")
 """Seconds since the epoch from 2014 on, or a date with its hour."""
 _LONG_TIMESTAMP_PATTERN = re.compile(r"(1\d|20)\d{8}(\d{3}){1,3}|20\d{12}(\d{3})?")

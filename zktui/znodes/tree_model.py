@@ -47,7 +47,7 @@ class Branch:
         """The children's names in display order. The sequence is never changed in place."""
         self.deleted: frozenset[str] = frozenset()
         """The names of children that were deleted but are still shown."""
-        self._sort_key: Callable[[str], str] = choose_sort_key(0)
+        self._sort_key: Callable[[str], str] = choose_sort_key(count=0)
         self.filter = ""
         self._filtered_indexes: array[int] | None = None
         self._expanded: dict[str, Branch] = {}
@@ -105,11 +105,13 @@ class Branch:
         Children that no longer exist remain in `deleted` if they are in `keep_visible` or were already marked as
         deleted. The others are removed. The remaining children stay expanded or collapsed as they were.
         """
-        self.state, self.error = state, error
+        self.state = state
+        self.error = error
         self.stat = stat or self.stat
         if names is not None:
             retained = [name for name in {*keep_visible, *self.deleted} if self._find_index(name) is not None]
-            self.names, self._sort_key = names, choose_sort_key(len(names))
+            self.names = names
+            self._sort_key = choose_sort_key(len(names))
             self.deleted = frozenset(name for name in retained if self._find_index(name) is None)
             self._insert_names(self.deleted)
             self._reindex()
@@ -129,7 +131,7 @@ class Branch:
             self.deleted |= {name}
 
     def remove_deleted(self, names: Collection[str]) -> None:
-        """Stop showing those of these children that are marked as deleted."""
+        """Stop showing the named children that are marked as deleted."""
         removed = self.deleted.intersection(names)
         if removed:
             self.names = [name for name in self.names if name not in removed]
@@ -181,14 +183,17 @@ class Branch:
         return array("I", (i for i, name in enumerate(self.names) if text in name.lower()))
 
     def _update_layout(self) -> None:
-        positions = ((self.get_position(name), branch) for name, branch in self._expanded.items())
-        self._visible_branches = sorted(
-            ((position, branch) for position, branch in positions if position is not None), key=lambda item: item[0]
-        )
+        visible: list[tuple[int, Branch]] = []
+        for name, branch in self._expanded.items():
+            position = self.get_position(name)
+            if position is not None:
+                visible.append((position, branch))
+        self._visible_branches = sorted(visible, key=lambda item: item[0])
         self._update_height()
 
     def _update_height(self) -> None:
-        self.height = len(self) + sum(branch.height for _, branch in self._visible_branches) + self.has_note
+        nested_rows = sum(branch.height for _, branch in self._visible_branches)
+        self.height = len(self) + nested_rows + int(self.has_note)
         if self.parent is not None:
             self.parent._update_height()
 
@@ -241,7 +246,8 @@ class TreeModel:
         if not 0 <= index < len(self):
             raise IndexError(index)
         if index == 0:
-            return TreeRow("/", 0, self.root)
+            return TreeRow("/", depth=0, branch=self.root)
+
         branch, position = self.root.locate_row(index - 1)
         depth = branch.path.count("/") if branch.path != "/" else 0
         if position == len(branch):
@@ -252,27 +258,38 @@ class TreeModel:
 
     def find_branch(self, path: str) -> Branch | None:
         """Return the znode's branch, or None if it is not expanded."""
-        branch: Branch | None = self.root
-        for name in path.split("/")[1:] if path != "/" else ():
-            branch = branch.get_child(name) if branch is not None else None
+        if path == "/":
+            return self.root
+        branch = self.root
+        for name in path.split("/")[1:]:
+            child = branch.get_child(name)
+            if child is None:
+                return None
+            branch = child
         return branch
 
     def find_row_index(self, path: str, *, note: bool = False) -> int | None:
         """Return the row index of a znode, or with `note` of its note row, or None if that is not visible."""
         if path == "/":
             return self.root.height if note else 0
+
         parent = self.find_branch(get_parent_path(path))
-        position = parent.get_position(get_basename(path)) if parent is not None else None
-        if parent is None or position is None:
+        if parent is None:
+            return None
+        position = parent.get_position(get_basename(path))
+        if position is None:
             return None
         start = self.find_row_index(parent.path)
         if start is None:
             return None
+
         row = start + 1 + parent.get_child_row(position)
-        own_branch = parent.get_child(get_basename(path))
         if not note:
             return row
-        return row + own_branch.height if own_branch is not None and own_branch.has_note else None
+        own_branch = parent.get_child(get_basename(path))
+        if own_branch is None or not own_branch.has_note:
+            return None
+        return row + own_branch.height
 
     def iter_branches(self) -> Iterator[Branch]:
         """Yield every expanded branch, parents before their children."""

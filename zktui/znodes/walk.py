@@ -43,12 +43,16 @@ def walk(
     Raises `ZnodeError` if `root` does not exist, `ConnectionLostError` or `StoppedError`.
     """
     progress = progress or Progress()
-    for batch in _Walker(client, progress, depth, frozenset(excluded), acls=acls, probe=acls and not values).run(root):
+    walker = _Walker(client, progress, depth, frozenset(excluded), acls=acls, probe=acls and not values)
+    for batch in walker.run(root):
+        znodes = fetch_values(client, batch) if values else batch
         size = 0
-        for znode in fetch_values(client, batch) if values else batch:
+        for znode in znodes:
             if znode is None:
                 continue
-            progress.denied_count += bool(znode.read_error)
+            if znode.read_error:
+                progress.denied_count += 1
+
             size += len(znode.data or b"")
             if size >= TARGET_REPLY_BYTES // 4:
                 progress.advance(0, size)
@@ -114,7 +118,8 @@ class _Walker:
         roots = self._fetch(self._client, [root])
         if roots[0] is None:
             raise ZnodeError(root, ZnodeErrorReason.NO_NODE)
-        self._push(roots, 0)
+        self._push(roots, depth=0)
+
         stack = self._stack
         while stack:
             ready: list[ZnodeState] = []
@@ -129,6 +134,7 @@ class _Walker:
         taken, paths, parents = self._pop_round()
         znodes = self._fetch(self._client, paths)
         child_lists = list(self._lister.fetch(parents))
+
         for item in reversed(taken):
             if isinstance(item, _StatRange):
                 self._push(znodes[item.start : item.end], item.depth)
@@ -136,6 +142,7 @@ class _Walker:
                 self._push_children(item, child_lists.pop())
             else:
                 self._stack.append(item)
+
         self._batch_size = min(MAX_BATCH_SIZE, 2 * self._batch_size)
         self._progress.advance(len(paths), last_path=paths[-1] if paths else "")
 
@@ -146,7 +153,11 @@ class _Walker:
         parents: list[ZnodeState] = []
         list_size = 0
         stack = self._stack
-        while stack and (capacity := self._batch_size - len(paths) - len(parents)) and len(taken) < _MAX_READ_AHEAD:
+        while stack and len(taken) < _MAX_READ_AHEAD:
+            capacity = self._batch_size - len(paths) - len(parents)
+            if not capacity:
+                break
+
             item = stack[-1]
             if isinstance(item, _Siblings):
                 names = item.names[item.position : item.position + capacity]
@@ -171,8 +182,12 @@ class _Walker:
         for znode in reversed(znodes):
             if znode is None or znode.path in self._excluded:
                 continue
+
             must_list = znode.stat.num_children or (self._probe and not is_world_readable(znode.acl or ()))
-            self._stack.append(_Parent(znode, depth) if descend and must_list and not znode.read_error else znode)
+            if descend and must_list and not znode.read_error:
+                self._stack.append(_Parent(znode, depth))
+            else:
+                self._stack.append(znode)
 
     def _push_children(self, parent: _Parent, names: list[str] | ZnodeError) -> None:
         znode = parent.znode
@@ -183,5 +198,6 @@ class _Walker:
                 raise names
             return
         if names:
-            self._stack.append(_Siblings(znode.path.rstrip("/") + "/", list(sort_lexically(names)), parent.depth + 1))
+            prefix = znode.path.rstrip("/") + "/"
+            self._stack.append(_Siblings(prefix, list(sort_lexically(names)), parent.depth + 1))
         self._stack.append(znode)

@@ -16,8 +16,9 @@ from zktui.znodes.protected import is_reserved
 from zktui.znodes.transfer.diff import Difference, DifferenceKind, diff_trees
 from zktui.znodes.transfer.export_format import ZnodeRecord
 
-MAX_DIFFERENCES, MAX_DIFFERENCE_BYTES = 5_000, 64 << 20
-"""The limits on the differences that are kept in memory for the user to choose from."""
+# The limits on the differences that are kept in memory for the user to choose from.
+MAX_DIFFERENCES = 5_000
+MAX_DIFFERENCE_BYTES = 64 << 20
 
 
 @dataclass(slots=True)
@@ -34,7 +35,8 @@ class Comparison:
 def gather_differences(
     root: str, chroot: str, local: Iterable[ZnodeRecord], other: Iterable[ZnodeRecord]
 ) -> Comparison:
-    comparison, size = Comparison(root, chroot), 0
+    comparison = Comparison(root, chroot)
+    size = 0
 
     def count_local() -> Iterator[ZnodeRecord]:
         for record in local:
@@ -42,7 +44,8 @@ def gather_differences(
             yield record
 
     for difference in diff_trees(count_local(), other):
-        comparison.same_count -= difference.left is not None
+        if difference.left is not None:
+            comparison.same_count -= 1
         size += sum(len(side.data or b"") for side in (difference.left, difference.right) if side is not None)
         if len(comparison.differences) == MAX_DIFFERENCES or size > MAX_DIFFERENCE_BYTES:
             comparison.is_complete = False
@@ -54,15 +57,19 @@ def gather_differences(
 def find_obstacles(comparison: Comparison) -> dict[str, str]:
     """Return the reason for each difference that cannot be applied, by its path."""
     reasons: dict[str, str] = {}
-    unreadable_path = ""
+    unreadable_path: str | None = None
     for difference in comparison.differences:
-        path, left, right = difference.path, difference.left, difference.right
+        path = difference.path
+        left = difference.left
+        right = difference.right
         sides = [side for side in (left, right) if side is not None]
+
         # A znode below an unreadable one only seems to be missing.
         if unreadable_path and is_within(path, unreadable_path):
             reasons[path] = DifferenceKind.UNREADABLE
         elif any(side.read_error for side in sides):
-            reasons[path], unreadable_path = DifferenceKind.UNREADABLE, path
+            reasons[path] = DifferenceKind.UNREADABLE
+            unreadable_path = path
         elif any(side.owner for side in sides):
             reasons[path] = "ephemeral"
         elif is_reserved(comparison.chroot, to_absolute(path, comparison.root)):
@@ -77,16 +84,21 @@ def find_selection_error(comparison: Comparison, chosen: Collection[str]) -> str
     if not comparison.is_complete:
         limits = f"over {MAX_DIFFERENCES:,}, or {MAX_DIFFERENCE_BYTES >> 20} MB"
         return f"Too many differences to select from ({limits})."
+
     by_path = {difference.path: difference for difference in comparison.differences}
     obstacles = find_obstacles(comparison)
     for path in by_path:
-        parent, full_path = by_path.get(get_parent_path(path)), to_absolute(path, comparison.root)
+        parent = by_path.get(get_parent_path(path))
+        full_path = to_absolute(path, comparison.root)
         if path in chosen and path in obstacles:
             return f"{full_path} cannot be changed ({obstacles[path]})."
-        if parent is not None and parent.left is None and path in chosen and parent.path not in chosen:
-            return f"{full_path} needs its parent. Select it too."
-        if parent is not None and parent.right is None and parent.path in chosen and path not in chosen:
-            return f"{get_parent_path(full_path)} cannot be deleted without {full_path}. Select it too."
+        if parent is not None:
+            is_parent_missing = parent.left is None and parent.path not in chosen
+            is_parent_deleted = parent.right is None and parent.path in chosen
+            if is_parent_missing and path in chosen:
+                return f"{full_path} needs its parent. Select it too."
+            if is_parent_deleted and path not in chosen:
+                return f"{get_parent_path(full_path)} cannot be deleted without {full_path}. Select it too."
     return ""
 
 
@@ -95,7 +107,9 @@ def build_diff_edit(root: str, chosen: Sequence[Difference]) -> Edit:
 
     def compute(_client: ZnodeClient, _progress: Progress) -> Iterator[PlanItem]:
         for difference in chosen:
-            path, left, right = to_absolute(difference.path, root), difference.left, difference.right
+            path = to_absolute(difference.path, root)
+            left = difference.left
+            right = difference.right
             local = None if left is None or left.stat is None else ZnodeState(path, left.stat, left.data, left.acl)
             if right is not None:
                 pair = MergePair(path, right, local)

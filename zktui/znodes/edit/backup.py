@@ -88,6 +88,7 @@ class BackupWriter:
             self._batch_start = os.lseek(self._descriptor, 0, os.SEEK_END)
         except OSError as error:
             raise self._to_storage_error(error) from error
+
         self._batches += 1
         try:
             self._write(map(_encode_entry, entries))
@@ -117,7 +118,8 @@ class BackupWriter:
         with suppress(OSError):
             os.close(self._descriptor)
             if not self._batches:
-                file, self.file = self.file, None
+                file = self.file
+                self.file = None
                 file.unlink()
 
     def _create(self) -> None:
@@ -125,7 +127,8 @@ class BackupWriter:
         now = time.time()
         name = datetime.fromtimestamp(now, UTC).strftime("%Y%m%d-%H%M%S")
         for number in itertools.count():
-            file = self._directory / f"{name}{f'-{number}' if number else ''}.jsonl"
+            suffix = f"-{number}" if number else ""
+            file = self._directory / f"{name}{suffix}.jsonl"
             with suppress(FileExistsError):
                 self._descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_APPEND, 0o600)
                 self.file = file
@@ -146,13 +149,16 @@ class BackupWriter:
 
 
 def _encode_entry(entry: BackupEntry) -> dict[str, object]:
-    previous = {"was": encode_record(entry.previous)} if entry.previous is not None else {}
-    return {"do": entry.action.value, "path": entry.path, "left": entry.fingerprint, **previous}
+    row: dict[str, object] = {"do": entry.action.value, "path": entry.path, "left": entry.fingerprint}
+    if entry.previous is not None:
+        row["was"] = encode_record(entry.previous)
+    return row
 
 
 def list_backups(state_dir: Path) -> list[Backup]:
     """Return the backups, newest first. Other files are ignored."""
-    backups = filter(None, map(_read_header, (state_dir / _BACKUP_DIRECTORY).glob("*.jsonl")))
+    files = (state_dir / _BACKUP_DIRECTORY).glob("*.jsonl")
+    backups = [backup for backup in map(_read_header, files) if backup is not None]
     return sorted(backups, key=lambda backup: (backup.created_at, backup.id), reverse=True)
 
 
@@ -169,7 +175,13 @@ def _read_header(file: Path) -> Backup | None:
         if header["format"] != BACKUP_FORMAT:
             return None
         undone = file.with_suffix(".undone").exists()
-        return Backup(file, str(header["place"]), str(header["what"]), float(header["at"]), undone)
+        return Backup(
+            file=file,
+            ensemble_id=str(header["place"]),
+            description=str(header["what"]),
+            created_at=float(header["at"]),
+            undone=undone,
+        )
     except (OSError, ValueError, TypeError, KeyError, RecursionError):
         return None
 
@@ -212,6 +224,8 @@ def _with_results(batch: list[BackupEntry], results: list[tuple[str, int]]) -> I
     if not pairs or not all(path.startswith(entry.path) for entry, (path, _) in pairs):  # a line is missing
         yield from batch
         return
+
     yield from batch[:first]
-    # A sequential znode's path has gained its suffix.
-    yield from (entry._replace(path=path, revision=revision) for entry, (path, revision) in pairs)
+    for entry, (path, revision) in pairs:
+        # A sequential znode's path has gained its suffix.
+        yield entry._replace(path=path, revision=revision)

@@ -36,6 +36,7 @@ def build_copy_edit(
             if pair.skip_reason:
                 yield SkippedZnode(source_path, pair.skip_reason)
                 continue
+
             operation = merge_znode(pair, acl)
             if move and isinstance(operation, UpdateZnode):
                 yield operation._replace(holds_copy=True)
@@ -43,7 +44,15 @@ def build_copy_edit(
                 yield operation
 
     kind = EditKind.MOVE if move else EditKind.COPY
-    return Edit(f"{'mv' if move else 'cp'} {source} {target}", compute, kind, source, target, advances_counters=True)
+    command = "mv" if move else "cp"
+    return Edit(
+        description=f"{command} {source} {target}",
+        compute=compute,
+        kind=kind,
+        path=source,
+        target=target,
+        advances_counters=True,
+    )
 
 
 def _check_paths(client: ZnodeClient, source: str, target: str, *, move: bool, overwrite: bool) -> None:
@@ -59,7 +68,8 @@ def _check_paths(client: ZnodeClient, source: str, target: str, *, move: bool, o
 
 
 def _plan_source_deletion(path: str, pair: MergePair) -> DeleteZnode:
-    source, target = pair.source, pair.target
+    source = pair.source
+    target = pair.target
     if source.read_error:
         raise ZnodeError(path, ZnodeErrorReason.NO_AUTH, "nothing was moved")
     if pair.skip_reason:

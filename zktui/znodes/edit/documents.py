@@ -71,15 +71,14 @@ def build_plan_document(
         *_describe_notes(plan.counter_steps, "Advances the sequence counter of {path} {text}", limit, BULLET),
         *_describe_notes(plan.temporary_acls, "Temporarily adds {text} to the ACL of {path}", limit, BULLET),
     )
+
     totals = Styled(_format_totals(plan), TextStyle.STRONG)
-    exception = " (except ephemeral znodes)" if plan.sessions else ""
-    backup = "A backup is kept." if plan.has_warnings and not exception else f"A backup is kept for undo{exception}."
     return (
         build_section(
             "",
             Paragraph((totals, Styled(" See the warnings.", TextStyle.WARNING)) if warnings else totals),
             Paragraph(Styled(f"Ensemble: {plan.ensemble_id}", TextStyle.MUTED)),
-            Paragraph(Styled(backup, TextStyle.MUTED)) if plan.total else None,
+            Paragraph(Styled(_describe_backup(plan), TextStyle.MUTED)) if plan.total else None,
         ),
         build_section("Warnings", warnings),
         build_section("Details", details),
@@ -92,19 +91,27 @@ def build_warnings_document(plan: EditPlan, limit: int) -> Document:
     return (build_section("", _describe_warnings(plan, limit)),)
 
 
+def _describe_backup(plan: EditPlan) -> str:
+    if plan.sessions:
+        return "A backup is kept for undo (except ephemeral znodes)."
+    if plan.has_warnings:
+        return "A backup is kept."
+    return "A backup is kept for undo."
+
+
 def _format_totals(plan: EditPlan) -> str:
-    totals = [
-        f"{verb} {_format_znodes(plan.counts[kind])}"
-        + ("" if kind is ChangeKind.ACL else f" ({format_size(plan.sizes[kind])})")
-        for kind, verb in _VERBS.items()
-        if plan.counts[kind]
-    ]
+    totals: list[str] = []
+    for kind, verb in _VERBS.items():
+        if plan.counts[kind]:
+            size = "" if kind is ChangeKind.ACL else f" ({format_size(plan.sizes[kind])})"
+            totals.append(f"{verb} {_format_znodes(plan.counts[kind])}{size}")
+
     text = join_names(totals, "nothing to change")
     return f"{text[0].upper()}{text[1:]}."
 
 
 def _format_znodes(count: int, noun: str = "znode") -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def _build_remainder(count: int, limit: int) -> Iterator[Paragraph]:
@@ -131,18 +138,21 @@ def _describe_protected(plan: EditPlan, limit: int, unprotected: Collection[str]
 def _describe_sessions(plan: EditPlan, limit: int) -> Iterator[Paragraph]:
     for session, count in plan.sessions.most_common(limit):
         client = f" (client {plan.clients[session]})" if session in plan.clients else ""
-        example = f"{', such as' if count > 1 else ':'} {plan.session_examples[session]}"
-        yield Paragraph(
-            f"Live session {session}{client} loses {_format_znodes(count, 'ephemeral znode')}{example}", WARNING
-        )
+        znodes = _format_znodes(count, "ephemeral znode")
+        example = plan.session_examples[session]
+        loss = f"{znodes}, such as {example}" if count > 1 else f"{znodes}: {example}"
+        yield Paragraph(f"Live session {session}{client} loses {loss}", WARNING)
     yield from _build_remainder(len(plan.sessions), limit)
 
 
 def _describe_warnings(plan: EditPlan, limit: int) -> Iterator[Paragraph]:
-    skipped = "Cannot restore {path}: {text}" if plan.edit.undoes is not None else "Skips {path}: {text}"
     if lockouts := plan.lockouts:
-        znodes = next(iter(lockouts.listed)) + (f" and {lockouts.count - 1:,} more" if lockouts.count > 1 else "")
+        znodes = next(iter(lockouts.listed))
+        if lockouts.count > 1:
+            znodes += f" and {lockouts.count - 1:,} more"
         yield Paragraph(f"You may be locked out of {znodes}: changing an ACL back needs the admin permission", WARNING)
+
+    skipped = "Cannot restore {path}: {text}" if plan.edit.undoes is not None else "Skips {path}: {text}"
     yield from _describe_notes(plan.skipped, skipped, limit)
     yield from _describe_causes(plan.irreversible, "Undo cannot restore {path}: {text}", limit)
     yield from _describe_causes(plan.unremovable, "Undo cannot remove {path}: {text}", limit)
@@ -160,8 +170,10 @@ def _describe_causes(notes: NotesByCause, template: str, limit: int) -> Iterator
 
 
 def _describe_acls(plan: EditPlan, limit: int) -> Iterator[Paragraph]:
-    if set(plan.resulting_acls) == {OPEN_ACL} and not (plan.counts[ChangeKind.ACL] or plan.counts[ChangeKind.WRITE]):
+    updates_existing = plan.counts[ChangeKind.ACL] or plan.counts[ChangeKind.WRITE]
+    if set(plan.resulting_acls) == {OPEN_ACL} and not updates_existing:
         return
+
     for acl, znodes in islice(plan.resulting_acls.items(), limit):
         others = f" and {znodes.count - 1:,} more" if znodes.count > 1 else ""
         yield Paragraph(f"Resulting ACL of {min(znodes.listed)}{others}: {format_acl(acl)}", BULLET)
@@ -171,7 +183,8 @@ def _describe_acls(plan: EditPlan, limit: int) -> Iterator[Paragraph]:
 
 def _describe_changes(plan: EditPlan, limit: int) -> Iterator[Paragraph]:
     changes = ((kind, operation.path) for operation in plan.operations for kind in get_change_kinds(operation))
-    yield from (Paragraph(path, Styled(f"{kind:<6}", TextStyle.MUTED)) for kind, path in islice(changes, limit))
+    for kind, path in islice(changes, limit):
+        yield Paragraph(path, Styled(f"{kind:<6}", TextStyle.MUTED))
     yield from _build_remainder(plan.total, limit)
 
 
@@ -186,7 +199,9 @@ class EditReport(NamedTuple):
 
 def count_unrestored(plan: EditPlan, outcome: EditOutcome) -> int:
     """Return the number of znodes that an undo left as they were. It is 0 for any other change."""
-    return plan.skipped.count + outcome.skipped.count if plan.edit.undoes is not None else 0
+    if plan.edit.undoes is None:
+        return 0
+    return plan.skipped.count + outcome.skipped.count
 
 
 def build_result_report(
@@ -200,33 +215,49 @@ def build_result_report(
         answer = f"Undo incomplete: {_format_znodes(missed)} not restored, {reverted} reverted."
     else:
         answer = f"{_describe_success(plan, outcome)}. {note}".rstrip()
+
     leftovers = (
         *_describe_notes(outcome.skipped, "Not restored: {path}: {text}", limit),
         *_describe_notes(outcome.temporary_acls, "{path} may still have its temporary ACL. Check it.", limit),
     )
+
     # U undoes the last change that is not an undo itself.
-    undo = Hint("undo", "U" if plan.edit.undoes is None else "", undo_command) if outcome.backup_id else None
+    undo_key = "U" if plan.edit.undoes is None else ""
+    undo = Hint("undo", undo_key, undo_command) if outcome.backup_id else None
     is_complete = outcome.error is None and not leftovers and not count_unrestored(plan, outcome)
     return EditReport((build_section("", Paragraph(answer), leftovers, undo),), is_complete)
 
 
 def _describe_success(plan: EditPlan, outcome: EditOutcome) -> str:
-    edit, last = plan.edit, outcome.last_result
+    edit = plan.edit
+    last = outcome.last_result
     if edit.undoes is not None:
         return f"Undid '{edit.undoes.description}' ({format_count(outcome.applied, 'change')})"
     if not plan.total:
         return f"{edit.path} already has this value" if edit.kind is EditKind.SET else "Nothing to change"
-    version = f"version {last.stat.version}, " if last is not None and last.stat is not None else ""
-    deleted, copied = plan.counts[ChangeKind.DELETE], plan.counts[ChangeKind.CREATE] + plan.counts[ChangeKind.WRITE]
-    return {
-        EditKind.SET: f"Wrote {edit.path} ({version}{format_size(plan.sizes[ChangeKind.WRITE])})",
-        EditKind.CREATE: f"Created {last.path if last is not None else edit.path}",
-        EditKind.DELETE: f"Deleted {edit.path}" + (f" ({_format_znodes(deleted)})" if deleted > 1 else ""),
-        EditKind.ACL: f"Changed the ACL of {_format_znodes(outcome.applied)}",
-        EditKind.COPY: f"Copied {_format_znodes(copied)} to {edit.target}",
-        EditKind.MOVE: f"Moved {_format_znodes(deleted)} to {edit.target}",
-        EditKind.IMPORT: f"Applied {format_count(outcome.applied, 'change')} under {edit.path}",
-    }[edit.kind]
+
+    deleted = plan.counts[ChangeKind.DELETE]
+    match edit.kind:
+        case EditKind.SET:
+            version = f"version {last.stat.version}, " if last is not None and last.stat is not None else ""
+            return f"Wrote {edit.path} ({version}{format_size(plan.sizes[ChangeKind.WRITE])})"
+        case EditKind.CREATE:
+            path = last.path if last is not None else edit.path
+            return f"Created {path}"
+        case EditKind.DELETE:
+            count = f" ({_format_znodes(deleted)})" if deleted > 1 else ""
+            return f"Deleted {edit.path}{count}"
+        case EditKind.ACL:
+            return f"Changed the ACL of {_format_znodes(outcome.applied)}"
+        case EditKind.COPY:
+            copied = plan.counts[ChangeKind.CREATE] + plan.counts[ChangeKind.WRITE]
+            return f"Copied {_format_znodes(copied)} to {edit.target}"
+        case EditKind.MOVE:
+            return f"Moved {_format_znodes(deleted)} to {edit.target}"
+        case EditKind.IMPORT:
+            return f"Applied {format_count(outcome.applied, 'change')} under {edit.path}"
+        case EditKind.UNDO:
+            raise AssertionError("an undo has a backup")
 
 
 def _describe_failure(outcome: EditOutcome, total: int) -> str:
@@ -238,4 +269,6 @@ def _describe_failure(outcome: EditOutcome, total: int) -> str:
         return f"Outcome unknown: {confirmed}. The reply for {lost} was lost; either all were applied or none. {cause}."
     if outcome.applied:
         return f"Incomplete: {outcome.applied:,} of {total:,} changes applied. {cause}."
-    return f"{cause}. {'Only an ACL was changed, temporarily' if outcome.backup_id else 'Nothing was changed'}."
+    if outcome.backup_id:
+        return f"{cause}. Only an ACL was changed, temporarily."
+    return f"{cause}. Nothing was changed."

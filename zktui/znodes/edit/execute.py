@@ -75,15 +75,19 @@ def execute_edit(edit: Edit, reader: ZnodeClient, frontend: EditFrontend, access
             _populate_plan(plan, reader, frontend.start_planning())
         if plan.failure is not None and plan.blocker is None:
             return EditResult(plan, EditOutcome(error=plan.failure))
+
         frontend.show_plan(plan)
         if plan.blocker is not None:
             raise plan.blocker
         if access is None:
-            return EditResult(plan, None)
+            return EditResult(plan, outcome=None)
+
         _require_unprotected(plan, frontend.get_unprotected_paths(plan))
-        if (plan.total or edit.undoes is not None) and not frontend.confirm(plan):
-            return EditResult(plan, None)
+        needs_confirmation = plan.total or edit.undoes is not None
+        if needs_confirmation and not frontend.confirm(plan):
+            return EditResult(plan, outcome=None)
         outcome = _apply(plan, access, frontend.start_writing(plan.total, WRITE_RATE)) if plan.total else EditOutcome()
+
     if edit.undoes is not None and outcome.error is None:
         with suppress(OSError):  # without the marker, the next undo offers this change again and finds nothing to do
             edit.undoes.mark_undone()
@@ -95,7 +99,7 @@ def _populate_plan(plan: EditPlan, reader: ZnodeClient, progress: Progress) -> N
         reader.sync()
     for item in plan.edit.compute(reader, progress):
         if isinstance(item, SkippedZnode):
-            plan.skipped.add(*item)
+            plan.skipped.add(item.path, item.reason)
         elif isinstance(item, ChangeRefusedError | ZnodeError):
             plan.blocker = plan.blocker or item
         elif isinstance(item, PredictedFailure):
@@ -104,6 +108,7 @@ def _populate_plan(plan: EditPlan, reader: ZnodeClient, progress: Progress) -> N
             _check_operation(item, plan.chroot)
             is_new = plan.operations.add(item.path, item)
             assert is_new, f"two operations for {item.path}"
+
     schedule_steps(plan, reader, progress)
     if plan.sessions:
         plan.clients = reader.get_client_addresses()
@@ -111,8 +116,10 @@ def _populate_plan(plan: EditPlan, reader: ZnodeClient, progress: Progress) -> N
 
 def _check_operation(operation: Operation, chroot: str) -> None:
     """Reject an operation that no flag can allow."""
-    is_prefix = isinstance(operation, CreateZnode) and operation.mode.is_sequential
-    if is_reserved(chroot, operation.path + "0" * is_prefix):
+    path = operation.path
+    if isinstance(operation, CreateZnode) and operation.mode.is_sequential:
+        path += "0"  # The server appends a number.
+    if is_reserved(chroot, path):
         raise ChangeRefusedError(
             f"{to_server_path(chroot, operation.path)} is reserved by ZooKeeper and cannot be changed."
         )

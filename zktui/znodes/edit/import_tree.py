@@ -61,33 +61,46 @@ def _plan_merge(
     progress: Progress,
 ) -> Iterator[PlanItem]:
     subtrees = options.only or (root,)
-    selected = (
-        record for record in records if any(is_within(to_absolute(record.path, root), subtree) for subtree in subtrees)
-    )
-    created_root, parents, conflicts = "", set[str](), 0
-    for pair in pair_with_targets(client, root, selected, progress):
+
+    def is_selected(record: ZnodeRecord) -> bool:
+        path = to_absolute(record.path, root)
+        return any(is_within(path, subtree) for subtree in subtrees)
+
+    created_root: str | None = None
+    planned_parents: set[str] = set()
+    conflicts = 0
+    for pair in pair_with_targets(client, root, filter(is_selected, records), progress):
         path = pair.path
         if pair.skip_reason:
             on_verdict(path, MergeVerdict.SKIPPED)
             yield SkippedZnode(path, pair.skip_reason)
             continue
+
         operation = merge_znode(pair, options.acl or choose_import_acl(pair))
         verdict = get_verdict(operation)
         on_verdict(path, verdict)
-        conflicts += verdict is MergeVerdict.CONFLICT
+        if verdict is MergeVerdict.CONFLICT:
+            conflicts += 1
+
         if options.parents and verdict is MergeVerdict.CREATE and not (created_root and is_within(path, created_root)):
             created_root = path
             if path == root or path in subtrees:
-                parent_acl = options.acl if isinstance(options.acl, tuple) else OPEN_ACL
-                for parent in plan_missing_parents(client, path, parent_acl):
-                    if parent.path not in parents:
-                        parents.add(parent.path)
-                        yield parent
+                yield from _plan_parents_once(client, path, options, planned_parents)
         if verdict is not MergeVerdict.SAME:
             yield operation
+
     if conflicts and not options.overwrite:
         message = f"{format_count(conflicts, 'znode')} would be overwritten with different data or a different ACL."
         yield ChangeRefusedError(message, "Use --overwrite to allow this. A backup is kept.")
+
+
+def _plan_parents_once(client: ZnodeClient, path: str, options: ImportOptions, planned: set[str]) -> Iterator[PlanItem]:
+    """Yield the creation of each missing ancestor that is not in `planned`, and add it there."""
+    acl = options.acl if isinstance(options.acl, tuple) else OPEN_ACL
+    for parent in plan_missing_parents(client, path, acl):
+        if parent.path not in planned:
+            planned.add(parent.path)
+            yield parent
 
 
 def _plan_surplus_deletions(
@@ -101,11 +114,14 @@ def _plan_surplus_deletions(
     record = next(remaining, None)
     if record is None:
         return
-    unreadable_path = ""
+
+    unreadable_path: str | None = None
     for znode in walk(client, root, progress, acls=True, excluded=get_reserved_roots(client.chroot)):
         path = to_relative(znode.path, root)
+        # The records are in walk order too, so this finds the first one at or after the znode.
         while record is not None and split_path(record.path) < split_path(path):
             record = next(remaining, None)
+
         if unreadable_path and is_within(path, unreadable_path):
             continue
         if record is None or not is_within(record.path, path):

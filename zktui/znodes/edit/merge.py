@@ -45,19 +45,21 @@ def pair_with_targets(
 
     The records must be in walk order. Nothing is looked up below a znode that is known to be missing.
     """
-    missing_root = ""
+    missing_root: str | None = None
     for batch in batched(records, lambda record: len(record.path) + len(record.data or b""), max_count=500):
         paths = [to_absolute(record.path, root) for record in batch]
         unknown = [path for path in paths if not (missing_root and is_within(path, missing_root))]
         targets = fetch_znodes(client, unknown)
         looked_up = set(unknown)
+
         for path, record in zip(paths, batch, strict=True):
             target = next(targets) if path in looked_up else None
             if target is None and not (missing_root and is_within(path, missing_root)):
                 missing_root = path
-            skip_reason = exclusion_reason(record) or (
-                "reserved by ZooKeeper" if is_reserved(client.chroot, path) else ""
-            )
+
+            skip_reason = exclusion_reason(record)
+            if not skip_reason and is_reserved(client.chroot, path):
+                skip_reason = "reserved by ZooKeeper"
             if target is not None and target.read_error and not skip_reason:
                 raise ZnodeError(path, ZnodeErrorReason.NO_AUTH)
             yield MergePair(path, record, target, skip_reason)
@@ -65,7 +67,11 @@ def pair_with_targets(
 
 
 def exclusion_reason(record: ZnodeRecord) -> str:
-    return "ephemeral" if record.owner else "not readable" if record.read_error else ""
+    if record.owner:
+        return "ephemeral"
+    if record.read_error:
+        return "not readable"
+    return ""
 
 
 def merge_znode(pair: MergePair, choice: AclChoice) -> CreateZnode | UpdateZnode:
@@ -75,17 +81,16 @@ def merge_znode(pair: MergePair, choice: AclChoice) -> CreateZnode | UpdateZnode
     """
     path, source, target, _ = pair
     if target is None:
-        new_acl = choice if isinstance(choice, tuple) else _get_source_acl(pair) or OPEN_ACL
-        return CreateZnode(path, source.data, new_acl)
+        if isinstance(choice, tuple):
+            return CreateZnode(path, source.data, choice)
+        return CreateZnode(path, source.data, _get_source_acl(pair) or OPEN_ACL)
+
     assert target.acl is not None
     acl = _resolve_acl(pair, target.acl, choice)
-    writes = target.data != source.data
-    return UpdateZnode(
-        target if writes else target._replace(data=None),
-        writes_data=writes,
-        data=source.data if writes else None,
-        acl=None if acl is None or is_same_acl(acl, target.acl) else acl,
-    )
+    new_acl = None if acl is None or is_same_acl(acl, target.acl) else acl
+    if target.data == source.data:
+        return UpdateZnode(target._replace(data=None), acl=new_acl)
+    return UpdateZnode(target, writes_data=True, data=source.data, acl=new_acl)
 
 
 def get_verdict(operation: CreateZnode | UpdateZnode) -> MergeVerdict:
@@ -96,7 +101,8 @@ def get_verdict(operation: CreateZnode | UpdateZnode) -> MergeVerdict:
 
 def choose_import_acl(pair: MergePair) -> AclChoice:
     """Return an import's default ACL choice: the file's ACL, unless the target's equals it apart from masked hashes."""
-    source, target = pair.source.acl, pair.target.acl if pair.target is not None else None
+    source = pair.source.acl
+    target = pair.target.acl if pair.target is not None else None
     is_equivalent = source is not None and target is not None and not is_known_to_differ(source, target)
     return "target" if is_equivalent else "source"
 
@@ -107,6 +113,7 @@ def _resolve_acl(pair: MergePair, target_acl: tuple[AclEntry, ...], choice: AclC
         return choice
     if choice == "target":
         return None
+
     acl = _get_source_acl(pair)
     if choice is None and acl is not None and not is_same_acl(acl, target_acl):
         raise ChangeRefusedError(

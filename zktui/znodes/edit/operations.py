@@ -100,6 +100,14 @@ class Edit(NamedTuple):
 
 
 def get_change_kinds(operation: Operation) -> tuple[ChangeKind, ...]:
-    if isinstance(operation, UpdateZnode):
-        return (ChangeKind.WRITE,) * operation.writes_data + (ChangeKind.ACL,) * (operation.acl is not None)
-    return (ChangeKind.CREATE,) if isinstance(operation, CreateZnode) else (ChangeKind.DELETE,)
+    if isinstance(operation, CreateZnode):
+        return (ChangeKind.CREATE,)
+    if isinstance(operation, DeleteZnode):
+        return (ChangeKind.DELETE,)
+
+    kinds: list[ChangeKind] = []
+    if operation.writes_data:
+        kinds.append(ChangeKind.WRITE)
+    if operation.acl is not None:
+        kinds.append(ChangeKind.ACL)
+    return tuple(kinds)

@@ -21,16 +21,18 @@ class PermissionChecker:
 
     def allows(self, acl: tuple[AclEntry, ...], permissions: int) -> bool:
         """Return whether the ACL grants all of these permissions. An entry that may apply is assumed to."""
-        if not permissions or any(entry.perms == ALL_PERMS and entry[1:] == WORLD_ID for entry in acl):
+        if not permissions or any(entry.perms == ALL_PERMS and (entry.scheme, entry.id) == WORLD_ID for entry in acl):
             return True
-        return not permissions & ~self._get_granted(acl)
+        missing = permissions & ~self._get_granted(acl)
+        return not missing
 
     def is_sure_to_allow(self, acl: tuple[AclEntry, ...], permissions: int) -> bool:
         """Like `allows`, but an entry that cannot be compared with the session's ids grants nothing."""
-        public = tuple(entry for entry in acl if entry[1:] == WORLD_ID)
+        public = tuple(entry for entry in acl if (entry.scheme, entry.id) == WORLD_ID)
         if any(entry.perms & permissions == permissions for entry in public):
             return True
-        return self.allows(tuple(entry for entry in acl if entry in public or self._matches(entry)), permissions)
+        certain = tuple(entry for entry in acl if entry in public or self._matches(entry))
+        return self.allows(certain, permissions)
 
     def extend_acl(self, acl: tuple[AclEntry, ...], permissions: int) -> tuple[AclEntry, ...]:
         """Return an ACL that grants the permissions: `acl` itself, or `acl` with one more entry.
@@ -40,9 +42,18 @@ class PermissionChecker:
         """
         if self.allows(acl, permissions):
             return acl
-        address = next((name for scheme, name in self._ids if scheme == "ip" and "." in name), "")
-        grantee = ("auth", "") if self._is_logged_in else ("ip", address) if address else WORLD_ID
-        return (*acl, AclEntry((permissions | ADMIN) & ~self._get_granted(acl), *grantee))
+        scheme, name = self._choose_grantee()
+        missing = (permissions | ADMIN) & ~self._get_granted(acl)
+        return (*acl, AclEntry(missing, scheme, name))
+
+    def _choose_grantee(self) -> tuple[str, str]:
+        """Return the scheme and the id that name this session as narrowly as possible."""
+        if self._is_logged_in:
+            return "auth", ""
+        for scheme, name in self._ids:
+            if scheme == "ip" and "." in name:
+                return "ip", name
+        return WORLD_ID
 
     @cached_property
     def _ids(self) -> list[tuple[str, str]]:
@@ -55,16 +66,20 @@ class PermissionChecker:
     def _compute_granted(self, acl: tuple[AclEntry, ...]) -> int:
         granted = 0
         for entry in acl:
-            if entry[1:] == WORLD_ID or self._matches(entry) is not False:
+            if (entry.scheme, entry.id) == WORLD_ID or self._matches(entry) is not False:
                 granted |= entry.perms
-        return ALL_PERMS if granted != ALL_PERMS and any(scheme == "super" for scheme, _ in self._ids) else granted
+        if granted != ALL_PERMS and any(scheme == "super" for scheme, _ in self._ids):
+            return ALL_PERMS
+        return granted
 
     def _matches(self, entry: AclEntry) -> bool | None:
         """Return whether the entry applies to the session, or None if that is unknown."""
         if entry.scheme == "auth":
             return self._is_logged_in
         verdicts = {_id_matches(entry, name) for scheme, name in self._ids if scheme == entry.scheme}
-        return True if True in verdicts else None if None in verdicts else False
+        if True in verdicts:
+            return True
+        return None if None in verdicts else False
 
 
 def _id_matches(entry: AclEntry, own_id: str) -> bool | None:
@@ -76,7 +91,8 @@ def _id_matches(entry: AclEntry, own_id: str) -> bool | None:
     if entry.scheme == "digest":
         user, _, digest = entry.id.partition(":")
         cannot_compare = is_masked([entry]) or len(digest) > _SHA1_BASE64_LENGTH
-        return None if cannot_compare and user == own_id.partition(":")[0] else False
+        is_same_user = user == own_id.partition(":")[0]
+        return None if cannot_compare and is_same_user else False
     if entry.scheme == "ip":
         try:
             return ipaddress.ip_address(own_id) in ipaddress.ip_network(entry.id, strict=False)

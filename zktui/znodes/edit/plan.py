@@ -151,9 +151,11 @@ class EditPlan:
         yield from reversed(self.acls_last)
 
     def add_to_totals(self, operation: Operation) -> None:
-        actions, path = get_change_kinds(operation), operation.path
+        actions = get_change_kinds(operation)
+        path = operation.path
         for action in actions:
             self.counts[action] += 1
+
         if isinstance(operation, DeleteZnode):
             self.sizes[ChangeKind.DELETE] += operation.current.stat.data_length
             if session := get_owner_session(operation.current.stat):
@@ -162,6 +164,7 @@ class EditPlan:
         elif actions:
             self.sizes[actions[0]] += len(operation.data or b"")
             self._add_resulting_acl(path, operation.acl or _get_current_acl(operation))
+
         is_guarded = actions and not isinstance(operation, CreateZnode) and not operation.skip_protection
         if is_guarded and (reason := protection_reason(self.chroot, path)):
             self.protected[path] = reason
@@ -175,4 +178,6 @@ class EditPlan:
 
 
 def _get_current_acl(operation: Operation) -> tuple[AclEntry, ...]:
-    return () if isinstance(operation, CreateZnode) else operation.current.acl or ()
+    if isinstance(operation, CreateZnode):
+        return ()
+    return operation.current.acl or ()

@@ -101,16 +101,20 @@ class _Scheduler:
         return dict(zip(paths, fetch_acls(self._client, paths), strict=True))
 
     def _enter(self, operation: Operation, parents: dict[str, ZnodeState | None]) -> None:
-        stack, path = self._stack, operation.path
+        stack = self._stack
+        path = operation.path
         while stack and not is_within(path, stack[-1].path):
             self._leave(stack.pop())
-        node = _PlanNode(path, operation, None if isinstance(operation, CreateZnode) else operation.current)
+
+        current = None if isinstance(operation, CreateZnode) else operation.current
+        node = _PlanNode(path, operation, current)
         if _changes_parent(operation):
             parent_path = get_parent_path(path)
             if not stack or stack[-1].path != parent_path:
-                stack.append(_PlanNode(parent_path, None, parents[parent_path]))
+                stack.append(_PlanNode(parent_path, operation=None, current=parents[parent_path]))
             node.parent = stack[-1]
         stack.append(node)
+
         if isinstance(operation, CreateZnode) and node.parent is not None:
             self._register_create(node, node.parent)
         elif isinstance(operation, DeleteZnode) and not self._is_undo:
@@ -138,9 +142,14 @@ class _Scheduler:
     def _leave(self, node: _PlanNode) -> None:
         if self._is_undo and isinstance(node.operation, DeleteZnode):
             self._drop_unless_emptied(node, node.operation)
+
+        needed = self._schedule_counter(node)
+        if node.child_creates:
+            needed |= CREATE
+        if node.child_deletes:
+            needed |= DELETE
+
         operation = node.operation
-        needed = CREATE * bool(node.child_creates) | DELETE * bool(node.child_deletes)
-        needed |= self._schedule_counter(node)
         if isinstance(operation, CreateZnode):
             self._schedule_create(node, operation, needed)
         elif isinstance(operation, UpdateZnode):
@@ -149,6 +158,7 @@ class _Scheduler:
             self._schedule_delete(node, operation, needed)
         else:
             self._expect_permissions(node, needed)
+
         if operation is not None:
             self._plan.add_to_totals(operation)
 
@@ -162,13 +172,15 @@ class _Scheduler:
 
     def _schedule_create(self, node: _PlanNode, operation: CreateZnode, needed: int) -> None:
         path, data, acl, mode, ttl = operation
-        request = CreateOp(path, data, self._permissions.extend_acl(acl, needed), mode, ttl)
-        write = SetDataOp(path, data, 0)
+        request = CreateOp(path=path, data=data, acl=self._permissions.extend_acl(acl, needed), mode=mode, ttl=ttl)
+        write = SetDataOp(path, data, version=0)
         extra_steps: list[EditStep] = []
+
         # A create also carries the ACL, so the largest values that a write accepts do not fit into it.
         if mode is CreateMode.PERSISTENT and not self._fits(request) and self._fits(write):
-            request = CreateOp(path, None, self._permissions.extend_acl(acl, needed | WRITE))
-            extra_steps.append(EditStep(write, previous=ZnodeRecord(path, None, acl), counted=False))
+            request = CreateOp(path, data=None, acl=self._permissions.extend_acl(acl, needed | WRITE))
+            extra_steps.append(EditStep(write, previous=ZnodeRecord(path, data=None, acl=acl), counted=False))
+
         self._warn_if_too_large(request)
         final_acl = self._note_temporary_acl(path, request.acl, acl)
         self._plan.writes.put(path, [EditStep(request, final_acl=final_acl), *extra_steps])
@@ -176,32 +188,50 @@ class _Scheduler:
             self._mark_irreversible(node, self._find_undo_create_obstacle(node, operation))
 
     def _schedule_update(self, node: _PlanNode, operation: UpdateZnode, needed: int) -> None:
-        path, stat, old, new = node.path, operation.current.stat, node.old_acl, operation.acl
-        needed |= WRITE if operation.writes_data else READ * operation.holds_copy
-        self._expect_permissions(node, needed if new is None else ADMIN)
-        if new is not None:
-            if not self._permissions.is_sure_to_allow(new, ADMIN):
-                self._plan.lockouts.add(path, "")
-            # New data must never be readable under the old ACL if the new one is stricter.
-            is_stricter = operation.writes_data and not keeps_readers(old, new)
-            if is_stricter or not self._permissions.allows(old, needed):
-                acl = self._permissions.extend_acl(new, needed)
-                final_acl = self._note_temporary_acl(path, acl, new)
-                self._plan.acls_first.put(path, EditStep(SetAclOp(path, acl, stat.aversion), stat, final_acl=final_acl))
-                stat = _with_next_aversion(stat)
-            else:
-                self._plan.acls_last.put(path, EditStep(SetAclOp(path, new, stat.aversion), stat))
+        if operation.writes_data:
+            needed |= WRITE
+        elif operation.holds_copy:
+            needed |= READ
+        self._expect_permissions(node, needed if operation.acl is None else ADMIN)
+
+        path = node.path
+        stat = self._schedule_acl_change(node, operation, needed)
         if operation.writes_data:
             request = SetDataOp(path, operation.data, stat.version)
             self._warn_if_too_large(request)
             self._plan.writes.put(path, [EditStep(request, stat, to_record(operation.current))])
         elif operation.holds_copy:
             self._plan.writes.put(path, [EditStep(CheckOp(path, stat.version), stat, counted=False)])
+
         if not self._is_undo:
             self._mark_irreversible(node, self._find_undo_update_obstacle(node, operation))
 
+    def _schedule_acl_change(self, node: _PlanNode, operation: UpdateZnode, needed: int) -> Stat:
+        """Schedule any change of the ACL before or after the writes. Return the stat that a write must expect."""
+        path = node.path
+        stat = operation.current.stat
+        old = node.old_acl
+        new = operation.acl
+        if new is None:
+            return stat
+        if not self._permissions.is_sure_to_allow(new, ADMIN):
+            self._plan.lockouts.add(path, "")
+
+        # New data must never be readable under the old ACL if the new one is stricter.
+        is_stricter = operation.writes_data and not keeps_readers(old, new)
+        if is_stricter or not self._permissions.allows(old, needed):
+            acl = self._permissions.extend_acl(new, needed)
+            final_acl = self._note_temporary_acl(path, acl, new)
+            self._plan.acls_first.put(path, EditStep(SetAclOp(path, acl, stat.aversion), stat, final_acl=final_acl))
+            return _with_next_aversion(stat)
+
+        self._plan.acls_last.put(path, EditStep(SetAclOp(path, new, stat.aversion), stat))
+        return stat
+
     def _schedule_delete(self, node: _PlanNode, operation: DeleteZnode, needed: int) -> None:
-        path, stat, acl = node.path, operation.current.stat, node.old_acl
+        path = node.path
+        stat = operation.current.stat
+        acl = node.old_acl
         allows = self._permissions.allows
         if self._is_undo and not allows(acl, needed) and allows(acl, ADMIN) and not is_masked(acl):
             request = SetAclOp(path, self._permissions.extend_acl(acl, needed), stat.aversion)
@@ -211,7 +241,9 @@ class _Scheduler:
         else:
             self._expect_permissions(node, needed)
         self._plan.deletes.put(path, EditStep(DeleteOp(path, stat.version), stat))
-        if node.highest_deleted_sequence + 1 - node.child_deletes > MAX_COUNTER_STEPS:
+
+        undo_counter_steps = node.highest_deleted_sequence + 1 - node.child_deletes
+        if undo_counter_steps > MAX_COUNTER_STEPS:
             self._plan.warnings.add(path, "undo can restore its sequential children, but not its sequence counter")
         if (parent := node.parent) is not None:
             parent.child_deletes += 1
@@ -222,12 +254,14 @@ class _Scheduler:
         """Advance the sequence counter past the recreated children. Return the permissions that this needs."""
         if node.highest_sequence < 0:
             return 0
+
         stat = node.current.stat if node.current is not None else Stat()
         # The counter is the number of children ever created. cversion counts their deletions too, and can overflow.
         counter = (stat.cversion + stat.num_children) % 2**32 // 2 + node.child_creates
         steps = node.highest_sequence + 1 - counter
         if steps <= 0:
             return 0
+
         if steps > MAX_COUNTER_STEPS:
             obstacle = f"{steps:,} steps exceed the limit of {MAX_COUNTER_STEPS:,}"
         elif node.new_acl is None and not self._permissions.allows(node.old_acl, CREATE | DELETE):
@@ -236,6 +270,7 @@ class _Scheduler:
             self._plan.counters.put(node.path, EditStep(AdvanceCounterOp(node.path, steps), counted=False))
             self._plan.counter_steps.add(node.path, f"to {node.highest_sequence + 1} ({format_count(steps, 'step')})")
             return CREATE | DELETE
+
         self._plan.warnings.add(
             node.path,
             f"its sequence counter cannot be advanced past {node.highest_sequence:010}: {obstacle}. "
@@ -294,7 +329,9 @@ class _Scheduler:
             return ""
         if is_masked(node.old_acl):
             return "its current ACL is masked"
-        needed = ADMIN | READ * operation.writes_data
+        needed = ADMIN
+        if operation.writes_data:
+            needed |= READ
         if not self._permissions.allows(operation.acl, needed):
             return f"its ACL will not give you {self._describe_missing(operation.acl, needed)}"
         return ""
@@ -306,10 +343,15 @@ class _Scheduler:
         """
         if parent is None:
             return ""
-        acl, allows = parent.new_acl or parent.old_acl, self._permissions.allows
+        acl = parent.new_acl or parent.old_acl
+        allows = self._permissions.allows
         if not acl:
             return "its parent's ACL cannot be read"
-        if allows(acl, permission) or (parent.new_acl and allows(acl, ADMIN | READ) and not is_masked(parent.old_acl)):
+        if allows(acl, permission):
+            return ""
+
+        can_undo_relax = parent.new_acl and allows(acl, ADMIN | READ) and not is_masked(parent.old_acl)
+        if can_undo_relax:
             return ""
         return f"its parent's ACL does not give you {self._describe_missing(acl, permission)}"
 
@@ -324,7 +366,8 @@ class _Scheduler:
     def _describe_missing(self, acl: tuple[AclEntry, ...], needed: int) -> str:
         allows = self._permissions.allows
         names = [name for bit, name in _PERMISSION_NAMES.items() if needed & bit and not allows(acl, bit)]
-        return f"the {' and '.join(names)} permission{'s' * (len(names) > 1)}"
+        noun = "permissions" if len(names) > 1 else "permission"
+        return f"the {' and '.join(names)} {noun}"
 
 
 def _with_next_aversion(stat: Stat) -> Stat:

@@ -64,12 +64,9 @@ def build_acl_edit(
                 raise ZnodeError(
                     znode.path, ZnodeErrorReason.NO_AUTH, "its children cannot be listed; change its own ACL first"
                 )
-            if (
-                expected_stat is not None
-                and znode.path == path
-                and _get_acl_version(znode.stat) != _get_acl_version(expected_stat)
-            ):
-                raise ZnodeError(path, ZnodeErrorReason.BAD_VERSION)
+
+            if expected_stat is not None and znode.path == path:
+                _require_acl_version(znode, expected_stat)
             if not is_same_acl(znode.acl, acl):
                 yield UpdateZnode(znode, acl=acl)
 
@@ -78,10 +75,16 @@ def build_acl_edit(
 
 def plan_missing_parents(client: ZnodeClient, path: str, acl: tuple[AclEntry, ...] = OPEN_ACL) -> list[CreateZnode]:
     """Return the operations that create the missing ancestors of `path`."""
+    if path == "/":
+        return []
     names = path.split("/")[1:-1]
-    ancestors = ["/" + "/".join(names[:depth]) for depth in range(len(names) + 1)] if path != "/" else []
+    ancestors = ["/" + "/".join(names[:depth]) for depth in range(len(names) + 1)]
     existing = fetch_stats(client, ancestors)
-    return [CreateZnode(parent, None, acl) for parent, znode in zip(ancestors, existing, strict=True) if znode is None]
+    return [
+        CreateZnode(parent, data=None, acl=acl)
+        for parent, znode in zip(ancestors, existing, strict=True)
+        if znode is None
+    ]
 
 
 def require_version(znode: ZnodeState, version: int | None) -> None:
@@ -91,5 +94,6 @@ def require_version(znode: ZnodeState, version: int | None) -> None:
         )
 
 
-def _get_acl_version(stat: Stat) -> tuple[int, int]:
-    return stat.czxid, stat.aversion
+def _require_acl_version(znode: ZnodeState, expected: Stat) -> None:
+    if (znode.stat.czxid, znode.stat.aversion) != (expected.czxid, expected.aversion):
+        raise ZnodeError(znode.path, ZnodeErrorReason.BAD_VERSION)

@@ -6,7 +6,9 @@ from zktui.core.interfaces.znodes import CreateOp, SetDataOp, ZnodeOp
 
 MAX_REQUEST_BYTES = 1_048_575
 """Bytes that a server accepts in one request by default (`jute.maxbuffer`)."""
-_HEADER_BYTES, _INT_BYTES, _LONG_BYTES = 8, 4, 8
+_HEADER_BYTES = 8
+_INT_BYTES = 4
+_LONG_BYTES = 8
 
 
 def compute_request_size(change: ZnodeOp, chroot: str) -> int:
@@ -16,10 +18,11 @@ def compute_request_size(change: ZnodeOp, chroot: str) -> int:
     if isinstance(change, CreateOp | SetDataOp):
         size += _INT_BYTES + len(change.data or b"")
     if isinstance(change, CreateOp):
-        size += _INT_BYTES + sum(
-            _INT_BYTES + _compute_string_size(entry.scheme) + _compute_string_size(entry.id) for entry in change.acl
-        )
-        size += _LONG_BYTES * change.mode.has_ttl
+        size += _INT_BYTES  # the number of ACL entries
+        for entry in change.acl:
+            size += _INT_BYTES + _compute_string_size(entry.scheme) + _compute_string_size(entry.id)
+        if change.mode.has_ttl:
+            size += _LONG_BYTES
     return size
 
 

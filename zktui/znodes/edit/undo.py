@@ -70,15 +70,19 @@ class _UndoPlanner:
             elif find_path_error(entry.path):
                 yield SkippedZnode(entry.path, "its sequential name is unknown")
             elif not histories.add(entry.path, [entry]):
-                histories.put(entry.path, [*(histories.get(entry.path) or ()), entry])
+                earlier = histories.get(entry.path) or ()
+                histories.put(entry.path, [*earlier, entry])
             if isinstance(entry, BackupEntry) and entry.action is ChangeKind.DELETE:
                 self._moved_protected.add(protection_reason(self._client.chroot, entry.path))
+
         for batch in batched(histories, _estimate_memory):
             znodes = fetch_znodes(self._client, [history[0].path for history in batch])
             for history, znode in zip(batch, znodes, strict=True):
                 result = self._reverse(history, znode)
-                if result is not None:
-                    yield SkippedZnode(history[0].path, result) if isinstance(result, str) else result
+                if isinstance(result, str):
+                    yield SkippedZnode(history[0].path, result)
+                elif result is not None:
+                    yield result
             progress.advance(len(batch), last_path=batch[-1][0].path)
 
     def _reverse(self, history: ZnodeHistory, znode: ZnodeState | None) -> PlanItem | str | None:
@@ -87,7 +91,9 @@ class _UndoPlanner:
             return None if znode is None else self._remove(history, znode)
         if history[-1].action is ChangeKind.DELETE:
             return self._recreate(history, znode)
-        return "it was deleted after the change" if znode is None else self._revert(history, znode)
+        if znode is None:
+            return "it was deleted after the change"
+        return self._revert(history, znode)
 
     def _remove(self, history: ZnodeHistory, znode: ZnodeState) -> DeleteZnode | str:
         if znode.read_error:
@@ -100,7 +106,10 @@ class _UndoPlanner:
     def _recreate(self, history: ZnodeHistory, znode: ZnodeState | None) -> CreateZnode | str | None:
         deleted = _get_previous(history[-1])
         if znode is not None:
-            return znode.read_error or (None if znode.data == deleted.data else "it was recreated after the change")
+            if znode.read_error:
+                return znode.read_error
+            return None if znode.data == deleted.data else "it was recreated after the change"
+
         if deleted.owner:
             return f"it was ephemeral, and only session {deleted.owner} can create it"
         acl = self._get_original_acl(history[0])
@@ -111,22 +120,31 @@ class _UndoPlanner:
         acl_changes = [entry for entry in history if entry.action is ChangeKind.ACL]
         if znode.acl is None or (writes and znode.read_error):
             return znode.read_error
+
         data = _get_previous(writes[0]).data if writes else None
         restores_data = bool(writes) and data != znode.data
         if restores_data and not _has_data_left_by(history, znode):
             return _CHANGED_REASON
+
         acl = self._get_original_acl(acl_changes[0]) if acl_changes else znode.acl
         if isinstance(acl, str):
             return acl
         restores_acl = not is_same_acl(acl, znode.acl)
         if restores_acl and not _has_acl_left_by(acl_changes, znode):
             return "its ACL was modified after the change"
+
         if not restores_data and not restores_acl:
             return None
-        new_data, new_acl = data if restores_data else None, acl if restores_acl else None
-        return UpdateZnode(znode, restores_data, new_data, new_acl, skip_protection=True)
+        return UpdateZnode(
+            znode,
+            writes_data=restores_data,
+            data=data if restores_data else None,
+            acl=acl if restores_acl else None,
+            skip_protection=True,
+        )
 
     def _get_original_acl(self, entry: BackupEntry) -> tuple[AclEntry, ...] | str:
+        """Return the ACL to restore, or the reason why there is none."""
         acl = _get_previous(entry).acl or OPEN_ACL
         if not is_masked(acl):
             return acl
@@ -134,25 +152,27 @@ class _UndoPlanner:
 
     def _is_created_by_zktui(self, history: ZnodeHistory, znode: ZnodeState) -> bool:
         """Return whether this is the znode that the change created, or the one that a later undo put in its place."""
-        revision, stat = history[0].revision, znode.stat
+        revision = history[0].revision
+        stat = znode.stat
         if not revision:  # the reply was lost, or had no stat
-            return not stat.ephemeral_owner and stat.version <= sum(e.action is ChangeKind.WRITE for e in history)
+            own_writes = sum(entry.action is ChangeKind.WRITE for entry in history)
+            return not stat.ephemeral_owner and stat.version <= own_writes
         return revision in (stat.czxid, stat.mzxid) or self._restored_later.get(znode.path) == stat.czxid
 
     @cached_property
     def _restored_later(self) -> PathStore[int]:
         """The czxid of each znode that a later undo has recreated."""
         czxids = self._stores.enter_context(PathStore[int]())
-        for later in list_backups(self._backup.file.parents[1]):
-            if (
-                later.is_undo
-                and later.ensemble_id == self._backup.ensemble_id
-                and later.created_at > self._backup.created_at
-            ):
-                for entry in read_entries(later):
-                    if isinstance(entry, BackupEntry) and entry.action is ChangeKind.CREATE and entry.revision:
-                        czxids.add(entry.path, entry.revision)
+        state_dir = self._backup.file.parents[1]
+        for undo in filter(self._is_later_undo, list_backups(state_dir)):
+            for entry in read_entries(undo):
+                if isinstance(entry, BackupEntry) and entry.action is ChangeKind.CREATE and entry.revision:
+                    czxids.add(entry.path, entry.revision)
         return czxids
+
+    def _is_later_undo(self, other: Backup) -> bool:
+        is_same_ensemble = other.ensemble_id == self._backup.ensemble_id
+        return other.is_undo and is_same_ensemble and other.created_at > self._backup.created_at
 
 
 def _get_previous(entry: BackupEntry) -> ZnodeRecord:
@@ -167,12 +187,14 @@ def _has_data_left_by(history: ZnodeHistory, znode: ZnodeState) -> bool:
 
 def _has_acl_left_by(changes: ZnodeHistory, znode: ZnodeState) -> bool:
     fingerprint = fingerprint_acl(znode.acl or ())
-    # The server expands an `auth` entry and may mask a digest, so then only the version can be compared.
-    return any(
-        entry.fingerprint == fingerprint
-        or (entry.revision == znode.stat.aversion and ("auth:" in entry.fingerprint or is_masked(znode.acl)))
-        for entry in changes
-    )
+    for entry in changes:
+        if entry.fingerprint == fingerprint:
+            return True
+        # The server expands an `auth` entry and may mask a digest, so then only the version can be compared.
+        is_incomparable = "auth:" in entry.fingerprint or is_masked(znode.acl)
+        if is_incomparable and entry.revision == znode.stat.aversion:
+            return True
+    return False
 
 
 def _estimate_memory(history: ZnodeHistory) -> int:

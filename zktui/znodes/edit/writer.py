@@ -89,10 +89,10 @@ class PlanWriter:
                     self._send_or_skip(batch)
                 else:
                     self._send(batch)
+
+                count = sum(step.counted for step in batch)
                 with suppress(StoppedError):  # a stop after the last batch has no effect
-                    self._progress.advance(
-                        sum(step.counted for step in batch), _sum_data_bytes(batch), batch[-1].request.path
-                    )
+                    self._progress.advance(count, _sum_data_bytes(batch), batch[-1].request.path)
         except (BrowserError, StorageError, StoppedError) as error:
             outcome.error = error
         finally:
@@ -103,6 +103,7 @@ class PlanWriter:
         return outcome
 
     def _send_or_skip(self, batch: list[EditStep]) -> None:
+        """Send the batch. If the server rejects it, bisect it, so that only the failing steps are skipped."""
         try:
             self._send(batch)
         except ZnodeError as error:
@@ -129,12 +130,14 @@ class PlanWriter:
         deleted = fetch_values(self.client, self._verify(deletes))
         entries = [_build_backup_entry(step, deleted) for step in batch if not isinstance(step.request, CheckOp)]
         self._backup.begin_batch(entries)
+
         try:
             # ZooKeeper checks only the version, which starts at 0 again when a znode is recreated.
             self._verify(batch)
             results = self.client.commit(changes)
         except BrowserError as error:
             results = self._recover(batch, error)
+
         self._record_results(batch, results)
         pairs = zip(changes, results, strict=True)
         self._backup.end_batch(
@@ -144,20 +147,22 @@ class PlanWriter:
     def _set_acl(self, step: EditStep, request: SetAclOp) -> None:
         path, acl, version = request
         (current,) = self._verify([step])
-        entry = BackupEntry(ChangeKind.ACL, path, ZnodeRecord(path, None, current.acl), fingerprint_acl(acl))
+        entry = BackupEntry(ChangeKind.ACL, path, ZnodeRecord(path, data=None, acl=current.acl), fingerprint_acl(acl))
         self._backup.begin_batch([entry])
+
         try:
             self._verify([step])
             results = [OpResult(path, self.client.set_acl(path, acl, version))]
         except BrowserError as error:
             results = self._recover([step], error)
+
         self._record_results([step], results)
         self._backup.end_batch([(path, version + 1)])
 
     def _advance_counter(self, request: AdvanceCounterOp) -> None:
         """Create and delete a filler within one transaction, so that no client can read it."""
         filler = join_path(request.path, f"zktui-{secrets.token_hex(4)}")
-        pair = [CreateOp(filler, None, OPEN_ACL), DeleteOp(filler, ANY_VERSION)]
+        pair = [CreateOp(filler, data=None, acl=OPEN_ACL), DeleteOp(filler, ANY_VERSION)]
         pair_bytes = sum(compute_request_size(op, self.client.chroot) for op in pair)
         per_transaction = max(1, MAX_TRANSACTION_BYTES // pair_bytes)
         for start in range(0, request.steps, per_transaction):
@@ -212,10 +217,12 @@ class PlanWriter:
             raise error
         if (results := self._look_up_results(batch)) is not None:
             return results
+
         self._outcome.unknown += sum(step.counted for step in batch)
         for step in batch:
             if step.final_acl is not None:
                 self._outcome.temporary_acls.add(step.request.path, error.reason)
+
         request = batch[0].request
         if (
             isinstance(request, CreateOp | SetDataOp)
@@ -234,7 +241,10 @@ class PlanWriter:
             self.client.sync()
             znodes = fetch_znodes(self.client, [request.path for request in requests if _can_look_up(request)])
             for request in requests:
-                if not _can_look_up(request) or not _is_applied(request, znode := next(znodes)):
+                if not _can_look_up(request):
+                    return None
+                znode = next(znodes)
+                if not _is_applied(request, znode):
                     return None
                 results.append(OpResult(request.path, znode and znode.stat))
         except BrowserError:
@@ -245,21 +255,26 @@ class PlanWriter:
 def _batch_steps(steps: Iterable[EditStep], chroot: str) -> Iterator[list[EditStep]]:
     """Group steps into transactions, limited in count, in request size, and in the data that their backup holds."""
     batch: list[EditStep] = []
-    request_bytes = backup_bytes = 0
+    request_bytes = 0
+    backup_bytes = 0
     limit = MAX_FIRST_TRANSACTION_BYTES
     for step in steps:
         request = step.request
-        # These cannot be part of a transaction, so they count as a full one.
-        size = (
-            MAX_FIRST_TRANSACTION_BYTES
-            if isinstance(request, SetAclOp | AdvanceCounterOp)
-            else compute_request_size(request, chroot)
-        )
+        if isinstance(request, SetAclOp | AdvanceCounterOp):
+            # These cannot be part of a transaction, so they count as a full one.
+            size = MAX_FIRST_TRANSACTION_BYTES
+        else:
+            size = compute_request_size(request, chroot)
         replaced = step.expected.data_length if step.expected is not None else 0
+
         is_full = request_bytes + size > limit or backup_bytes + replaced > TARGET_REPLY_BYTES
         if batch and (is_full or len(batch) == MAX_TRANSACTION_CHANGES):
             yield batch
-            batch, request_bytes, backup_bytes, limit = [], 0, 0, MAX_TRANSACTION_BYTES
+            batch = []
+            request_bytes = 0
+            backup_bytes = 0
+            limit = MAX_TRANSACTION_BYTES
+
         batch.append(step)
         request_bytes += size
         backup_bytes += replaced
@@ -273,8 +288,10 @@ def _sum_data_bytes(batch: list[EditStep]) -> int:
 
 def _require_expected(step: EditStep, znode: ZnodeState | None) -> ZnodeState:
     path = step.request.path
-    if znode is None or znode.read_error:
-        raise ZnodeError(path, ZnodeErrorReason.NO_NODE if znode is None else ZnodeErrorReason.NO_AUTH)
+    if znode is None:
+        raise ZnodeError(path, ZnodeErrorReason.NO_NODE)
+    if znode.read_error:
+        raise ZnodeError(path, ZnodeErrorReason.NO_AUTH)
     if not _is_as_expected(step, znode.stat):
         raise ZnodeError(path, ZnodeErrorReason.BAD_VERSION)
     return znode
@@ -292,14 +309,16 @@ def _build_backup_entry(step: EditStep, deleted: Iterator[ZnodeState | None]) ->
     """Return the step's entry. For a delete, this consumes the next of the `deleted` znodes."""
     request = step.request
     if isinstance(request, CreateOp):
-        return BackupEntry(ChangeKind.CREATE, request.path, None, fingerprint_data(request.data))
+        return BackupEntry(ChangeKind.CREATE, request.path, previous=None, fingerprint=fingerprint_data(request.data))
     if isinstance(request, SetDataOp):
         return BackupEntry(ChangeKind.WRITE, request.path, step.previous, fingerprint_data(request.data))
-    return BackupEntry(ChangeKind.DELETE, request.path, to_record(_require_expected(step, next(deleted))), "")
+    znode = _require_expected(step, next(deleted))
+    return BackupEntry(ChangeKind.DELETE, request.path, previous=to_record(znode), fingerprint="")
 
 
 def _to_backup_result(result: OpResult) -> tuple[str, int]:
-    return result.path, result.stat.mzxid if result.stat is not None else 0
+    revision = result.stat.mzxid if result.stat is not None else 0
+    return result.path, revision
 
 
 def _can_look_up(request: ZnodeOp | SetAclOp | AdvanceCounterOp) -> bool:

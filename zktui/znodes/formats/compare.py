@@ -29,7 +29,9 @@ def decode_for_diff(old_data: bytes | None, new_data: bytes | None) -> ComparedT
     if old.truncated or new.truncated:
         note = f"Only the first {format_size(MAX_DECOMPRESSED_BYTES)} of the decoded text are compared."
     elif old_data and new_data and old.layers != new.layers:
-        note = f"The encodings differ: {old.label or 'none'} and {new.label or 'none'}."
+        old_encoding = old.label or "none"
+        new_encoding = new.label or "none"
+        note = f"The encodings differ: {old_encoding} and {new_encoding}."
     elif old_text == new_text and old_data != new_data:
         note = "The decoded text is the same, but the stored bytes differ."
     return ComparedTexts(old_text, new_text, note)

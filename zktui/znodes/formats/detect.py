@@ -65,7 +65,8 @@ class DecodedValue(Struct, frozen=True):
 
 def is_plain_text(data: bytes) -> bool:
     """Return True if the value is UTF-8 text in which there is certainly nothing to decode. This is fast."""
-    if data[:1] in b"{[<" and data.isascii() and 0 not in data:
+    looks_like_json_or_xml = data[:1] in b"{[<"
+    if looks_like_json_or_xml and data.isascii() and 0 not in data:
         return True
     encoding, text = decode_text(data)
     return text is not None and not encoding and _BASE64_PATTERN.fullmatch(data) is None
@@ -87,9 +88,9 @@ def decode_layers(data: bytes) -> DecodedValue:
         layer = _unwrap_layer(data)
         if layer is None:
             break
-        name, data, layer_truncated = layer
-        layers.append(name)
-        truncated |= layer_truncated
+        data = layer.content
+        layers.append(layer.name)
+        truncated |= layer.truncated
     if truncated:
         data = _drop_partial_character(data)
 
@@ -124,41 +125,62 @@ def _decode_binary(data: bytes) -> tuple[str, list[str]]:
 
 def decode_text(data: bytes) -> tuple[str, str | None]:
     """Return the encoding's name and the text. The name is "" for plain UTF-8, and the text is None for binary data."""
-    for magic, codec, name in ((b"\xef\xbb\xbf", "utf-8-sig", "utf-8 with BOM"), *_UTF16_BOMS):
+    for magic, codec, name in _BYTE_ORDER_MARKS:
         if data.startswith(magic):
             try:
                 return name, data.decode(codec)
             except UnicodeDecodeError:
                 return "", None
-    if len(data.translate(None, _CONTROL_BYTES)) != len(data):
+
+    has_control_bytes = len(data.translate(None, _CONTROL_BYTES)) != len(data)
+    if has_control_bytes:
         return _decode_utf16_without_bom(data)
     try:
         return "", data.decode()
     except UnicodeDecodeError:
         pass
+
     non_ascii = len(data) - len(data.decode("ascii", "ignore"))
-    if non_ascii * 4 <= len(data) and not re.search(rb"[\x80-\x9f]", data):
+    is_mostly_ascii = non_ascii * 4 <= len(data)
+    if is_mostly_ascii and not re.search(rb"[\x80-\x9f]", data):
         return "latin-1", data.decode("latin-1")
     return "", None
 
 
-_UTF16_BOMS = ((b"\xff\xfe", "utf-16", "utf-16"), (b"\xfe\xff", "utf-16", "utf-16"))
+_BYTE_ORDER_MARKS = (
+    (b"\xef\xbb\xbf", "utf-8-sig", "utf-8 with BOM"),
+    (b"\xff\xfe", "utf-16", "utf-16"),
+    (b"\xfe\xff", "utf-16", "utf-16"),
+)
+"""Each mark with its codec and the name that is shown."""
+_ASCII_TEXT_BYTES = bytes(range(32, 127)) + b"\t\r\n"
 
 
 def _decode_utf16_without_bom(data: bytes) -> tuple[str, str | None]:
     """Decode UTF-16 that has no BOM. It is recognized because every other byte of ASCII text is zero."""
-    if len(data) >= 4 and len(data) % 2 == 0:
-        for codec, zeros, others in (("utf-16-le", data[1::2], data[::2]), ("utf-16-be", data[::2], data[1::2])):
-            if zeros.count(0) * 10 >= len(zeros) * 9 and not others.translate(None, bytes(range(32, 127)) + b"\t\r\n"):
-                return codec, data.decode(codec, "replace")
+    if len(data) < 4 or len(data) % 2:
+        return "", None
+
+    even = data[::2]
+    odd = data[1::2]
+    for codec, high_bytes, low_bytes in (("utf-16-le", odd, even), ("utf-16-be", even, odd)):
+        is_mostly_zero = high_bytes.count(0) * 10 >= len(high_bytes) * 9
+        if is_mostly_zero and not low_bytes.translate(None, _ASCII_TEXT_BYTES):
+            return codec, data.decode(codec, "replace")
     return "", None
 
 
 # Layers
 
 
-def _unwrap_layer(data: bytes) -> tuple[str, bytes, bool] | None:
-    """Return the outermost layer's name, its content and whether that was truncated, or None if there is no layer."""
+class _Layer(Struct, frozen=True):
+    name: str
+    content: bytes
+    truncated: bool = False
+
+
+def _unwrap_layer(data: bytes) -> _Layer | None:
+    """Return the outermost layer, or None if there is none."""
     for name, matches, create_decompressor in _COMPRESSION_FORMATS:
         if not matches(data):
             continue
@@ -169,9 +191,10 @@ def _unwrap_layer(data: bytes) -> tuple[str, bytes, bool] | None:
             continue
         is_too_large = len(content) > MAX_DECOMPRESSED_BYTES
         if decompressor.eof or is_too_large:
-            return name, content[:MAX_DECOMPRESSED_BYTES], is_too_large
+            return _Layer(name, content[:MAX_DECOMPRESSED_BYTES], truncated=is_too_large)
+
     content = _decode_base64(data)
-    return ("base64", content, False) if content is not None else None
+    return _Layer("base64", content) if content is not None else None
 
 
 def _decode_base64(data: bytes) -> bytes | None:
@@ -183,10 +206,13 @@ def _decode_base64(data: bytes) -> bytes | None:
         content = base64.b64decode(normalized + b"=" * (-len(normalized) % 4), validate=True)
     except (binascii.Error, ValueError):
         return None
-    recognized = any(matches(content) for _, matches, _ in _COMPRESSION_FORMATS) or render_java(content) is not None
-    decoded = None if recognized else decode_text(content)
+
+    is_compressed = any(matches(content) for _, matches, _ in _COMPRESSION_FORMATS)
+    if is_compressed or render_java(content) is not None:
+        return content
     # Accept only plain UTF-8. Any other encoding would be a guess on top of a guess.
-    return content if recognized or (decoded is not None and decoded[1] is not None and not decoded[0]) else None
+    encoding, text = decode_text(content)
+    return content if text is not None and not encoding else None
 
 
 class _Decompressor(Protocol):
@@ -221,7 +247,7 @@ def _strip_pbuf_header(data: bytes) -> tuple[str, bytes]:
     start = data.find(b"PBUF", 0, 512)
     if data[:1] == b"\xff" and start == 5 + int.from_bytes(data[1:5], "big"):
         return "HBase ", data[start + 4 :]
-    return ("", data[4:]) if data.startswith(b"PBUF") else ("", data)
+    return "", data.removeprefix(b"PBUF")
 
 
 # Text formats
@@ -234,8 +260,7 @@ _PROPERTY_LINE_PATTERN = re.compile(r"\s*([#!].*|[\w.\-/\[\]]+\s*[=:].*)?")
 
 def detect_text_format(text: str) -> str:
     """Return "json", "xml", "yaml", "properties" or "text"."""
-    start = text.lstrip()[:1]
-    if start in ("{", "[") and start:
+    if text.lstrip().startswith(("{", "[")):
         try:
             json.loads(text, parse_int=str)
         except (ValueError, RecursionError):
@@ -243,18 +268,22 @@ def detect_text_format(text: str) -> str:
         return "json"
     if _XML_PATTERN.match(text) and text.rstrip().endswith(">"):
         return "xml"
+
     lines = text.split("\n", 200)[:200]
     nonblank = [line.rstrip("\r") for line in lines if line.strip()]
-    if sum("=" in line for line in nonblank) and all(_PROPERTY_LINE_PATTERN.fullmatch(line) for line in nonblank):
+    if _is_properties(nonblank):
         return "properties"
-    key_count = sum(bool(re.match(r"\s*(- )?[\w.\"'/-]+:(\s|$)", line)) for line in nonblank)
-    if (
-        key_count
-        and (key_count > 1 or nonblank[0].startswith("---"))
-        and all(_is_indented(line) or _YAML_LINE_PATTERN.fullmatch(line) for line in nonblank)
-    ):
-        return "yaml"
-    return "text"
+    return "yaml" if _is_yaml(nonblank) else "text"
+
+
+def _is_properties(lines: list[str]) -> bool:
+    return any("=" in line for line in lines) and all(_PROPERTY_LINE_PATTERN.fullmatch(line) for line in lines)
+
+
+def _is_yaml(lines: list[str]) -> bool:
+    key_count = sum(bool(re.match(r"\s*(- )?[\w.\"'/-]+:(\s|$)", line)) for line in lines)
+    has_structure = key_count > 1 or (key_count == 1 and lines[0].startswith("---"))
+    return has_structure and all(_is_indented(line) or _YAML_LINE_PATTERN.fullmatch(line) for line in lines)
 
 
 def _is_indented(line: str) -> bool:

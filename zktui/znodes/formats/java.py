@@ -4,22 +4,41 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+# The type codes of java.io.ObjectStreamConstants.
+_TC_CLASSDESC = b"r"
+_TC_OBJECT = b"s"
+_TC_STRING = b"t"
+_TC_ARRAY = b"u"
+_TC_ENUM = b"~"
+
 
 def render_java(data: bytes) -> list[str] | None:
     """Return rows that describe a Java serialization stream, based on its header, or None for any other data."""
     if not data.startswith(b"\xac\xed\x00\x05") or len(data) < 6:
         return None
+
     rows = ["Java serialization, version 5"]
-    type_code, rest = data[4:5], data[5:]
-    if type_code == b"t" and (text := _read_java_string(rest)) is not None:
+    type_code = data[4:5]
+    rest = data[5:]
+    if type_code == _TC_STRING and (text := _read_java_string(rest)) is not None:
         return [*rows, "a string:", *text.split("\n")]
-    if type_code in (b"s", b"u", b"~") and rest[:1] == b"r":
+    if type_code in (_TC_OBJECT, _TC_ARRAY, _TC_ENUM) and rest.startswith(_TC_CLASSDESC):
         name = _read_java_string(rest[1:])
         if name is not None:
-            rows.append(f"{'an array' if type_code == b'u' else 'an object'} of {name}")
-            rows += [f"  {field}" for field in _iter_java_fields(rest[1 + 2 + len(name.encode()) :])]
-    texts = [text for text in _extract_strings(data[5:]) if text not in rows]
-    return [*rows, "", "Embedded strings:", *(f"  {text}" for text in texts)] if texts else rows
+            kind = "an array" if type_code == _TC_ARRAY else "an object"
+            rows.append(f"{kind} of {name}")
+            rows += [f"  {field}" for field in _iter_java_fields(_skip_string(rest, name))]
+
+    texts = [text for text in _extract_strings(rest) if text not in rows]
+    if texts:
+        rows += ["", "Embedded strings:"]
+        rows += [f"  {text}" for text in texts]
+    return rows
+
+
+def _skip_string(data: bytes, text: str) -> bytes:
+    """Return the data after a type code, a length of two bytes and this text."""
+    return data[3 + len(text.encode()) :]
 
 
 def _read_java_string(data: bytes) -> str | None:
@@ -50,16 +69,19 @@ def _iter_java_fields(data: bytes) -> Iterator[str]:
     count = int.from_bytes(data[9:11], "big")
     data = data[11:]
     for _ in range(min(count, 200)):
-        type_code, name = data[:1].decode("latin-1"), _read_java_string(data[1:])
+        type_code = data[:1].decode("latin-1")
+        name = _read_java_string(data[1:])
         if name is None:
             return
-        data = data[3 + len(name.encode()) :]
+        data = _skip_string(data, name)
         if type_code in _JAVA_PRIMITIVES:
             yield f"{_JAVA_PRIMITIVES[type_code]} {name}"
             continue
-        type_name = _read_java_string(data[1:]) if data[:1] == b"t" else None
-        data = data[3 + len(type_name.encode()) :] if type_name is not None else data[5:]  # else a back-reference
-        yield f"{type_name.strip('L;').replace('/', '.') if type_name else 'object'} {name}"
+
+        signature = _read_java_string(data[1:]) if data.startswith(_TC_STRING) else None
+        data = _skip_string(data, signature) if signature is not None else data[5:]  # else a back-reference
+        type_name = signature.strip("L;").replace("/", ".") if signature else "object"
+        yield f"{type_name} {name}"
 
 
 def _extract_strings(data: bytes) -> list[str]:

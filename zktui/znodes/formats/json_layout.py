@@ -24,9 +24,13 @@ def indent_tokens(text: str, max_chars: int) -> list[str] | None:
     length = 0
     for token, following in pairwise(chain(_iter_tokens(text), [""])):
         opens = token in _OPENERS
-        depth += opens - (token in _CLOSERS)
+        if opens:
+            depth += 1
+        elif token in _CLOSERS:
+            depth -= 1
         line += ": " if token == ":" else token  # noqa: S105  # not a secret
 
+        # A line ends after an opener and before a closer, but an empty container stays on one line.
         is_last_item = following in _CLOSERS
         if token == "," or opens != is_last_item:  # noqa: S105
             lines.append(line)

@@ -38,16 +38,20 @@ def _parse_fields(text: str) -> Fields:
 
 
 def _format_list(value: object) -> str:
-    return ", ".join(str(item) for item in cast("Sequence[object]", value)) if isinstance(value, list) else "none"
+    if not isinstance(value, list):
+        return "none"
+    return ", ".join(str(item) for item in cast("Sequence[object]", value))
 
 
 def _describe_kafka_broker(match: re.Match[str], fields: Fields, _: str) -> str:
     endpoints = fields.get("endpoints")
-    host, port = fields.get("host"), fields.get("port")
+    host = fields.get("host")
+    port = fields.get("port")
     address = f"{host}:{port}" if host else ""
     if not address and isinstance(endpoints, list) and endpoints:
         address = str(cast("Sequence[object]", endpoints)[0])
-    return f"Kafka broker {match[1]}{f' at {address}' if address else ''}"
+    broker = f"Kafka broker {match[1]}"
+    return f"{broker} at {address}" if address else broker
 
 
 def _describe_kafka_controller(_: re.Match[str], fields: Fields, __: str) -> str:
@@ -61,9 +65,10 @@ def _describe_kafka_topic(match: re.Match[str], fields: Fields, _: str) -> str:
     assignments = cast("dict[str, object]", partitions).values()
     if not all(isinstance(brokers, list) for brokers in assignments):
         return ""
+
     replicas = {len(cast("Sequence[object]", brokers)) for brokers in assignments}
     replica_counts = " or ".join(str(number) for number in sorted(replicas))
-    partition_count = format_count(len(cast("dict[str, object]", partitions)), "partition")
+    partition_count = format_count(len(assignments), "partition")
     return f"Kafka topic {match[1]}: {partition_count}, {replica_counts} replicas each"
 
 
@@ -82,7 +87,7 @@ def _describe_hbase_server(match: re.Match[str], _: Fields, __: str) -> str:
 
 def _describe_hbase_master(_: re.Match[str], __: Fields, text: str) -> str:
     host = next((word for word in _HOST_PATTERN.findall(text) if "." in word), "")
-    return f"Active HBase master{f', {host}' if host else ''}"
+    return f"Active HBase master, {host}" if host else "Active HBase master"
 
 
 def _describe_solr_overseer(_: re.Match[str], fields: Fields, __: str) -> str:
@@ -96,8 +101,11 @@ def _describe_solr_shard(match: re.Match[str], fields: Fields, _: str) -> str:
 
 def _describe_solr_collection(match: re.Match[str], fields: Fields, _: str) -> str:
     shards = get_nested(fields, match[1], "shards")
-    suffix = f": {format_count(len(cast('dict[str, object]', shards)), 'shard')}" if isinstance(shards, dict) else ""
-    return f"Solr collection {match[1]}{suffix}"
+    description = f"Solr collection {match[1]}"
+    if isinstance(shards, dict):
+        count = len(cast("dict[str, object]", shards))
+        description += f": {format_count(count, 'shard')}"
+    return description
 
 
 def _from_template(template: str) -> _Describer:
@@ -135,5 +143,6 @@ def _describe_curator_service(fields: Fields) -> str:
     """Describe a Curator service discovery instance, which is stored as JSON under any path."""
     if {"name", "id", "address", "serviceType"} <= fields.keys():
         port = fields.get("port") or fields.get("sslPort")
-        return f"Curator: service {fields['name']} at {fields['address']}{f':{port}' if port else ''}"
+        description = f"Curator: service {fields['name']} at {fields['address']}"
+        return f"{description}:{port}" if port else description
     return ""

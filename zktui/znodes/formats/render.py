@@ -69,7 +69,9 @@ class HexRows(Sequence[str]):
         start = index * self._columns
         chunk = self._data[start : start + self._columns]
         text = "".join(chr(byte) if 0x20 <= byte < 0x7F else "·" for byte in chunk)
-        return f"{start:06x}  {chunk.hex(' ', -4):<{self._columns * 2 + self._columns // 4}} {text}"
+        digits = chunk.hex(" ", -4)
+        width = self._columns * 2 + self._columns // 4
+        return f"{start:06x}  {digits:<{width}} {text}"
 
 
 def render_value(data: bytes, display_format: DisplayFormat = DisplayFormat.AUTO, columns: int = 16) -> RenderedValue:
@@ -78,11 +80,12 @@ def render_value(data: bytes, display_format: DisplayFormat = DisplayFormat.AUTO
     `AUTO` and `JSON` show the content inside all layers. `TEXT` and `HEX` show the raw data.
     """
     if not data:
-        return RenderedValue(display_format, ())
+        return RenderedValue(display_format, rows=())
     if display_format is DisplayFormat.HEX:
         return RenderedValue(display_format, HexRows(data, columns))
     if display_format is DisplayFormat.TEXT:
         return RenderedValue(display_format, list(_wrap_lines(data.decode("utf-8", "backslashreplace"))))
+
     decoded = decode_value(data)
     label = decoded.label
     if decoded.truncated:
@@ -91,15 +94,14 @@ def render_value(data: bytes, display_format: DisplayFormat = DisplayFormat.AUTO
         if decoded.rows:
             return RenderedValue(DisplayFormat.TEXT, [line for row in decoded.rows for line in _wrap_lines(row)], label)
         return RenderedValue(DisplayFormat.HEX, HexRows(decoded.data, columns), f"{label} › hex" if label else "")
-    rows = None
-    if display_format is DisplayFormat.JSON or (
-        decoded.format_name == "json" and len(decoded.data) <= MAX_AUTO_INDENT_BYTES
-    ):
+
+    can_auto_indent = len(decoded.data) <= MAX_AUTO_INDENT_BYTES
+    if display_format is DisplayFormat.JSON or (decoded.format_name == "json" and can_auto_indent):
         rows = indent_json(decoded.text)
-    if rows is not None:
-        return RenderedValue(DisplayFormat.JSON, rows, label)
-    if decoded.format_name == "xml" and len(decoded.data) <= MAX_AUTO_INDENT_BYTES:
-        rows = indent_xml(decoded.text)
+        if rows is not None:
+            return RenderedValue(DisplayFormat.JSON, rows, label)
+
+    rows = indent_xml(decoded.text) if decoded.format_name == "xml" and can_auto_indent else None
     return RenderedValue(DisplayFormat.TEXT, rows or list(_wrap_lines(decoded.text)), label)
 
 
@@ -128,25 +130,36 @@ def indent_xml(text: str) -> list[str] | None:
         return None
     if not text.rstrip().endswith(">"):  # Every unclosed "<" would scan the rest of the text.
         return None
+
     rows: list[list[str]] = []
-    depth, leaf = 0, False
+    depth = 0
+    is_in_leaf = False
     for match in _XML_TOKEN_PATTERN.finditer(text.strip()):
         token = match[0]
+        is_tag = token.startswith("<")
         closes = token.startswith("</")
-        depth -= closes
-        if rows and (not token.startswith("<") or (closes and leaf)):
+        opens = is_tag and not closes and not token.endswith("/>") and token[1] not in "?!"
+        if closes:
+            depth -= 1
+
+        # An element without children stays on one row, with its text and its closing tag.
+        continues_row = not is_tag or (closes and is_in_leaf)
+        if rows and continues_row:
             rows[-1].append(token)
         else:
             rows.append(["  " * min(max(0, depth), 40), token])
-        opens = token.startswith("<") and not closes and not token.endswith("/>") and token[1] not in "?!"
-        depth += opens
-        leaf = opens or (leaf and not token.startswith("<"))
+
+        if opens:
+            depth += 1
+        if is_tag:
+            is_in_leaf = opens
     return [line for row in rows for line in _wrap_lines("".join(row))]
 
 
 def build_stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
     """Return the (name, value) rows of a stat, named as in zkCli.sh. `now` is in seconds since the epoch."""
     stat = znode.stat
+    first_entry, *other_entries = znode.acl or ("not readable",)
     return [
         ("cZxid", f"{Zxid(stat.czxid)}"),
         ("ctime", format_stat_time(stat.ctime, now)),
@@ -159,7 +172,8 @@ def build_stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
         ("ephemeralOwner", format_owner(stat) or _NO_OWNER_LABEL),
         ("dataLength", f"{stat.data_length:,} B{_format_length_note(znode)}"),
         ("numChildren", f"{stat.num_children:,}"),
-        *(("acl" if n == 0 else "", entry) for n, entry in enumerate(znode.acl or ("not readable",))),
+        ("acl", first_entry),
+        *(("", entry) for entry in other_entries),
     ]
 
 
@@ -190,8 +204,11 @@ def summarize_znode(znode: Znode, format_label: str) -> list[str]:
     """Return the parts of the value pane's title, most important first. `format_label` is `RenderedValue.label`."""
     stat = znode.stat
     parts = [str(format_label)] if stat.data_length else []
-    parts += [f"v{stat.version}", "null" if znode.data is None else format_size(stat.data_length)]
-    return [*parts, format_owner(stat)] if stat.ephemeral_owner else parts
+    parts.append(f"v{stat.version}")
+    parts.append("null" if znode.data is None else format_size(stat.data_length))
+    if stat.ephemeral_owner:
+        parts.append(format_owner(stat))
+    return parts
 
 
 def format_owner(stat: Stat) -> str:
@@ -211,4 +228,6 @@ def format_owner(stat: Stat) -> str:
 def format_size(num_bytes: int) -> str:
     if num_bytes < 10_000:
         return f"{num_bytes:,} B"
-    return f"{num_bytes / 1024:,.0f} KiB" if num_bytes < 1 << 20 else f"{num_bytes / (1 << 20):,.1f} MiB"
+    if num_bytes < 1 << 20:
+        return f"{num_bytes / 1024:,.0f} KiB"
+    return f"{num_bytes / (1 << 20):,.1f} MiB"

@@ -19,7 +19,8 @@ class _UnjudgedError(Exception):
 
 def find_broken_syntax_reason(old: bytes | None, new: bytes | None) -> str:
     """Return a sentence on why the new value is not valid in the old one's format, or "" if there is no such change."""
-    old_text, new_text = decode_value(old or b"").text, decode_value(new or b"").text
+    old_text = decode_value(old or b"").text
+    new_text = decode_value(new or b"").text
     for name, find_error in (("JSON", _find_json_error), ("XML", _find_xml_error), ("YAML", _find_yaml_error)):
         try:
             if old_text is None or find_error(old_text):
@@ -57,22 +58,30 @@ def _find_xml_error(text: str) -> str:
 
 
 def _find_yaml_error(text: str) -> str:
-    anchors, depth, has_collection = set[str | None](), 0, False
+    anchors = set[str | None]()
+    depth = 0
+    has_collection = False
     try:
         for event in yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
             if isinstance(event, yaml.AliasEvent) and event.anchor not in anchors:
                 return f"the alias {event.anchor} is not defined"
             if isinstance(event, yaml.NodeEvent):
                 anchors.add(event.anchor)
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            has_collection |= depth > 0
+
+            if isinstance(event, yaml.CollectionStartEvent):
+                depth += 1
+                has_collection = True
+            elif isinstance(event, yaml.CollectionEndEvent):
+                depth -= 1
             if depth > MAX_YAML_DEPTH:
                 raise _UnjudgedError
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
-        return f"{error.problem}" + (f" at line {mark.line + 1}, column {mark.column + 1}" if mark else "")
+        position = f" at line {mark.line + 1}, column {mark.column + 1}" if mark else ""
+        return f"{error.problem}{position}"
     except yaml.YAMLError:
         return "it has a character that YAML does not allow"
+
     if not has_collection:
         raise _UnjudgedError  # almost any text is a YAML scalar
     return ""

@@ -35,22 +35,39 @@ class Difference(Struct, frozen=True):
 
 def diff_trees(left: Iterable[ZnodeRecord], right: Iterable[ZnodeRecord]) -> Iterator[Difference]:
     """Yield the differences. Both sides must be in walk order, as `read_subtree` and `load_export` return them."""
-    lefts, rights = iter(left), iter(right)
-    left_record, right_record = next(lefts, None), next(rights, None)
-    while left_record is not None or right_record is not None:
-        if right_record is None or (
-            left_record is not None and split_path(left_record.path) < split_path(right_record.path)
-        ):
-            assert left_record is not None
-            yield Difference(left_record.path, (DifferenceKind.LEFT_ONLY,), left_record, None)
+    lefts = iter(left)
+    rights = iter(right)
+    left_record = next(lefts, None)
+    right_record = next(rights, None)
+    while left_record is not None and right_record is not None:
+        left_key = split_path(left_record.path)
+        right_key = split_path(right_record.path)
+        if left_key < right_key:
+            yield _build_left_only(left_record)
             left_record = next(lefts, None)
-        elif left_record is None or split_path(right_record.path) < split_path(left_record.path):
-            yield Difference(right_record.path, (DifferenceKind.RIGHT_ONLY,), None, right_record)
+        elif right_key < left_key:
+            yield _build_right_only(right_record)
             right_record = next(rights, None)
         else:
             if kinds := diff_records(left_record, right_record):
                 yield Difference(left_record.path, kinds, left_record, right_record)
-            left_record, right_record = next(lefts, None), next(rights, None)
+            left_record = next(lefts, None)
+            right_record = next(rights, None)
+
+    if left_record is not None:
+        yield _build_left_only(left_record)
+        yield from map(_build_left_only, lefts)
+    if right_record is not None:
+        yield _build_right_only(right_record)
+        yield from map(_build_right_only, rights)
+
+
+def _build_left_only(record: ZnodeRecord) -> Difference:
+    return Difference(record.path, (DifferenceKind.LEFT_ONLY,), left=record, right=None)
+
+
+def _build_right_only(record: ZnodeRecord) -> Difference:
+    return Difference(record.path, (DifferenceKind.RIGHT_ONLY,), left=None, right=record)
 
 
 def diff_records(left: ZnodeRecord, right: ZnodeRecord) -> tuple[DifferenceKind, ...]:
@@ -71,7 +88,9 @@ def parse_side(text: str) -> tuple[str, str] | None:
     if text.startswith("/"):
         return "", text.rstrip("/") or "/"
     name, colon, path = text.partition(":/")
-    return (name, f"/{path.rstrip('/')}") if colon and name != "file" else None
+    if not colon or name == "file":
+        return None
+    return name, "/" + path.rstrip("/")
 
 
 def suggest_file_prefix(side: str, records: Iterable[ZnodeRecord]) -> Iterator[ZnodeRecord]:
@@ -80,5 +99,6 @@ def suggest_file_prefix(side: str, records: Iterable[ZnodeRecord]) -> Iterator[Z
         yield from records
     except ZnodeError as error:
         if error.not_found and error.path == side and os.path.isfile(side):  # noqa: PTH113  # this one never raises
-            raise ZnodeError(side, error.code, f"for the file, write {shlex.quote(f'file:{side}')}") from None
+            argument = shlex.quote(f"file:{side}")
+            raise ZnodeError(side, error.code, f"for the file, write {argument}") from None
         raise

@@ -31,7 +31,9 @@ class ExportStream:
     def __init__(
         self, client: ZnodeClient, root: str, progress: Progress, *, acls: bool = True, excluded: tuple[str, ...] = ()
     ) -> None:
-        self.count = self.unreadable = self.masked = 0
+        self.count = 0
+        self.unreadable = 0
+        self.masked = 0
         records = self._count(read_subtree(client, root, progress, acls=acls, excluded=excluded))
         now = datetime.now(UTC).isoformat(timespec="seconds")
         self._lines = encode_export(records, top=root, place=client.ensemble_id, at=now)
@@ -46,8 +48,10 @@ class ExportStream:
     def _count(self, records: Iterable[ZnodeRecord]) -> Iterator[ZnodeRecord]:
         for record in records:
             self.count += 1
-            self.unreadable += bool(record.read_error)
-            self.masked += is_masked(record.acl)
+            if record.read_error:
+                self.unreadable += 1
+            if is_masked(record.acl):
+                self.masked += 1
             yield record
 
 
@@ -83,8 +87,10 @@ def _save_atomically(file: Path, export: ExportStream, *, compress: bool) -> Sav
             _write(stream, export, compress=compress)
             stream.flush()
             os.fsync(descriptor)
+
         if not export.is_complete and _is_complete_export(destination):
-            file = destination = destination.with_stem(f"{destination.stem}.incomplete")
+            destination = destination.with_stem(f"{destination.stem}.incomplete")
+            file = destination
         replaced = destination.exists()
         temporary.replace(destination)
     finally:
@@ -128,7 +134,8 @@ def _read_records(stream: IO[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
     buffered = io.BufferedReader(_RewoundStream(magic, stream))
     with gzip.GzipFile(fileobj=buffered, mode="rb") if magic == _GZIP_MAGIC else buffered as source:
         try:
-            yield from decode_export(iter(partial(source.readline, MAX_LINE_BYTES + 1), b""))
+            read_line = partial(source.readline, MAX_LINE_BYTES + 1)
+            yield from decode_export(iter(read_line, b""))
         except (EOFError, zlib.error, gzip.BadGzipFile):
             raise InvalidExportError("The export is damaged or truncated: it cannot be decompressed.") from None
 

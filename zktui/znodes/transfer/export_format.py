@@ -70,7 +70,12 @@ def read_subtree(
 
 def to_record(znode: ZnodeState, path: str = "") -> ZnodeRecord:
     return ZnodeRecord(
-        path or znode.path, znode.data, znode.acl, get_owner_session(znode.stat), znode.read_error, znode.stat
+        path=path or znode.path,
+        data=znode.data,
+        acl=znode.acl,
+        owner=get_owner_session(znode.stat),
+        read_error=znode.read_error,
+        stat=znode.stat,
     )
 
 
@@ -117,28 +122,41 @@ def _encode_line(document: Fields) -> bytes:
 def decode_export(lines: Iterable[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
     """Yield each record with its line number. Raises `InvalidExportError`, possibly after the last record."""
     numbered = ((number, line) for number, line in enumerate(lines, 1) if len(line) > MAX_LINE_BYTES or line.strip())
-    _check_header(*next(numbered, (0, b"")))
+    header = next(numbered, None)
+    if header is None:
+        raise InvalidExportError(f"The file is empty. {_EXPECTED_FORMAT_HINT}")
+    _check_header(*header)
+
     count = 0
     for number, line in numbered:
         document = _decode_line(line, number)
         if "format" in document:
             raise _make_second_export_error(number)
-        if "end" not in document:
-            count += 1
-            yield number, decode_record(document, number)
-            continue
-        if (expected := _get_field(document, "end", int, number)) is None:
-            raise _make_type_error("end", int, number)
-        if expected != count:
-            raise InvalidExportError(f"Line {number} gives a count of {expected} znodes, but the export has {count}.")
-        for extra_number, extra in numbered:
-            if EXPORT_FORMAT.encode() in extra[:200]:
-                raise _make_second_export_error(extra_number)
-            raise InvalidExportError(
-                f"Line {extra_number} comes after the end of the export on line {number}. Remove it."
-            )
-        return
+        if "end" in document:
+            _check_count(document, count, number)
+            _check_nothing_follows(numbered, end_line=number)
+            return
+        count += 1
+        yield number, decode_record(document, number)
     raise InvalidExportError(f"The export is truncated after {count} znodes: its last line is missing.")
+
+
+def _check_count(trailer: Fields, count: int, line: int) -> None:
+    expected = _get_field(trailer, "end", int, line)
+    if expected is None:
+        raise _make_type_error("end", int, line)
+    if expected != count:
+        raise InvalidExportError(f"Line {line} gives a count of {expected} znodes, but the export has {count}.")
+
+
+def _check_nothing_follows(numbered_lines: Iterator[tuple[int, bytes]], end_line: int) -> None:
+    extra = next(numbered_lines, None)
+    if extra is None:
+        return
+    number, line = extra
+    if EXPORT_FORMAT.encode() in line[:200]:
+        raise _make_second_export_error(number)
+    raise InvalidExportError(f"Line {number} comes after the end of the export on line {end_line}. Remove it.")
 
 
 def decode_record(document: Fields, line: int) -> ZnodeRecord:
@@ -148,16 +166,26 @@ def decode_record(document: Fields, line: int) -> ZnodeRecord:
         raise InvalidExportError(f'Line {line} has no "path".')
     if reason := find_path_error(path):
         raise InvalidExportError(f'Line {line} has an invalid "path": {reason}.')
-    owner, read_error = _get_field(document, "ephemeral", str, line), _get_field(document, "unread", str, line)
-    return ZnodeRecord(path, _decode_data(document, line), _decode_acl(document, line), owner or "", read_error or "")
+
+    owner = _get_field(document, "ephemeral", str, line)
+    read_error = _get_field(document, "unread", str, line)
+    return ZnodeRecord(
+        path=path,
+        data=_decode_data(document, line),
+        acl=_decode_acl(document, line),
+        owner=owner or "",
+        read_error=read_error or "",
+    )
 
 
 def _decode_data(document: Fields, line: int) -> bytes | None:
-    text, encoded = _get_field(document, "text", str, line), _get_field(document, "base64", str, line)
+    text = _get_field(document, "text", str, line)
+    encoded = _get_field(document, "base64", str, line)
     if text is not None and encoded is not None:
         raise InvalidExportError(f'Line {line} has both "text" and "base64". Remove one of them.')
     if text is None and encoded is None and (keys := document.keys() & _MISTAKEN_DATA_KEYS):
         raise InvalidExportError(f'Line {line} has the key "{min(keys)}", but data belongs in "text" or "base64".')
+
     try:
         if encoded is not None:
             return base64.b64decode(encoded, validate=True)
@@ -200,8 +228,6 @@ def _make_second_export_error(line: int) -> InvalidExportError:
 
 
 def _check_header(number: int, line: bytes) -> None:
-    if not number:
-        raise InvalidExportError(f"The file is empty. {_EXPECTED_FORMAT_HINT}")
     if line.startswith((b"\xff\xfe", b"\xfe\xff")):
         raise InvalidExportError(
             "Line 1 is UTF-16, but an export must be UTF-8. Convert it with iconv -f UTF-16 -t UTF-8."
@@ -238,4 +264,5 @@ def _exceeds_structure_limit(line: bytes) -> bool:
     unescaped = line.replace(b"\\\\", b"").replace(b'\\"', b"")
     if unescaped.count(b'"') > _MAX_STRUCTURE_BYTES:
         return True
-    return sum(map(len, unescaped.split(b'"')[::2])) > _MAX_STRUCTURE_BYTES
+    outside_strings = unescaped.split(b'"')[::2]
+    return sum(map(len, outside_strings)) > _MAX_STRUCTURE_BYTES
