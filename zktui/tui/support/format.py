@@ -7,7 +7,11 @@ from collections.abc import Sequence
 from zktui.tui.support.text import Align, Span, measure_width, sanitize
 
 LEADER_MARK = "★"
-OK_MARK, WAIT_MARK, STOP_MARK, CURRENT_MARK, PENDING_MARK = "✓", "…", "■", "▸", "·"
+OK_MARK = "✓"
+WAIT_MARK = "…"
+STOP_MARK = "■"
+CURRENT_MARK = "▸"
+PENDING_MARK = "·"
 
 CellContent = Sequence[Span] | Span | str
 

@@ -53,8 +53,8 @@ def find_member_problems(
 ) -> tuple[MemberProblem, ...]:
     """Return a problem for each member that is not serving and each voter that has no pod.
 
-    `in_maintenance` names the members that the current run has taken down, `in_unfinished_run` those that an
-    unfinished run has moved, and `in_other_run` those of a run in another terminal.
+    `in_maintenance` names the members that the current run has taken down, `in_unfinished_run` the members that an
+    unfinished run has moved, and `in_other_run` the members that a run in another terminal has taken down.
     """
     problems: list[MemberProblem] = []
     for name, member in iter_member_slots(ensemble):
@@ -91,7 +91,8 @@ def _diagnose_member(name: str, member: Member | None, view: ClusterView) -> Mem
         return MemberProblem(name, "is Pending", "are Pending", KeySuggestion.NODES)
     node = view.get_node(pod.node)
     if node is not None and not node.ready:
-        return MemberProblem(name, "is NotReady", "are NotReady", KeySuggestion.NODES, node.name)
+        return MemberProblem(name, "is NotReady", "are NotReady", KeySuggestion.NODES, node=node.name)
+
     if not _is_running(pod):
         return MemberProblem(name, f"is down ({pod.status})", f"are down ({pod.status})")
     match member.role:
@@ -111,19 +112,18 @@ def _is_running(pod: Pod) -> bool:
 
 def describe_problems(problems: Sequence[MemberProblem], member_count: int) -> str:
     """Describe the problems in one phrase, such as `zk-0 and zk-2 are unreachable, zk-1 is Pending`."""
-    if (
-        member_count > 1
-        and len(problems) == member_count
-        and len({problem.plural for problem in problems}) == 1
-        and not problems[0].node
-    ):
+    affects_all = member_count > 1 and len(problems) == member_count
+    has_one_reason = len({problem.plural for problem in problems}) == 1
+    if affects_all and has_one_reason and not problems[0].node:
         return f"all {format_count(member_count, 'member')} {problems[0].plural}"
+
     phrases: list[str] = []
     ordered = sorted(problems, key=lambda problem: (problem.looking, problem.plural))
     for _, group in groupby(ordered, key=lambda problem: problem.plural):
         by_subject = {problem.node or problem.name: problem for problem in group}
         first = next(iter(by_subject.values()))
-        phrases.append(f"{join_names(by_subject)} {first.singular if len(by_subject) == 1 else first.plural}")
+        reason = first.singular if len(by_subject) == 1 else first.plural
+        phrases.append(f"{join_names(by_subject)} {reason}")
     return ", ".join(phrases)
 
 
@@ -148,10 +148,10 @@ class FirstSeen(Struct, frozen=True):
 
     def format(self, now: float) -> str:
         """Format the time as `14:03:12`, or with its date once it is 20 hours old. `now` is wall-clock time."""
-        needs_date = now - self.timestamp > SHOW_DATE_AFTER
-        text = (
-            time.strftime("%d %b %H:%M", time.localtime(self.timestamp)) if needs_date else format_time(self.timestamp)
-        )
+        if now - self.timestamp > SHOW_DATE_AFTER:
+            text = time.strftime("%d %b %H:%M", time.localtime(self.timestamp))
+        else:
+            text = format_time(self.timestamp)
         return text if self.exact else f"before {text}"
 
 
@@ -166,28 +166,28 @@ class FirstSeenTracker:
 
     def update(self, view: ClusterView) -> None:
         """Record the problems in a view, and forget the subjects that it no longer contains."""
-        previous, self._first_seen = self._first_seen, {}
+        previous = self._first_seen
+        self._first_seen = {}
 
-        def record(subject: Hashable, healthy: bool, last_seen: float | None = None) -> None:
+        def record(subject: Hashable, *, healthy: bool, last_seen: float | None = None) -> None:
             start = previous.get(subject)
             if not healthy and start is None:
                 at = view.at if last_seen is None else last_seen
-                start = FirstSeen(at, view.timestamp - (view.at - at), subject in previous or last_seen is not None)
+                is_exact = subject in previous or last_seen is not None
+                start = FirstSeen(at, timestamp=view.timestamp - (view.at - at), exact=is_exact)
             self._first_seen[subject] = None if healthy else start
 
         for kind, freshness in view.sources.items():
-            record(
-                kind,
-                freshness.state is SourceState.LIVE,
-                freshness.last_seen_at if freshness.last_seen_at > float("-inf") else None,
-            )
+            last_seen = freshness.last_seen_at if freshness.last_seen_at > float("-inf") else None
+            record(kind, healthy=freshness.state is SourceState.LIVE, last_seen=last_seen)
+
         for ensemble in view.ensembles:
-            record(ensemble.key, ensemble.quorum.health is QuorumHealth.QUORUM)
-            record((ensemble.key, VOTER_MISMATCH), not ensemble.voter_conflicts)
-            record((ensemble.key, CROWDED_NODE), not ensemble.crowded_nodes)
-            record((ensemble.key, SEPARATE_DATA), not describe_separate_data(ensemble.members))
+            record(ensemble.key, healthy=ensemble.quorum.health is QuorumHealth.QUORUM)
+            record((ensemble.key, VOTER_MISMATCH), healthy=not ensemble.voter_conflicts)
+            record((ensemble.key, CROWDED_NODE), healthy=not ensemble.crowded_nodes)
+            record((ensemble.key, SEPARATE_DATA), healthy=not describe_separate_data(ensemble.members))
             for name, member in iter_member_slots(ensemble):
-                record((ensemble.key, name), member is not None and member.report.mode.is_serving)
+                record((ensemble.key, name), healthy=member is not None and member.report.mode.is_serving)
 
     def get(self, subject: Hashable) -> FirstSeen | None:
         """Return when the subject's problem was first seen, or None if it has no problem."""

@@ -19,6 +19,7 @@ def describe_work(work: NodeWork, options: Options) -> str:
         return "node is not rebooting"
     if options.exec is not None and work.is_start_due:
         return "starting --exec"
+
     waits = {
         Until.REBOOTED: "waiting for reboot",
         Until.REPLACED: "waiting for node replacement",
@@ -34,16 +35,19 @@ def _iter_needs(run: Run) -> Iterator[Hashable]:
     node = run.node
     if run.status.has_ended or run.aborting:
         return
+
     if run.status is RunStatus.PAUSED and run.reason:
         yield "paused", run.reason
     if node is None:
         return
+
     if run.blocked_gates:
         yield "blocked", node.name
     if (wait := run.check_wait) is not None and wait.is_overdue:
         yield "check", wait.node, wait.check
     if node.is_held and run.plan.options.hold.kind is not HoldKind.SECONDS:
         yield "held", node.name
+
     if (work := node.active_work) is None:
         return
     if work.problem:

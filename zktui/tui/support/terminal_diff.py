@@ -48,17 +48,26 @@ class TerminalDiffFilter:
         old = self._lines.get(new.y, {}).get(new.x)
         if old is None or old.end != new.end:
             return new
-        before, after = list(old.strip), list(new.strip)
-        limit = min(len(before), len(after)) - 1
-        leading = next((n for n in range(limit) if before[n] != after[n]), limit)
-        trailing = next((n for n in range(limit - leading) if before[-1 - n] != after[-1 - n]), limit - leading)
+
+        before = list(old.strip)
+        after = list(new.strip)
+        max_trimmed = min(len(before), len(after)) - 1
+        leading = 0
+        while leading < max_trimmed and before[leading] == after[leading]:
+            leading += 1
+        trailing = 0
+        while leading + trailing < max_trimmed and before[-1 - trailing] == after[-1 - trailing]:
+            trailing += 1
+
         offset = sum(segment.cell_length for segment in after[:leading])
         return PlacedStrip(new.x + offset, new.y, Strip(after[leading : len(after) - trailing]))
 
     def _record(self, new: PlacedStrip) -> None:
         """Remember a written strip, and drop those that it overlaps."""
         line = self._lines.setdefault(new.y, {})
-        if (old := line.get(new.x)) is None or old.end != new.end:
-            for other in [other for other in line.values() if other.x < new.end and new.x < other.end]:
+        old = line.get(new.x)
+        if old is None or old.end != new.end:
+            overlapped = [other for other in line.values() if other.x < new.end and new.x < other.end]
+            for other in overlapped:
                 del line[other.x]
         line[new.x] = new

@@ -28,6 +28,16 @@ class Span(NamedTuple):
     tone: Tone = Tone.PLAIN
 
 
+def join_spans(separator: Span, groups: Iterable[Sequence[Span]]) -> list[Span]:
+    """Concatenate groups of spans, with the separator between each two."""
+    joined: list[Span] = []
+    for index, group in enumerate(groups):
+        if index:
+            joined.append(separator)
+        joined += group
+    return joined
+
+
 def measure_width(text: str) -> int:
     """Return the width of printable text in terminal cells. A wide character takes two."""
     return len(text) if text.isascii() else cell_len(text)
@@ -46,7 +56,9 @@ def elide_middle(text: str, width: int) -> str:
     """Shorten printable text to at most `width` cells with an ellipsis in the middle, favoring its end."""
     if measure_width(text) <= width:
         return text
-    tail = text[len(text) - max(min(width - 2, 11), width * 2 // 3) :]
+
+    tail_length = max(min(width - 2, 11), width * 2 // 3)
+    tail = text[len(text) - tail_length :]
     while measure_width(tail) > width - 1:
         tail = tail[1:]
     return set_cell_size(text, width - 1 - measure_width(tail)) + "…" + tail
@@ -63,10 +75,13 @@ def fit_spans(spans: Sequence[Span], width: int, names: ShortNames) -> list[Span
     shortened = shorten_names(spans, width, names)
     if sum(measure_width(span.text) for span in shortened) <= width:
         return shortened
+
     # A line that is cut anyway keeps its names readable, unless they would be cut as well.
-    compact = shorten_names(spans, width, names, can_wrap=True)
+    if width > 2 * COMPACT_WIDTH:
+        shortened = shorten_names(spans, width, names, can_wrap=True)
+
     fitted: list[Span] = []
-    for span in compact if width > 2 * COMPACT_WIDTH else shortened:
+    for span in shortened:
         if measure_width(span.text) >= width:
             return [*fitted, Span(fit_to_width(f"{span.text} ", width), span.tone)]
         fitted.append(span)
@@ -101,12 +116,14 @@ def to_segments(
     styled = [(sanitize(span.text), styles[span.tone]) for span in spans]
     total = sum(measure_width(text) for text, _ in styled)
     base = styles[Tone.PLAIN]
+
     if total <= width:
         segments = [Segment(text, style) for text, style in styled if text]
         if total < width:
             pad = Segment(" " * (width - total), base)
             segments = [pad, *segments] if align == "right" else [*segments, pad]
         return segments
+
     segments = list[Segment]()
     remaining = width
     for text, style in styled:

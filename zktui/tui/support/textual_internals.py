@@ -164,7 +164,9 @@ class HookedApp(App[None]):
 
     # No public hook lies between the priority bindings and the focused widget's message queue.
     async def _check_bindings(self, key: str, priority: bool = False) -> bool:
-        return await super()._check_bindings(key, priority) or (priority and await self.intercept_key(key))
+        if await super()._check_bindings(key, priority):
+            return True
+        return priority and await self.intercept_key(key)
 
 
 class HookedMessagePump(MessagePump):

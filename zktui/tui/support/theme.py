@@ -149,8 +149,10 @@ TEXT_VARIABLES = (
     *("foreground", "foreground-muted", "text-success", "text-warning", "text-error", "text-accent", "text-primary"),
     *("success", "warning", "error", "secondary"),  # backgrounds of the wizard's status banner
 )
-MUTED_BLEND, CURSOR_BLEND = 0.62, 0.2
-"""The share of the foreground color in muted text, and at most of the primary color in an unfocused cursor line."""
+MUTED_BLEND = 0.62
+"""The share of the foreground color in muted text."""
+CURSOR_BLEND = 0.2
+"""The largest share of the primary color in an unfocused cursor line."""
 
 
 def compute_contrast_ratio(first: Color, second: Color) -> float:
@@ -159,26 +161,32 @@ def compute_contrast_ratio(first: Color, second: Color) -> float:
 
 
 def _compute_luminance(color: Color) -> float:
-    red, green, blue = (c / 12.92 if c <= 0.04045 else ((c + 0.055) / 1.055) ** 2.4 for c in color.normalized)
+    red, green, blue = map(_linearize_srgb, color.normalized)
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
+
+
+def _linearize_srgb(channel: float) -> float:
+    return channel / 12.92 if channel <= 0.04045 else ((channel + 0.055) / 1.055) ** 2.4
 
 
 def ensure_contrast(variables: Mapping[str, str], *, dark: bool) -> dict[str, str]:
     """Return a theme's variables with the text colors adjusted to be readable. Not for ANSI themes."""
     colors = {name: Color.parse(variables[name]) for name in (*BACKGROUND_VARIABLES, *TEXT_VARIABLES, "primary")}
     base = colors["background"]
-    backgrounds = [*(base + colors[name] for name in BACKGROUND_VARIABLES), base.blend(colors["primary"], CURSOR_BLEND)]
+    backgrounds = [base + colors[name] for name in BACKGROUND_VARIABLES]
+    backgrounds.append(base.blend(colors["primary"], CURSOR_BLEND))
     colors["foreground-muted"] = base.blend(colors["foreground"], MUTED_BLEND)
-    text_colors = {
-        name: _raise_contrast(base + colors[name], backgrounds, WHITE if dark else BLACK).hex for name in TEXT_VARIABLES
-    }
+
+    target = WHITE if dark else BLACK
+    text_colors = {name: _raise_contrast(base + colors[name], backgrounds, target).hex for name in TEXT_VARIABLES}
     muted_colors = dict.fromkeys(("text-muted", "text-disabled"), text_colors["foreground-muted"])
     return {**variables, **text_colors, **muted_colors, "footer-background": variables["surface"]}
 
 
 def make_readable(color: Color, background: Color) -> Color:
     """Lighten or darken a text color until it is readable on one background, such as that of the cursor."""
-    return _raise_contrast(color, [background], max(WHITE, BLACK, key=lambda c: compute_contrast_ratio(c, background)))
+    target = max(WHITE, BLACK, key=lambda extreme: compute_contrast_ratio(extreme, background))
+    return _raise_contrast(color, [background], target)
 
 
 def _raise_contrast(color: Color, backgrounds: Sequence[Color], target: Color) -> Color:

@@ -11,7 +11,8 @@ _ORIGINAL_TZ = os.environ.get("TZ")
 
 def set_zone(zone: str) -> None:
     """Set the process's time zone to a name from the tz database, or restore the original zone if it is empty."""
-    if (name := zone or _ORIGINAL_TZ) is None:
+    name = zone or _ORIGINAL_TZ
+    if name is None:
         os.environ.pop("TZ", None)
     else:
         os.environ["TZ"] = name
