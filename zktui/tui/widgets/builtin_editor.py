@@ -28,7 +28,8 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
 
     def __init__(self, text: str, name: str) -> None:
         super().__init__()
-        self._text, self._subject = text, name
+        self._text = text
+        self._subject = name
 
     def compose(self) -> ComposeResult:
         pane = Pane(TextArea(self._text, compact=True))

@@ -40,6 +40,7 @@ class CancelOnRemoveMixin(ErrorBoundaryMixin):
         assert isinstance(self, DOMNode)
         self.is_being_removed = True
         self.workers.cancel_node(self)  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
-        cleanups, self._cleanups = self._cleanups, ()
+        cleanups = self._cleanups
+        self._cleanups = ()
         for cleanup in cleanups:
             cleanup()

@@ -40,23 +40,38 @@ def layout_columns(
     not protected. Any spare cells go to the columns whose content is cut: see `_widen_cut_columns`.
     """
     widths = [
-        max(c.min_width, min(w, c.max_width) if c.max_width else 0)
-        for c, w in zip(columns, content_widths, strict=True)
+        max(column.min_width, min(content_width, column.max_width))
+        for column, content_width in zip(columns, content_widths, strict=True)
     ]
     visible = list(range(len(columns)))
-    while True:
-        if gaps := [gap for gap in (2, 1) if _sum_widths(visible, widths, gap) <= available]:
-            base = [PlacedColumn(i, widths[i]) for i in visible]
-            layouts = (
-                (_widen_cut_columns(columns, content_widths, base, available - _sum_widths(visible, widths, gap)), gap)
-                for gap in gaps
-            )
-            return min(layouts, key=lambda layout: sum(p.width < content_widths[p.index] for p in layout[0]))
-        droppable = [i for i in visible if columns[i].drop_priority > 0]
+    while _sum_widths(visible, widths, gap=1) > available:
+        droppable = [index for index in visible if columns[index].drop_priority > 0]
         if not droppable:
-            break
-        visible.remove(max(droppable, key=lambda i: (columns[i].drop_priority, i)))
-    excess = _sum_widths(visible, widths, 1) - available
+            return _shrink_to_fit(columns, visible, widths, available), 1
+        visible.remove(max(droppable, key=lambda index: (columns[index].drop_priority, index)))
+
+    placed = [PlacedColumn(index, widths[index]) for index in visible]
+    layout_by_gap: dict[int, tuple[PlacedColumn, ...]] = {}
+    for gap in (2, 1):
+        spare = available - _sum_widths(visible, widths, gap)
+        if spare >= 0:
+            layout_by_gap[gap] = _widen_cut_columns(columns, content_widths, placed, spare)
+
+    # The wider gap comes first, so it wins unless it cuts more columns.
+    best_gap = min(layout_by_gap, key=lambda gap: _count_cut_columns(layout_by_gap[gap], content_widths))
+    return layout_by_gap[best_gap], best_gap
+
+
+def _count_cut_columns(placed: Sequence[PlacedColumn], content_widths: Sequence[int]) -> int:
+    return sum(column.width < content_widths[column.index] for column in placed)
+
+
+def _shrink_to_fit(
+    columns: Sequence[Column], visible: Sequence[int], widths: Sequence[int], available: int
+) -> tuple[PlacedColumn, ...]:
+    """Take one cell at a time from the widest column, until the visible columns fit with a gap of one cell."""
+    widths = list(widths)
+    excess = _sum_widths(visible, widths, gap=1) - available
     while excess > 0 and visible:
         shrinkable = [i for i in visible if widths[i] > max(1, columns[i].min_width) and not columns[i].protected]
         widest = max(shrinkable or visible, key=lambda i: widths[i])
@@ -64,7 +79,7 @@ def layout_columns(
             break
         widths[widest] -= 1
         excess -= 1
-    return tuple(PlacedColumn(i, widths[i]) for i in visible), 1
+    return tuple(PlacedColumn(index, widths[index]) for index in visible)
 
 
 def _widen_cut_columns(
@@ -74,18 +89,25 @@ def _widen_cut_columns(
 
     Columns are completed by `drop_priority`, and the one that lacks the least first. The others share what is left.
     """
-    widths = {p.index: p.width for p in placed}
-    missing = {i: content_widths[i] - width for i, width in widths.items() if columns[i].max_width}
-    cut = sorted((i for i in missing if missing[i] > 0), key=lambda i: (columns[i].drop_priority, missing[i]))
-    for index in sorted(missing, key=missing.__getitem__):
-        taken = max(0, min(-missing[index], sum(missing[i] for i in cut) - spare))
+    widths = {column.index: column.width for column in placed}
+    missing = {index: content_widths[index] - width for index, width in widths.items() if columns[index].max_width}
+    cut = [index for index in missing if missing[index] > 0]
+    cut.sort(key=lambda index: (columns[index].drop_priority, missing[index]))
+    total_missing = sum(missing[index] for index in cut)
+
+    emptiest_first = sorted(missing, key=missing.__getitem__)
+    for index in emptiest_first:
+        empty_cells = -missing[index]
+        taken = max(0, min(empty_cells, total_missing - spare))
         widths[index] -= taken
         spare += taken
+
     for index in tuple(cut):
         if missing[index] <= spare:
             widths[index] += missing[index]
             spare -= missing[index]
             cut.remove(index)
+
     for position, index in enumerate(cut):
         share = spare // (len(cut) - position)
         widths[index] += share

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from textual.app import SystemCommand
 from textual.command import CommandList, CommandPalette, Hit, Hits, Provider
@@ -35,25 +36,49 @@ class ViewCommand(SystemCommand):
 _NO_MATCH = ViewCommand("No command of this name", "Press ↓ to choose a similar one", lambda: None)
 
 
+class _MatchRank(NamedTuple):
+    """How well a command matches a query. A greater rank is better, so the fields are in order of importance."""
+
+    is_exact: bool
+    is_named: bool
+    is_view: bool
+    fuzzy_score: float
+
+    @property
+    def can_come_first(self) -> bool:
+        return self.is_exact or self.is_named or self.is_view
+
+
 def rank_commands(commands: Iterable[SystemCommand], query: str) -> list[SystemCommand]:
     """Return the commands that match, the best first."""
-    words, matcher = query.lower().split(), Matcher(query.strip())
+    words = query.lower().split()
+    matcher = Matcher(query.strip())
     if not words:
         return sorted(commands, key=lambda command: (not isinstance(command, ViewCommand), command.title))
-    scored: list[tuple[tuple[bool, bool, bool], float, SystemCommand]] = []
+
+    matches: list[tuple[_MatchRank, SystemCommand]] = []
     for command in commands:
-        is_exact = words[0] in COMMAND_WORDS.get(command.title, ()) or words == command.title.lower().split()
-        is_named, score = _is_named(command.title, words), matcher.match(command.title)
-        if is_exact or is_named or score:
-            scored.append(((is_exact, is_named, isinstance(command, ViewCommand)), score, command))
-    scored.sort(key=lambda item: item[:2], reverse=True)
-    ranked = [command for _, _, command in scored]
-    return [_NO_MATCH, *ranked] if scored and not any(scored[0][0]) else ranked
+        rank = _MatchRank(
+            is_exact=words[0] in COMMAND_WORDS.get(command.title, ()) or words == command.title.lower().split(),
+            is_named=_is_named(command.title, words),
+            is_view=isinstance(command, ViewCommand),
+            fuzzy_score=matcher.match(command.title),
+        )
+        if rank.is_exact or rank.is_named or rank.fuzzy_score:
+            matches.append((rank, command))
+    if not matches:
+        return []
+
+    matches.sort(key=lambda match: match[0], reverse=True)
+    ranked = [command for _, command in matches]
+    best_rank, _ = matches[0]
+    return ranked if best_rank.can_come_first else [_NO_MATCH, *ranked]
 
 
 def _is_named(title: str, words: Sequence[str]) -> bool:
     """Return whether the first word begins the title, and the title has the others."""
-    verb, title = words[0], title.lower()
+    verb = words[0]
+    title = title.lower()
     is_verb = len(verb) >= MIN_VERB_LETTERS and title.startswith(verb)
     return is_verb and all(word in title for word in words)
 
@@ -62,7 +87,8 @@ class Palette(ErrorBoundaryMixin, CommandPalette):
     ERROR_SUBJECT = "The command palette"
 
     def __init__(self, commands: Iterable[SystemCommand]) -> None:
-        self.commands = commands = tuple(commands)
+        commands = tuple(commands)
+        self.commands = commands
 
         class RankedProvider(Provider):
             async def search(self, query: str) -> Hits:
@@ -76,7 +102,7 @@ class Palette(ErrorBoundaryMixin, CommandPalette):
         super().__init__([RankedProvider], id="--command-palette")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
-        """Run the best match for the whole text. After fast typing, the list still shows those of its beginning."""
+        """Run the best match for the whole text. After fast typing, the list still shows older matches."""
         if not self.query_one(CommandList).highlighted:
             event.stop().prevent_default()
             best = next(iter(rank_commands(self.commands, event.value)), _NO_MATCH)

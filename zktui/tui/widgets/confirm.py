@@ -22,8 +22,10 @@ from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 
 DIALOG_WIDTH = 76
 """The dialog's width in cells. It is wider only for a table, so that names stay complete."""
-FRAME_WIDTH, FRAME_HEIGHT = 6, 4
-"""The cells of the border, the padding and the scrollbar, and the lines of the border and two blank lines."""
+FRAME_WIDTH = 6
+"""The cells of the border, the padding and the scrollbar."""
+FRAME_HEIGHT = 4
+"""The lines of the border and two blank lines."""
 MAX_PINNED_LINES = 4
 """The most lines that the title, the summary or the word to type takes outside the scrolling body."""
 
@@ -93,12 +95,15 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
 
     def is_guarded_key(self, key: str) -> bool:
         """Guard every key that does not cancel, so that the field is also empty when it appears."""
-        return key != "escape" and (key != "n" or bool(self.confirmation))
+        cancel_keys = ("escape",) if self.confirmation else ("escape", "n")
+        return key not in cancel_keys
 
     def compose(self) -> ComposeResult:
         if isinstance(app := get_app(self), GuardedApp):
             self._context_name = app.context_name
-            self.confirmation = self.confirmation or ("" if self._unguarded else app.guard_confirmation)
+            if not self.confirmation and not self._unguarded:
+                self.confirmation = app.guard_confirmation
+
         with Vertical():
             yield Static(id="summary")
             yield self._page
@@ -117,23 +122,38 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
 
     def _lay_out(self) -> None:
         """Size the dialog to its content, and give the body the lines that the pinned parts leave."""
-        screen, box, names = get_app(self).size, self.query_one(Vertical), get_short_names(self)
+        screen = get_app(self).size
+        box = self.query_one(Vertical)
+        names = get_short_names(self)
         tables = (row.source.full_width + FRAME_WIDTH for row in self._lines if isinstance(row.source, TableLine))
-        box.styles.width = outer_width = min(screen.width, max([DIALOG_WIDTH, *tables]))
-        width, title = max(1, outer_width - FRAME_WIDTH), to_content(self._title)
-        box.border_title = title if title.cell_length <= width else Content("Confirm")
-        pinned = [] if title.cell_length <= width else _wrap_pinned(build_row(Span(self._title, Tone.STRONG)), width)
+        outer_width = min(screen.width, max([DIALOG_WIDTH, *tables]))
+        box.styles.width = outer_width
+        width = max(1, outer_width - FRAME_WIDTH)
+
+        pinned: list[Content] = []
+        title = to_content(self._title)
+        if title.cell_length <= width:
+            box.border_title = title
+        else:
+            box.border_title = Content("Confirm")
+            pinned += _wrap_pinned(build_row(Span(self._title, Tone.STRONG)), width)
+
         body = list(self._lines)
         if body and len(wrap_row(body[0], width, names)) <= MAX_PINNED_LINES:
             pinned += wrap_row(body.pop(0), width, names)
-        prompt = [line for row in self._build_prompt_rows() for line in _wrap_pinned(row, width)]
+        prompt: list[Content] = []
+        for row in self._build_prompt_rows():
+            prompt += _wrap_pinned(row, width)
+
         for selector, lines in (("#summary", pinned), ("#prompt", prompt)):
             static = self.query_one(selector, Static)
             static.update(Content("\n").join(lines))
             static.styles.height = len(lines)
         self._page.show(body)
         self._page.display = bool(body)
-        height = FRAME_HEIGHT + len(pinned) + len(prompt) + bool(self.confirmation)
+
+        input_height = 1 if self.confirmation else 0
+        height = FRAME_HEIGHT + len(pinned) + len(prompt) + input_height
         height += sum(len(wrap_row(row, width, names)) for row in body)
         height += len(to_content(*self._build_hints(scrollable=False)).wrap(width + 1))
         box.styles.height = min(height, screen.height)
@@ -141,16 +161,27 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
         self._update_hints()
 
     def _build_prompt_rows(self) -> list[PageRow]:
-        rows = [build_row(Span("Context: ", Tone.DIM), Span(self._context_name, Tone.STRONG))]
-        typed = [build_row(["Type ", Span(self.confirmation, Tone.KEY), " to confirm:"])] if self.confirmation else []
-        return [*rows, *typed] if self._context_name else typed
+        rows: list[PageRow] = []
+        if self._context_name:
+            rows.append(build_row(Span("Context: ", Tone.DIM), Span(self._context_name, Tone.STRONG)))
+        if self.confirmation:
+            rows.append(build_row(["Type ", Span(self.confirmation, Tone.KEY), " to confirm:"]))
+        return rows
 
     def _build_hints(self, *, scrollable: bool) -> list[Span]:
-        yes_key, no_key = ("enter", "esc") if self.confirmation else ("y", "n")
+        yes_key = "enter" if self.confirmation else "y"
+        no_key = "esc" if self.confirmation else "n"
         enabled = not self.confirmation or self.query_one(Input).value.strip() == self.confirmation
-        hints = [Span(f"{yes_key} ", Tone.KEY if enabled else Tone.STALE)]
-        hints += [Span(self._yes_label, Tone.PLAIN if enabled else Tone.STALE), Span(f"   {no_key} ", Tone.KEY)]
-        return [*hints, Span(self._no_label), *([Span("   ↑↓ ", Tone.KEY), Span("scroll")] if scrollable else [])]
+
+        hints = [
+            Span(f"{yes_key} ", Tone.KEY if enabled else Tone.STALE),
+            Span(self._yes_label, Tone.PLAIN if enabled else Tone.STALE),
+            Span(f"   {no_key} ", Tone.KEY),
+            Span(self._no_label),
+        ]
+        if scrollable:
+            hints += [Span("   ↑↓ ", Tone.KEY), Span("scroll")]
+        return hints
 
     def _update_hints(self) -> None:
         self.query_one("#keys", Static).update(to_content(*self._build_hints(scrollable=self._is_scrollable)))
@@ -182,4 +213,6 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
 def _wrap_pinned(row: PageRow, width: int) -> list[Content]:
     """Wrap a row to at most `MAX_PINNED_LINES`. A longer one keeps its start and its end."""
     lines = wrap_row(row, width)
-    return lines if len(lines) <= MAX_PINNED_LINES else [*lines[: MAX_PINNED_LINES - 2], Content("…"), lines[-1]]
+    if len(lines) <= MAX_PINNED_LINES:
+        return lines
+    return [*lines[: MAX_PINNED_LINES - 2], Content("…"), lines[-1]]

@@ -24,10 +24,15 @@ def build_document_rows(document: Document, *, full_names: bool = False, margin:
     rows: list[PageRow] = []
     for section in document:
         indent = margin + (2 if section.title else 0)
-        body = [row for block in section.blocks for row in _build_block(block, indent, shorten=not full_names)]
-        if body and rows:
+        body: list[PageRow] = []
+        for block in section.blocks:
+            body += _build_block(block, indent, shorten=not full_names)
+        if not body:
+            continue
+
+        if rows:
             rows.append(build_row())
-        if body and section.title:
+        if section.title:
             rows.append(build_row(Span(" " * margin + section.title, Tone.STRONG)))
         rows += body
     return rows
@@ -53,15 +58,16 @@ def _build_block(block: Block, margin: int, *, shorten: bool) -> list[PageRow]:
             sentence = ["Press ", Span(block.key, Tone.KEY), f" to {block.action}."]
             return [build_row(f"{indent}→ ", sentence, shorten=shorten)] if block.key else []
         case Fields():
-            width = max((measure_width(sanitize(label)) for label, _ in block.rows), default=0)
-            return [
-                build_row(
-                    [indent, Span(fit_to_width(sanitize(label), width + 2), Tone.DIM)],
-                    to_styled_spans(value),
-                    shorten=shorten,
-                )
-                for label, value in block.rows
-            ]
+            return _build_field_rows(block, indent, shorten=shorten)
         case Table():
             cells = [[to_styled_spans(cell) for cell in row] for row in block.rows]
             return build_table_rows(block.columns, cells, len(indent)) if cells else []
+
+
+def _build_field_rows(fields: Fields, indent: str, *, shorten: bool) -> list[PageRow]:
+    label_width = max((measure_width(sanitize(label)) for label, _ in fields.rows), default=0)
+    rows: list[PageRow] = []
+    for label, value in fields.rows:
+        head = [indent, Span(fit_to_width(sanitize(label), label_width + 2), Tone.DIM)]
+        rows.append(build_row(head, to_styled_spans(value), shorten=shorten))
+    return rows

@@ -100,7 +100,7 @@ class ErrorBoundaryMixin(HookedMessagePump):
         if operation in self._failed_operations:
             self._failed_operations -= {operation}
             if (pane := self._error_pane) is not None:
-                pane._set_error_message(self._build_error_key(operation), "")
+                pane._set_error_message(self._build_error_key(operation), message="")
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
         if event.state is WorkerState.SUCCESS:
@@ -120,17 +120,17 @@ class ErrorBoundaryMixin(HookedMessagePump):
     @property
     def _error_pane(self) -> ErrorBoundaryMixin | None:
         assert isinstance(self, Widget)
-        return next(
-            (node for node in self.ancestors_with_self if isinstance(node, ErrorBoundaryMixin) and node.ERROR_SUBJECT),
-            None,
-        )
+        for node in self.ancestors_with_self:
+            if isinstance(node, ErrorBoundaryMixin) and node.ERROR_SUBJECT:
+                return node
+        return None
 
     def _build_error_key(self, operation: str) -> str:
         return f"{id(self)} {operation}"
 
     def _set_error_message(self, key: str, message: str) -> None:
         """Set the message for an operation, or clear it if `message` is empty."""
-        others = tuple(entry for entry in self._error_messages if entry[0] != key)
+        others = tuple((other_key, text) for other_key, text in self._error_messages if other_key != key)
         messages = (*others, (key, message)) if message else others
         if messages != self._error_messages:
             self._error_messages = messages
@@ -143,13 +143,17 @@ class ErrorBoundaryMixin(HookedMessagePump):
             for notice in notices:
                 await notice.remove()
             return
-        text = to_content(Span(f"⚠ {self._error_messages[-1][1]}", Tone.BLOCKED))
+
+        _, newest_message = self._error_messages[-1]
+        text = to_content(Span(f"⚠ {newest_message}", Tone.BLOCKED))
         if notices:
             notices[0].update(text)
             return
+
         notice = ErrorNotice(text)
         if isinstance(self, Screen):  # the key bar is already docked at the bottom
-            await self.mount(notice, before=next((child for child in self.children if isinstance(child, KeyBar)), None))
+            key_bar = next((child for child in self.children if isinstance(child, KeyBar)), None)
+            await self.mount(notice, before=key_bar)
         else:
             notice.styles.dock = "bottom"
             await self.mount(notice)

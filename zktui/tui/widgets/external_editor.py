@@ -34,7 +34,9 @@ def get_editor_command() -> list[str]:
 
 def can_edit(text: str) -> bool:
     """Return whether the editor preserves this text. The built-in editor cannot show control characters."""
-    return "\0" not in text if get_editor_command() else text.replace("\n", "").replace("\t", "").isprintable()
+    if get_editor_command():
+        return "\0" not in text
+    return text.replace("\n", "").replace("\t", "").isprintable()
 
 
 def opens_quickly(text: str) -> bool:
@@ -49,6 +51,7 @@ async def edit_text(app: App[object], text: str, name: str) -> str:
         from zktui.tui.widgets.builtin_editor import EditorScreen  # noqa: PLC0415  # rarely needed
 
         return await app.push_screen_wait(EditorScreen(text, name))
+
     with tempfile.TemporaryDirectory(prefix="zktui-") as folder:
         file = Path(folder) / (name.lstrip(".")[-100:] or "value")
         await asyncio.to_thread(file.write_text, text, "utf-8", "surrogateescape", newline="")

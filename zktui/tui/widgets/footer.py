@@ -72,16 +72,26 @@ def build_key_hints(bindings: Iterable[ActiveBinding], *, every_key: bool = Fals
     by_action: dict[tuple[str, str], list[ActiveBinding]] = {}
     for active in bindings:
         if active.binding.description and not active.binding.system:
-            by_action.setdefault((type(active.node).__name__, active.binding.action), []).append(active)
-    hints: list[KeyHint] = []
-    for (owner, _), group in by_action.items():
-        # The app's ctrl+q binding is hidden, so prefer a binding with `show` to represent the action.
-        first = next((active.binding for active in group if active.binding.show), group[0].binding)
-        keys = (active.binding.key for active in group if every_key or active.binding.show == first.show)
-        names = first.key_display or " ".join(dict.fromkeys(map(format_key, keys)))
-        group_name = first.group.description if first.group is not None else ""
-        hints.append(KeyHint(names, first.description, first.key, group[0].enabled, owner, first.show, group_name))
-    return tuple(hints)
+            owner = type(active.node).__name__
+            by_action.setdefault((owner, active.binding.action), []).append(active)
+
+    return tuple(_build_key_hint(owner, group, every_key=every_key) for (owner, _), group in by_action.items())
+
+
+def _build_key_hint(owner: str, same_action: Sequence[ActiveBinding], *, every_key: bool) -> KeyHint:
+    bindings = [active.binding for active in same_action]
+    # The app's ctrl+q binding is hidden, so prefer a binding with `show` to represent the action.
+    first = next((binding for binding in bindings if binding.show), bindings[0])
+    labels = (format_key(binding.key) for binding in bindings if every_key or binding.show == first.show)
+    return KeyHint(
+        keys=first.key_display or " ".join(dict.fromkeys(labels)),
+        description=first.description,
+        click_key=first.key,
+        enabled=same_action[0].enabled,
+        owner=owner,
+        show=first.show,
+        group=first.group.description if first.group is not None else "",
+    )
 
 
 def merge_groups(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
@@ -150,9 +160,12 @@ class KeyBar(Widget):
         If not all fit, try without `DROPPED_FIRST`, then merge the groups and drop hints from the end. Quit and Help,
         which lists every key, are always shown.
         """
-        for hints in (self._hints, tuple(hint for hint in self._hints if hint.description not in DROPPED_FIRST)):
-            if _measure_hints(hints) <= width:
-                return hints
+        if _measure_hints(self._hints) <= width:
+            return self._hints
+        main_hints = tuple(hint for hint in self._hints if hint.description not in DROPPED_FIRST)
+        if _measure_hints(main_hints) <= width:
+            return main_hints
+
         pinned = tuple(hint for hint in self._hints if hint.description in ("Help", "Quit"))
         hints = list(merge_groups([hint for hint in self._hints if hint not in pinned]))
         hints.sort(key=lambda hint: hint.description in DROPPED_FIRST)

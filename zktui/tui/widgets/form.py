@@ -36,8 +36,9 @@ class OneLineInput(Input):
 
     def paste(self, text: str) -> None:
         """Insert the text. Lines that end with a backslash are joined, as in a shell."""
-        lines = re.sub(r"(?<!\\)\\(\r\n?|\n)", "", text).strip("\r\n").splitlines()
-        if lines[1:]:
+        joined = re.sub(r"(?<!\\)\\(\r\n?|\n)", "", text)
+        lines = joined.strip("\r\n").splitlines()
+        if len(lines) > 1:
             self.notify("Nothing was pasted: this field takes only one line.", severity="warning")
         elif lines:
             self.replace(lines[0], *self.selection)
@@ -72,7 +73,10 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
         self, title: str, fields: Sequence[FormField], submit_label: str, parse: Callable[[FormValues], T | str]
     ) -> None:
         super().__init__()
-        self._title, self._fields, self._submit_label, self._parse = title, fields, submit_label, parse
+        self._title = title
+        self._fields = fields
+        self._submit_label = submit_label
+        self._parse = parse
 
     def compose(self) -> ComposeResult:
         label_width = max(len(field.label) for field in self._fields) + 2
@@ -103,10 +107,12 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
         self._update_status("")
 
     def on_input_submitted(self) -> None:
-        entered = ((field, self.query_one(f"#{field.name}", Input).value) for field in self._fields)
-        result = self._parse(
-            {field.name: text if field.secret or field.keep_whitespace else text.strip() for field, text in entered}
-        )
+        values: dict[str, str] = {}
+        for field in self._fields:
+            text = self.query_one(f"#{field.name}", Input).value
+            values[field.name] = text if field.secret or field.keep_whitespace else text.strip()
+
+        result = self._parse(values)
         if isinstance(result, str):
             self._update_status(result)
         elif self.is_active:

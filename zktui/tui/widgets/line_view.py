@@ -61,17 +61,21 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
 
     def get_tone_styles(self, cursor: bool = False) -> Mapping[Tone, RichStyle]:
         if cursor not in self._tone_styles:
-            base = self.visual_style
-            if cursor:
-                styles = self.get_component_styles("line--cursor" if self.has_focus else "line--cursor-blurred")
-                # Textual's partial styles would darken a translucent background, so it is blended here.
-                background = base.background + styles.background if base.background is not None else None
-                base += Style(background=background, bold=styles.text_style.bold)
-                if self.has_focus and (self.has_pseudo_class("ansi") or self.has_pseudo_class("nocolor")):
-                    base += Style(reverse=True)  # no tint is available
+            base = self._build_cursor_style() if cursor else self.visual_style
             tinted = cursor and self.has_focus and not base.reverse
             self._tone_styles[cursor] = {tone: _resolve_tone(base, tone, tinted=tinted) for tone in Tone}
         return self._tone_styles[cursor]
+
+    def _build_cursor_style(self) -> Style:
+        base = self.visual_style
+        styles = self.get_component_styles("line--cursor" if self.has_focus else "line--cursor-blurred")
+        # Textual's partial styles would darken a translucent background, so it is blended here.
+        background = base.background + styles.background if base.background is not None else None
+        style = base + Style(background=background, bold=styles.text_style.bold)
+
+        if self.has_focus and (self.has_pseudo_class("ansi") or self.has_pseudo_class("nocolor")):
+            style += Style(reverse=True)  # no tint is available
+        return style
 
     def paint_line(self, y: int) -> Strip:
         """Render line `y` of the viewport."""
@@ -141,11 +145,14 @@ class VirtualLineView(LineView):
         size = Size(width, row_count)
         if size == self.virtual_size:
             return
+
         viewport = self.scrollable_content_region.size
         overflowed = (self.virtual_size.width > viewport.width, self.virtual_size.height > viewport.height)
-        if overflowed != (width > viewport.width, row_count > viewport.height):
+        overflows = (width > viewport.width, row_count > viewport.height)
+        if overflows != overflowed:
             self.virtual_size = size
             return
+
         self.set_reactive(cast("Reactive[Size]", Widget.virtual_size), size)
         if self.show_vertical_scrollbar:
             self.vertical_scrollbar.window_virtual_size = row_count
@@ -164,7 +171,8 @@ class VirtualLineView(LineView):
 
     def reveal(self, row: int) -> None:
         """Scroll by the smallest distance that makes this row visible."""
-        top, height = self.scroll_offset.y, max(1, self.scrollable_content_region.height)
+        top = self.scroll_offset.y
+        height = max(1, self.scrollable_content_region.height)
         if row < top:
             self.jump_to_row(row)
         elif row >= top + height:

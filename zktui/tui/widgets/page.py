@@ -58,10 +58,12 @@ def build_table_rows(
 ) -> list[PageRow]:
     """Build a table whose rows never wrap. `focus` is the index of the row in `rows` to keep in view."""
     lines = build_table_lines(columns, rows, indent)
-    return [
-        PageRow(to_content(*line.lay_out(line.full_width, NO_NAMES)), focus=index == focus, source=line)
-        for index, line in enumerate(lines, len(rows) - len(lines))
-    ]
+    header_count = len(lines) - len(rows)
+    page_rows: list[PageRow] = []
+    for index, line in enumerate(lines, start=-header_count):
+        content = to_content(*line.lay_out(line.full_width, NO_NAMES))
+        page_rows.append(PageRow(content, focus=index == focus, source=line))
+    return page_rows
 
 
 def build_heading(title: str) -> PageRow:
@@ -76,13 +78,15 @@ def _to_spans(text: RowText) -> tuple[Span, ...]:
 
 def wrap_row(row: PageRow, width: int, names: ShortNames = NO_NAMES) -> list[Content]:
     """Wrap a row to `width` cells, and return at least one line."""
-    head, body = row.head, row.body
+    head = row.head
+    body = row.body
     indent = head.cell_length
     if isinstance(row.source, TableLine):
         if row.source.full_width > width:  # Even a row that would fit must line up with the others.
             return [to_content(*row.source.lay_out(width, names))]
     elif row.source is not None and indent + body.cell_length > width:
         body = to_content(*shorten_names(row.source, width - indent, names, can_wrap=True))
+
     if not body or indent >= width:
         joined = head + body if body else head
         return joined.wrap(max(1, width)) or [EMPTY_CONTENT]
@@ -133,12 +137,14 @@ class Page(LineView):
     def show(self, rows: Iterable[PageRow]) -> None:
         """Replace the rows. Nothing is repainted if they are unchanged."""
         new_rows = list(rows)
-        unchanged = next(
-            (i for i, (a, b) in enumerate(zip(self._rows, new_rows, strict=False)) if not a.is_same(b)),
-            min(len(self._rows), len(new_rows)),
-        )
+        unchanged = 0
+        for old, new in zip(self._rows, new_rows, strict=False):
+            if not old.is_same(new):
+                break
+            unchanged += 1
         if unchanged == len(new_rows) == len(self._rows):
             return
+
         self._rows = new_rows
         self._lay_out(unchanged)
         self._keep_in_view()
@@ -161,9 +167,13 @@ class Page(LineView):
         if width <= 0:
             self._width = 0  # The page is hidden, so all rows have to be wrapped when it is shown again.
             return
+
         names = get_short_names(self).extend(*self._extra_names)
         if width != self._width or names.groups != self._names.groups:
-            unchanged, self._width, self._names = 0, width, names
+            unchanged = 0
+            self._width = width
+            self._names = names
+
         unchanged = min(unchanged, len(self._row_starts))
         first = self._row_starts[unchanged] if unchanged < len(self._row_starts) else len(self._lines)
         old_lines = self._lines[first:]
@@ -177,10 +187,12 @@ class Page(LineView):
 
     def _refresh_changed_lines(self, first: int, old_lines: Sequence[Content]) -> None:
         """Refresh the visible lines, from line `first` on, that differ from `old_lines`."""
-        new_lines, top = self._lines[first:], self.scroll_offset.y
+        new_lines = self._lines[first:]
+        top = self.scroll_offset.y
         for number in range(max(first, top), top + self.size.height):
             offset = number - first
-            old, new = (lines[offset] if offset < len(lines) else EMPTY_CONTENT for lines in (old_lines, new_lines))
+            old = old_lines[offset] if offset < len(old_lines) else EMPTY_CONTENT
+            new = new_lines[offset] if offset < len(new_lines) else EMPTY_CONTENT
             if not old.is_same(new):
                 self.refresh_line(number)
 
@@ -189,9 +201,13 @@ class Page(LineView):
             if self._at_end:
                 self.scroll_end(animate=False, force=True, immediate=True)
             return
+
         focus_line = next((start for start, row in zip(self._row_starts, self._rows, strict=False) if row.focus), None)
         height = self.scrollable_content_region.height
-        if focus_line is not None and height and not self.scroll_offset.y <= focus_line < self.scroll_offset.y + height:
+        if focus_line is None or not height:
+            return
+        top = self.scroll_offset.y
+        if not top <= focus_line < top + height:
             self.scroll_to(y=max(0, focus_line - height // 3), animate=False, force=True)
 
     def on_resize(self) -> None:
@@ -203,5 +219,5 @@ class Page(LineView):
         width = self.scrollable_content_region.width
         number = y + self.scroll_offset.y
         line = self._lines[number] if number < len(self._lines) else EMPTY_CONTENT
-        strips = Visual.to_strips(self, line, width, 1, self.visual_style, pad=True)
+        strips = Visual.to_strips(self, line, width=width, height=1, style=self.visual_style, pad=True)
         return strips[0] if strips else Strip.blank(width, self.rich_style)

@@ -44,11 +44,26 @@ def build_table_lines(
     columns: Sequence[TableColumn], rows: Sequence[Sequence[CellContent]], indent: int
 ) -> list[TableLine]:
     """Build the header, unless all titles are empty, and a line for each row."""
-    header = [[Span(column.title.upper(), Tone.DIM) for column in columns]] if any(c.title for c in columns) else []
-    cells = [tuple(tuple(to_spans(cell)) for cell in row) for row in (*header, *rows)]
-    widths = tuple(max((measure_cell(row[i]) for row in cells), default=0) for i in range(len(columns)))
-    layout = tuple(
-        Column(c.title, 0, max(COMPACT_WIDTH, len(c.title)), "right" if c.align_right else "left", c.drop_priority)
-        for c in columns
+    if any(column.title for column in columns):
+        header = [Span(column.title.upper(), Tone.DIM) for column in columns]
+        rows = [header, *rows]
+
+    cell_rows: list[tuple[tuple[Span, ...], ...]] = []
+    widths = [0] * len(columns)
+    for row in rows:
+        cell_rows.append(tuple(tuple(to_spans(cell)) for cell in row))
+        for index in range(len(columns)):
+            widths[index] = max(widths[index], measure_cell(row[index]))
+
+    layout = tuple(map(_to_layout_column, columns))
+    return [TableLine(cells, layout, tuple(widths), indent) for cells in cell_rows]
+
+
+def _to_layout_column(column: TableColumn) -> Column:
+    return Column(
+        column.title,
+        min_width=0,
+        max_width=max(COMPACT_WIDTH, len(column.title)),
+        align="right" if column.align_right else "left",
+        drop_priority=column.drop_priority,
     )
-    return [TableLine(row, layout, widths, indent) for row in cells]

@@ -110,14 +110,17 @@ class GridPane(Pane):
     def full_name_height(self) -> int:
         """The lines for the full name. The longest name decides, so that the table does not move with the cursor."""
         width = self.content_size.width - 2
-        return math.ceil(self.grid.longest_shortened_name / width) if self._full_name is not None and width > 0 else 0
+        if self._full_name is None or width <= 0:
+            return 0
+        return math.ceil(self.grid.longest_shortened_name / width)
 
     @on(Grid.CursorMoved)
     @on(Grid.ColumnsChanged)
     def _update_full_name(self) -> None:
         if self._full_name is None:
             return
-        self._full_name.display = bool(height := self.full_name_height)
+        height = self.full_name_height
+        self._full_name.display = bool(height)
         if height:
             lines = to_content(self.grid.cursor_name).fold(self.content_size.width - 2)
             self._full_name.styles.height = height

@@ -28,7 +28,9 @@ class PromptInput(Input):
     is_path = False
 
     def validate_value(self, value: str) -> str:
-        return value[value.rindex("//") + 1 :] if self.is_path and "//" in value else value
+        if self.is_path and "//" in value:
+            return value[value.rindex("//") + 1 :]
+        return value
 
     async def action_submit(self) -> None:
         """Submit at once, so that the keys that follow trigger bindings again."""
@@ -118,14 +120,19 @@ class Prompt(Horizontal):
         The arrow keys cycle through `suggestions`, and Tab completes the text with `completer`.
         """
         self.purpose = purpose
-        self._suggestions, self._suggestion_index = (text, *suggestions), 0
-        self._completer, self._completions = completer, ()
+        self._suggestions = (text, *suggestions)
+        self._suggestion_index = 0
+        self._completer = completer
+        self._completions = ()
+
         self.query_one(Label).update(label)
         field = self.query_one(PromptInput)
-        field.placeholder, field.is_path = placeholder, is_path
+        field.placeholder = placeholder
+        field.is_path = is_path
         with field.prevent(Input.Changed):
             field.value = text
         field.cursor_position = len(text)
+
         self.add_class("-open")
         if self.screen.focused is not field:
             self._previous_focus = self.screen.focused
@@ -153,7 +160,8 @@ class Prompt(Horizontal):
         """Complete to the common prefix of the completions. After that, cycle through them."""
         text = self.query_one(PromptInput).value
         if text in self._completions and len(self._completions) > 1:
-            self._set_text(self._completions[(self._completions.index(text) + step) % len(self._completions)])
+            index = (self._completions.index(text) + step) % len(self._completions)
+            self._set_text(self._completions[index])
         elif self._completer is not None:
             self.run_worker(partial(self._complete, self._completer, text), name="complete", exclusive=True)
 

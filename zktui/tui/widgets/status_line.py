@@ -32,14 +32,14 @@ class StatusPart(Struct, frozen=True):
 
     def truncate(self, excess: int, names: ShortNames) -> StatusPart:
         width = max(1, self.width - excess)
-        return replace(
-            self, spans=tuple(fit_spans(shorten_names(self.spans, width, names, can_wrap=True), width, NO_NAMES))
-        )
+        shortened = shorten_names(self.spans, width, names, can_wrap=True)
+        return replace(self, spans=tuple(fit_spans(shortened, width, NO_NAMES)))
 
 
 def chain_parts(*parts: StatusPart) -> StatusPart:
     """Return the first part, with each further one as the fallback of the one before it."""
-    return replace(parts[0], fallback=chain_parts(*parts[1:])) if parts[1:] else parts[0]
+    first, *rest = parts
+    return replace(first, fallback=chain_parts(*rest)) if rest else first
 
 
 class StatusLine(Struct, frozen=True):
@@ -58,24 +58,33 @@ PART_GAP = 2
 
 def layout_line(line: StatusLine, width: int, names: ShortNames = NO_NAMES) -> Content:
     """Fit the line into `width` cells. Parts are dropped by `drop_priority`, from the right among equals."""
-    left, right = list(line.left), list(line.right)
+    left = list(line.left)
+    right = list(line.right)
     while _measure_parts(left, right) > width:
-        droppable = [part for part in (*left, *right) if part.drop_priority > 0]
-        if not droppable:
+        highest = max((part.drop_priority for part in (*left, *right)), default=0)
+        if highest <= 0:
             break
-        highest = max(part.drop_priority for part in droppable)
         side = right if any(part.drop_priority == highest for part in right) else left
-        last = max(i for i, part in enumerate(side) if part.drop_priority == highest)
-        fallback = side[last].fallback
-        side[last : last + 1] = [] if fallback is None else [fallback]
-    if (excess := _measure_parts(left, right) - width) > 0:
+        _drop_last_part(side, highest)
+
+    excess = _measure_parts(left, right) - width
+    if excess > 0:
         left = [part.truncate(excess, names) if part.truncatable else part for part in left]
-    spans = [*_join_parts(left)]
-    spare = width - _measure_parts(left, right)
+
+    spans = _join_parts(left)
     if right:
-        spans.append(Span(" " * (max(0, spare) + (PART_GAP if left else 0))))
-        spans += _join_parts(right)
+        spare = max(0, width - _measure_parts(left, right))
+        gap = PART_GAP if left else 0
+        spans += [Span(" " * (spare + gap)), *_join_parts(right)]
     return to_content(*spans)
+
+
+def _drop_last_part(parts: list[StatusPart], priority: int) -> None:
+    """Remove the last part that has this drop priority, or replace it with its fallback."""
+    last = max(index for index, part in enumerate(parts) if part.drop_priority == priority)
+    dropped = parts.pop(last)
+    if dropped.fallback is not None:
+        parts.insert(last, dropped.fallback)
 
 
 def _join_parts(parts: Sequence[StatusPart]) -> list[Span]:

@@ -65,7 +65,7 @@ class TableRow(Struct, frozen=True):
 
     def matches(self, query: str) -> bool:
         """Return whether every word of the query occurs in some cell, ignoring case."""
-        text = " ".join(c.text for c in self.cells).casefold()
+        text = " ".join(cell.text for cell in self.cells).casefold()
         return all(word in text for word in query.casefold().split())
 
 
@@ -78,7 +78,7 @@ class TableLayout(Generic[*Inputs]):
 
     def select(self, titles: Iterable[str]) -> TableLayout[*Inputs]:
         """Return a layout of the columns with these titles, in that order. Case and unknown titles are ignored."""
-        by_title = {entry[0].title.lower(): entry for entry in self._entries}
+        by_title = {column.title.lower(): (column, cell_builder) for column, cell_builder in self._entries}
         return TableLayout(*(by_title[title.lower()] for title in titles if title.lower() in by_title))
 
     def build_row(self, uid: str, *inputs: *Inputs) -> TableRow:
@@ -172,7 +172,8 @@ class Grid(LineView, inherit_bindings=False):
         self._line_by_uid: dict[str, int] = {}
         self._cursor = 0
         self._marks: frozenset[str] = frozenset()
-        self._content_widths = [measure_width(c.title) for c in self.columns]
+
+        self._content_widths = [measure_width(column.title) for column in self.columns]
         self._recent_widths = list(self._content_widths)
         """The widest content of each column since `_measured_at`."""
         self._measured_at = time.monotonic()
@@ -198,16 +199,18 @@ class Grid(LineView, inherit_bindings=False):
     @property
     def cursor_name(self) -> str:
         """The full name of the row at the cursor, or "" if there is no row or no `name_column`."""
-        return (
-            self._rows[self._cursor].cells[self.name_column].text if self._rows and self.name_column is not None else ""
-        )
+        if not self._rows or self.name_column is None:
+            return ""
+        return self._rows[self._cursor].cells[self.name_column].text
 
     @property
     def longest_shortened_name(self) -> int:
         """The width of the longest name if it does not fit into `name_column`, and otherwise 0."""
         column = next((placed for placed in self._placed_columns if placed.index == self.name_column), None)
-        needed = self._content_widths[column.index] if column is not None else 0
-        return needed if column is not None and needed > column.width else 0
+        if column is None:
+            return 0
+        needed = self._content_widths[column.index]
+        return needed if needed > column.width else 0
 
     @property
     def marks(self) -> frozenset[str]:
@@ -222,6 +225,7 @@ class Grid(LineView, inherit_bindings=False):
             if self.sorted_by is not None:
                 self._arrange_rows()
             return
+
         old_rows = {row.uid: row for row in self._all_rows}
         self._all_rows = new_rows
         self._measure_rows(new_rows, old_rows)
@@ -245,7 +249,8 @@ class Grid(LineView, inherit_bindings=False):
 
     def sort(self, column: int | None, reverse: bool = False) -> None:
         """Sort by a column's sort values, or else by its text. None restores the original order."""
-        self.sorted_by, self.reverse = column, reverse
+        self.sorted_by = column
+        self.reverse = reverse
         self._arrange_rows()
         self.refresh()
 
@@ -270,18 +275,23 @@ class Grid(LineView, inherit_bindings=False):
         """Shrink columns that are wider than their recent content. A delay keeps them from jumping on each change."""
         now = time.monotonic()
         if now - self._measured_at >= SHRINK_DELAY:
-            self._measured_at, self._content_widths = now, self._recent_widths
-            self._recent_widths = [measure_width(c.title) for c in self.columns]
-            self._measure_rows(self._all_rows, {})
+            self._measured_at = now
+            self._content_widths = self._recent_widths
+            self._recent_widths = [measure_width(column.title) for column in self.columns]
+            self._measure_rows(self._all_rows, measured={})
             self._layout_columns()
 
     def _measure_rows(self, rows: Iterable[TableRow], measured: Mapping[str, TableRow]) -> None:
+        """Widen the columns for the cells that are not yet in `measured`, which holds the previous rows by UID."""
         changed = set[tuple[int, tuple[Span, ...]]]()
         for row in rows:
-            if (old := measured.get(row.uid)) is not row:
-                for index, cell in enumerate(row.cells):
-                    if old is None or cell is not old.cells[index]:
-                        changed.add((index, cell.spans))
+            old = measured.get(row.uid)
+            if old is row:
+                continue
+            for index, cell in enumerate(row.cells):
+                if old is None or cell is not old.cells[index]:
+                    changed.add((index, cell.spans))
+
         grew = False
         for index, spans in changed:
             needed = sum(measure_width(sanitize(span.text)) for span in spans)
@@ -293,31 +303,41 @@ class Grid(LineView, inherit_bindings=False):
             self._layout_columns()
 
     def _arrange_rows(self) -> None:
-        old_rows, uid = self._rows, self.cursor_uid
-        rows = (
-            [row for row in self._all_rows if row.matches(self.filter_text)]
-            if self.filter_text
-            else list(self._all_rows)
-        )
+        """Apply the filter and the sort order, and keep the cursor on its row."""
+        old_rows = self._rows
+        uid = self.cursor_uid
+        if self.filter_text:
+            rows = [row for row in self._all_rows if row.matches(self.filter_text)]
+        else:
+            rows = list(self._all_rows)
         if self.sorted_by is not None:
             rows.sort(key=self._get_sort_key, reverse=self.reverse)
+
         self._rows = rows
         self._line_by_uid = {row.uid: line for line, row in enumerate(rows)}
-        line = self._line_by_uid.get(uid)
-        self._cursor = min(self._cursor, max(0, len(rows) - 1)) if line is None else line
+        last_line = max(0, len(rows) - 1)
+        self._cursor = self._line_by_uid.get(uid, min(self._cursor, last_line))
+
         self._update_virtual_size()
-        if [row.uid for row in old_rows] == [row.uid for row in rows] and rows:
-            # Rows outside the viewport are painted when they are scrolled into view.
-            first, height = self.scroll_offset.y, self.size.height
-            for line in range(first, min(first + height, len(rows))):
-                if old_rows[line] != rows[line]:
-                    self._refresh_row(line)
-        else:
-            self.refresh()
+        self._refresh_changed_rows(old_rows)
         if self.cursor_uid != uid:
             self._announce(self.CursorMoved(self, self.cursor_uid))
 
+    def _refresh_changed_rows(self, old_rows: Sequence[TableRow]) -> None:
+        rows = self._rows
+        has_same_order = [row.uid for row in old_rows] == [row.uid for row in rows]
+        if not rows or not has_same_order:
+            self.refresh()
+            return
+
+        # Rows outside the viewport are painted when they are scrolled into view.
+        first = self.scroll_offset.y
+        for line in range(first, min(first + self.size.height, len(rows))):
+            if old_rows[line] != rows[line]:
+                self._refresh_row(line)
+
     def _get_sort_key(self, row: TableRow) -> SortKey:
+        """Return a key that puts the cells with a sort value first, and orders the others by their text."""
         assert self.sorted_by is not None
         cell = row.cells[self.sorted_by]
         return (0, cell.sort_value, "") if cell.sort_value is not None else (1, 0.0, cell.text.casefold())
@@ -329,13 +349,16 @@ class Grid(LineView, inherit_bindings=False):
         placed, gap = layout_columns(self.columns, self._content_widths, available)
         if self.name_column is not None:
             self._announce(self.ColumnsChanged())
+
         current = {column.index: column.width for column in self._placed_columns}
         still_fits = len(placed) == len(current) and all(p.width <= current.get(p.index, -1) for p in placed)
         if self._has_placed_rows and still_fits and not resized:
             return
+
         placed = fill_width(self.columns, placed, gap, available)
         if (placed, gap) != (self._placed_columns, self._gap):
-            self._placed_columns, self._gap = placed, gap
+            self._placed_columns = placed
+            self._gap = gap
             self._strip_cache.clear()
             self.refresh()
 
@@ -357,7 +380,8 @@ class Grid(LineView, inherit_bindings=False):
     def render_lines(self, crop: Region) -> list[Strip]:
         if self._layout_width != self.scrollable_content_region.width:  # Textual paints before it reports a new size
             self._layout_columns()
-        if (names := self._own_names or get_short_names(self)) is not self._names:
+        names = self._own_names or get_short_names(self)
+        if names is not self._names:
             self._names = names
             self._strip_cache.clear()
             self.refresh()
@@ -375,9 +399,13 @@ class Grid(LineView, inherit_bindings=False):
         row = self._rows[line]
         if line == self._cursor:
             return self._paint_row(row, cursor=True)
+
         cached = self._strip_cache.get(row.uid)
-        if cached is not None and cached[0] == row:
-            return cached[1]
+        if cached is not None:
+            cached_row, cached_strip = cached
+            if cached_row == row:
+                return cached_strip
+
         if len(self._strip_cache) > max(1000, 4 * self.size.height):
             self._strip_cache.clear()
         strip = self._paint_row(row)
@@ -407,8 +435,10 @@ class Grid(LineView, inherit_bindings=False):
     def _paint_row(self, row: TableRow, cursor: bool = False) -> Strip:
         tones = self.get_tone_styles(cursor)
         base = tones[Tone.PLAIN]
-        gutter = ("▸" if cursor and self.has_focus else " ") + ("✓" if row.uid in self._marks else " ")
-        parts = [Segment(gutter.ljust(self._gutter_width), base)]
+        pointer = "▸" if cursor and self.has_focus else " "
+        tick = "✓" if row.uid in self._marks else " "
+        parts = [Segment(f"{pointer}{tick}".ljust(self._gutter_width), base)]
+
         for position, placed in enumerate(self._placed_columns):
             if position:
                 parts.append(Segment(" " * self._gap, base))
@@ -432,6 +462,7 @@ class Grid(LineView, inherit_bindings=False):
             self._cursor = line
             self._refresh_row(line)
             self._announce(self.CursorMoved(self, self.cursor_uid))
+
         body_height = max(1, self.size.height - 1)
         top = self.scroll_offset.y
         # Without force, Textual ignores a scroll until the next frame has added the scrollbar.
@@ -461,7 +492,7 @@ class Grid(LineView, inherit_bindings=False):
 
     def action_reverse_sort(self) -> None:
         if self.sorted_by is not None:
-            self.sort(self.sorted_by, not self.reverse)
+            self.sort(self.sorted_by, reverse=not self.reverse)
 
     def action_mark(self) -> None:
         uid = self.cursor_uid
@@ -503,6 +534,6 @@ class Grid(LineView, inherit_bindings=False):
         left = self._gutter_width
         for placed in self._placed_columns:
             if left <= x < left + placed.width:
-                self.sort(placed.index, self.sorted_by == placed.index and not self.reverse)
+                self.sort(placed.index, reverse=self.sorted_by == placed.index and not self.reverse)
                 return
             left += placed.width + self._gap

@@ -46,11 +46,13 @@ class KeyRepeatTracker:
 
     def __init__(self) -> None:
         self._key = ""
-        self._first_at = self._last_at = -math.inf
+        self._first_at = -math.inf
+        self._last_at = -math.inf
 
     def record(self, key: str, at: float) -> float:
         """Record a press, and return the time of the first press in its series."""
         if key != self._key or not 0 <= at - self._last_at <= REPEAT_INTERVAL:
-            self._key, self._first_at = key, at
+            self._key = key
+            self._first_at = at
         self._last_at = at
         return self._first_at
