@@ -21,9 +21,17 @@ Such an election took half a second on ZooKeeper 3.9.4.
 def list_voters_taken_down(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
     """Return the ensemble's voters that the run has taken down or is about to take down."""
     # Match by name, because a recreated pod has a different UID from the planned one.
-    observers = {m.pod.name for n in run.plan.nodes for m in n.members if m.ensemble == key and not m.voter}
-    members = (pod for node in run.nodes for pod in node.pods if pod.member and pod.ensemble == key)
-    return tuple(pod for pod in members if pod.step.is_possibly_down and pod.pod.name not in observers)
+    observers: set[str] = set()
+    for node_plan in run.plan.nodes:
+        observers.update(member.pod.name for member in node_plan.members if member.ensemble == key and not member.voter)
+
+    taken_down: list[PodRun] = []
+    for node in run.nodes:
+        for pod in node.pods:
+            is_voter = pod.member and pod.ensemble == key and pod.pod.name not in observers
+            if is_voter and pod.step.is_possibly_down:
+                taken_down.append(pod)
+    return tuple(taken_down)
 
 
 def has_unplanned_loss(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> bool:
@@ -45,9 +53,12 @@ class QuorumAlarm:
             self._since.clear()
             self._rung.clear()
             return
-        quorums = [(e.key, e.quorum) for e in view.ensembles if e.key in run.plan.ensembles]
-        triggered = [key for key, quorum in quorums if self._update_ensemble(run, key, quorum, view.at)]
-        if triggered:
+
+        should_ring = False
+        for ensemble in view.ensembles:
+            if ensemble.key in run.plan.ensembles:
+                should_ring |= self._update_ensemble(run, ensemble.key, ensemble.quorum, view.at)
+        if should_ring:
             self._ring()
 
     def _update_ensemble(self, run: Run, key: EnsembleKey, quorum: QuorumStatus, now: float) -> bool:

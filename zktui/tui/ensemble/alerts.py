@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -19,6 +20,7 @@ from zktui.tui.support.member_problems import (
     CROWDED_NODE,
     SEPARATE_DATA,
     VOTER_MISMATCH,
+    FirstSeen,
     FirstSeenTracker,
     KeySuggestion,
     MemberProblem,
@@ -60,16 +62,22 @@ class RunActivity(Struct, frozen=True):
     other_runs: Sequence[OtherRun] = ()
 
 
+class DatedAlert(NamedTuple):
+    alert: Alert
+    since: str
+    """The formatted time at which the problem began."""
+
+
 def find_worst_alert(
     view: ClusterView, displayed: EnsembleView, activity: RunActivity, first_seen: FirstSeenTracker
-) -> tuple[Alert, str] | None:
+) -> DatedAlert | None:
     """Return the worst alert that is critical or has lasted long enough, with its start time, or None."""
     for alert in iter_alerts(view, displayed, activity):
-        starts = [start for subject in alert.subjects if (start := first_seen.get(subject)) is not None]
-        if starts:
-            latest = max(starts, key=lambda start: start.at)
-            if alert.critical or view.at - latest.at >= MINOR_ALERT_DELAY:
-                return alert, latest.format(view.timestamp)
+        start = _find_latest_start(alert.subjects, first_seen)
+        if start is None:
+            continue
+        if alert.critical or view.at - start.at >= MINOR_ALERT_DELAY:
+            return DatedAlert(alert, start.format(view.timestamp))
     return None
 
 
@@ -104,17 +112,22 @@ def describe_unresponsive_since(
     """
     if displayed is None:
         return {}
+
     unresponsive = [member.pod.name for member in displayed.members if member.role is ServerMode.UNREACHABLE]
     if len(unresponsive) == len(displayed.members) > 1:
-        return {
-            unresponsive[-1]: _format_latest_start([(displayed.key, name) for name in unresponsive], view, first_seen)
-        }
+        subjects = [(displayed.key, name) for name in unresponsive]
+        return {unresponsive[-1]: _format_latest_start(subjects, view, first_seen)}
     return {name: _format_latest_start([(displayed.key, name)], view, first_seen) for name in unresponsive}
 
 
 def _format_latest_start(subjects: Sequence[Hashable], view: ClusterView, first_seen: FirstSeenTracker) -> str:
-    starts = [start for subject in subjects if (start := first_seen.get(subject)) is not None]
-    return max(starts, key=lambda start: start.at).format(view.timestamp) if starts else ""
+    start = _find_latest_start(subjects, first_seen)
+    return start.format(view.timestamp) if start is not None else ""
+
+
+def _find_latest_start(subjects: Sequence[Hashable], first_seen: FirstSeenTracker) -> FirstSeen | None:
+    starts = [start for start in map(first_seen.get, subjects) if start is not None]
+    return max(starts, key=lambda start: start.at, default=None)
 
 
 def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivity) -> Iterator[Alert]:
@@ -122,42 +135,85 @@ def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivit
     others = [ensemble for ensemble in view.ensembles if ensemble.key != displayed.key]
     yield from _iter_quorum_alerts(view, displayed, others, activity)
     yield from _iter_source_alerts(view)
-    for ensemble in (displayed, *others):
+
+    ensembles = (displayed, *others)
+    yield from _iter_separate_data_alerts(view, displayed, ensembles)
+    yield from _iter_unknown_quorum_alerts(view, displayed, ensembles)
+    yield from _iter_member_alerts(view, displayed, ensembles, activity)
+    yield from _iter_voter_conflict_alerts(view, displayed, ensembles)
+    yield from _iter_crowded_node_alerts(view, displayed, ensembles)
+
+
+def _iter_separate_data_alerts(
+    view: ClusterView, displayed: EnsembleView, ensembles: Sequence[EnsembleView]
+) -> Iterator[Alert]:
+    for ensemble in ensembles:
         if warning := describe_separate_data(ensemble.members):
             prefix = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
             suggestion = KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES
             yield Alert(prefix + warning, ((ensemble.key, SEPARATE_DATA),), suggestion=suggestion)
-    unknown = [ensemble for ensemble in (displayed, *others) if ensemble.quorum.health is QuorumHealth.UNKNOWN]
-    unknown = [ensemble for ensemble in unknown if not describe_separate_servers(ensemble.members)]
-    for ensemble in unknown:
-        detail = f": {ensemble.quorum.reason}" if ensemble.quorum.reason else ""
-        suggestion = KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES
-        subject = "Quorum" if ensemble is displayed else f"Quorum of {format_ensemble_name(ensemble, view)}"
-        yield Alert(f"{subject} unknown{detail}", (ensemble.key,), critical=False, suggestion=suggestion)
-    for ensemble in (displayed, *others):
-        if ensemble.quorum.health is QuorumHealth.QUORUM and (problems := _find_problems(ensemble, view, activity)):
-            subjects = tuple((ensemble.key, problem.name) for problem in problems)
-            summary = describe_problems(problems, len(ensemble.members))
-            other_state = f" ({format_ensemble_name(ensemble, view)}: {ensemble.quorum.describe()})"
-            message = summary if ensemble is displayed else summary + other_state
-            suggestion = _choose_suggestion(problems) if ensemble is displayed else KeySuggestion.ENSEMBLES
-            yield Alert(message, subjects, critical=False, suggestion=suggestion)
-    for ensemble in (displayed, *others):
+
+
+def _iter_unknown_quorum_alerts(
+    view: ClusterView, displayed: EnsembleView, ensembles: Sequence[EnsembleView]
+) -> Iterator[Alert]:
+    for ensemble in ensembles:
+        if ensemble.quorum.health is not QuorumHealth.UNKNOWN or describe_separate_servers(ensemble.members):
+            continue
+
+        if ensemble is displayed:
+            message = "Quorum unknown"
+            suggestion = KeySuggestion.LOGS
+        else:
+            message = f"Quorum of {format_ensemble_name(ensemble, view)} unknown"
+            suggestion = KeySuggestion.ENSEMBLES
+        if ensemble.quorum.reason:
+            message += f": {ensemble.quorum.reason}"
+        yield Alert(message, (ensemble.key,), critical=False, suggestion=suggestion)
+
+
+def _iter_member_alerts(
+    view: ClusterView, displayed: EnsembleView, ensembles: Sequence[EnsembleView], activity: RunActivity
+) -> Iterator[Alert]:
+    """Yield an alert for each ensemble that has a quorum, but also members that are not serving."""
+    for ensemble in ensembles:
+        if ensemble.quorum.health is not QuorumHealth.QUORUM:
+            continue
+        problems = _find_problems(ensemble, view, activity)
+        if not problems:
+            continue
+
+        message = describe_problems(problems, len(ensemble.members))
+        if ensemble is displayed:
+            suggestion = _choose_suggestion(problems)
+        else:
+            message += f" ({format_ensemble_name(ensemble, view)}: {ensemble.quorum.describe()})"
+            suggestion = KeySuggestion.ENSEMBLES
+        subjects = tuple((ensemble.key, problem.name) for problem in problems)
+        yield Alert(message, subjects, critical=False, suggestion=suggestion)
+
+
+def _iter_voter_conflict_alerts(
+    view: ClusterView, displayed: EnsembleView, ensembles: Sequence[EnsembleView]
+) -> Iterator[Alert]:
+    for ensemble in ensembles:
         if ensemble.voter_conflicts:
             name = format_ensemble_name(ensemble, view)
             message = f"Members of {name} have different voter lists: {'; '.join(ensemble.voter_conflicts)}"
             suggestion = KeySuggestion.MAINTENANCE if ensemble is displayed else KeySuggestion.ENSEMBLES
             yield Alert(message, ((ensemble.key, VOTER_MISMATCH),), critical=False, suggestion=suggestion)
-    for ensemble in (displayed, *others):
+
+
+def _iter_crowded_node_alerts(
+    view: ClusterView, displayed: EnsembleView, ensembles: Sequence[EnsembleView]
+) -> Iterator[Alert]:
+    for ensemble in ensembles:
         for crowded in ensemble.crowded_nodes:
             prefix = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
             suggestion = KeySuggestion.NODES if ensemble is displayed else KeySuggestion.ENSEMBLES
-            subjects = ((ensemble.key, CROWDED_NODE),)
             # The consequence comes first, because a narrow screen cuts the end.
-            message = (
-                f"{prefix}Losing {crowded.node} loses quorum: it has {len(crowded.pods)} of {crowded.voters} voters"
-            )
-            yield Alert(message, subjects, critical=False, suggestion=suggestion)
+            message = f"Losing {crowded.node} loses quorum: it has {len(crowded.pods)} of {crowded.voters} voters"
+            yield Alert(prefix + message, ((ensemble.key, CROWDED_NODE),), critical=False, suggestion=suggestion)
 
 
 def format_ensemble_name(ensemble: EnsembleView, view: ClusterView) -> str:
@@ -179,6 +235,7 @@ def _iter_quorum_alerts(
     if displayed.quorum.health is QuorumHealth.NO_QUORUM:
         problems = _find_problems(displayed, view, activity)
         yield Alert(describe_loss(displayed, problems), (displayed.key,), suggestion=_choose_suggestion(problems))
+
     lost = [ensemble for ensemble in others if ensemble.quorum.health is QuorumHealth.NO_QUORUM]
     if len(lost) == 1:
         yield Alert(
@@ -197,7 +254,8 @@ def _find_stale_sources(view: ClusterView) -> tuple[tuple[SourceKind, ...], bool
     """Return the API server's stale sources, and whether it is unavailable altogether."""
     states = {kind: view.sources[kind].state for kind in API_SOURCES if kind in view.sources}
     stale = tuple(kind for kind, state in states.items() if state is SourceState.STALE)
-    return stale, bool(stale) and SourceState.LIVE not in states.values()
+    is_unavailable = bool(stale) and SourceState.LIVE not in states.values()
+    return stale, is_unavailable
 
 
 def _iter_source_alerts(view: ClusterView) -> Iterator[Alert]:
@@ -209,6 +267,7 @@ def _iter_source_alerts(view: ClusterView) -> Iterator[Alert]:
     elif stale:
         message = f"Cannot refresh {join_names(kind.label for kind in stale)}: {error}"
         yield Alert(message, stale, critical=False, show_in_full=True)
+
     member_source = view.sources.get(SourceKind.MEMBERS)
     if member_source is not None and member_source.state is SourceState.STALE:
         yield Alert(
@@ -218,15 +277,16 @@ def _iter_source_alerts(view: ClusterView) -> Iterator[Alert]:
 
 def _find_problems(ensemble: EnsembleView, view: ClusterView, activity: RunActivity) -> tuple[MemberProblem, ...]:
     run = activity.run
-    in_maintenance = (
-        {pod.pod.name for pod in list_voters_taken_down(run, ensemble.key)}
-        if run is not None and not run.status.has_ended
-        else ()
-    )
+    in_maintenance: set[str] = set()
+    if run is not None and not run.status.has_ended:
+        in_maintenance = {pod.pod.name for pod in list_voters_taken_down(run, ensemble.key)}
+
     in_other_run: set[str] = set()
     for other in activity.other_runs:
         in_other_run |= {name for namespace, name in other.members_down if namespace == ensemble.key.namespace}
-    return find_member_problems(ensemble, view, in_maintenance, activity.in_unfinished_run, in_other_run)
+    return find_member_problems(
+        ensemble, view, in_maintenance, in_unfinished_run=activity.in_unfinished_run, in_other_run=in_other_run
+    )
 
 
 def _choose_suggestion(problems: Sequence[MemberProblem]) -> KeySuggestion:

@@ -14,7 +14,14 @@ from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import Run, RunStatus
-from zktui.tui.ensemble.alerts import Alert, RunActivity, find_advice, find_worst_alert, format_ensemble_name
+from zktui.tui.ensemble.alerts import (
+    Alert,
+    DatedAlert,
+    RunActivity,
+    find_advice,
+    find_worst_alert,
+    format_ensemble_name,
+)
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark
 from zktui.tui.ensemble.other_runs import OtherRun
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_part, build_tolerance_span
@@ -69,7 +76,9 @@ def build_location_parts(
     def build_part(context_width: int, rest: tuple[str, ...], priority: int) -> StatusPart:
         spans = [Span("zktui  ", Tone.KEY)] if priority >= Drop.PROGRAM else []
         spans.append(Span(contexts.shorten(context.context, context_width), Tone.STRONG))
-        return StatusPart((*spans, *(span for name in rest for span in (Span(" / ", Tone.DIM), Span(name)))), priority)
+        for name in rest:
+            spans += [Span(" / ", Tone.DIM), Span(name)]
+        return StatusPart(tuple(spans), priority)
 
     parts = [
         chain_parts(
@@ -101,6 +110,7 @@ def build_quorum_parts(quorum: QuorumStatus, names: ShortNames) -> tuple[StatusP
         QuorumHealth.UNKNOWN: "quorum unknown",
     }
     parts = [StatusPart((Span(f"{sign} {labels[quorum.health]}{format_voter_count(quorum)}", tone),))]
+
     if quorum.leader:
         short = StatusPart((Span(f"★ {names.shorten(quorum.leader)}", Tone.LEADER),), Drop.LEADER)
         parts.append(StatusPart((Span(f"★ {quorum.leader}", Tone.LEADER),), Drop.LEADER_PREFIX, fallback=short))
@@ -120,13 +130,18 @@ def build_budget_parts(budget: DisruptionBudget, stale: bool, *, detailed: bool)
 
 def build_budget_summary(view: ClusterView, ensemble: EnsembleView, *, detailed: bool) -> tuple[StatusPart, ...]:
     """Build the parts for the first two PDBs that cover the ensemble, or a warning if none is known."""
+    if not ensemble.budgets:
+        if budgets_unknown_reason(view):
+            warning = Span("? PDB unknown", Tone.WAITING)
+        else:
+            warning = Span("⚠ no PDB", Tone.BLOCKED)
+        return (StatusPart((warning,), Drop.BUDGET),)
+
     stale = SourceKind.BUDGETS in view.list_stale_sources()
-    if ensemble.budgets:
-        return tuple(
-            part for budget in ensemble.budgets[:2] for part in build_budget_parts(budget, stale, detailed=detailed)
-        )
-    warning = Span("? PDB unknown", Tone.WAITING) if budgets_unknown_reason(view) else Span("⚠ no PDB", Tone.BLOCKED)
-    return (StatusPart((warning,), Drop.BUDGET),)
+    parts: list[StatusPart] = []
+    for budget in ensemble.budgets[:2]:
+        parts += build_budget_parts(budget, stale, detailed=detailed)
+    return tuple(parts)
 
 
 def build_alert_line(alert: Alert, since: str, *, show_keys: bool) -> StatusLine:
@@ -145,11 +160,15 @@ def build_alert_lines(alert: Alert, since: str, *, show_keys: bool, width: int) 
     line = build_alert_line(alert, since, show_keys=show_keys)
     (message_part,) = line.left
     available = width - sum(part.width + PART_GAP for part in line.right)
-    if not alert.show_in_full and available < min(message_part.width, MIN_MESSAGE_WIDTH):
-        return [replace(line, right=line.right[1:])]
-    if not alert.show_in_full or message_part.width <= available or available < MIN_WRAP_WIDTH:
+    if not alert.show_in_full:
+        has_room_for_time = available >= min(message_part.width, MIN_MESSAGE_WIDTH)
+        return [line] if has_room_for_time else [replace(line, right=line.right[1:])]
+    if message_part.width <= available or available < MIN_WRAP_WIDTH:
         return [line]
-    ((text, tone),) = ((sanitize(span.text), span.tone) for span in message_part.spans)
+
+    (message,) = message_part.spans
+    text = sanitize(message.text)
+    tone = message.tone
     first = wrap(text, available, break_on_hyphens=False)[0]  # keep flags and names in one piece
     rest = wrap(
         text[len(first) :].lstrip(),
@@ -202,19 +221,26 @@ def build_run_parts(run: Run | None, unfinished_count: int = 0) -> tuple[StatusP
             return ()
         label = "unfinished run" if unfinished_count == 1 else f"{unfinished_count} unfinished runs"
         return (_build_run_part(Span(f"⚠ {label}", Tone.BLOCKED), "⚠ run", "u"),)
-    position = f"maintenance {run.current + 1}/{len(run.nodes)}"
-    step = f" {run.node.step}" if run.node is not None else ""
-    work = run.node.active_work if run.node is not None else None
+
+    position = f"{run.current + 1}/{len(run.nodes)}"
+    span = _build_run_state_span(run, f"maintenance {position}")
+    sign = span.text[0]
+    return (_build_run_part(span, f"{sign} run {position}", "m"),)
+
+
+def _build_run_state_span(run: Run, label: str) -> Span:
     if run.blocked_gates:
-        span = Span(f"✗ {position} blocked", Tone.BLOCKED)
-    elif run.status is RunStatus.PAUSED or run.pausing:
-        span = Span(f"‖ {position} paused", Tone.WAITING)
-    elif work is not None:
-        sign, tone = ("✗", Tone.BLOCKED) if work.problem else ("▸", Tone.WAITING)
-        span = Span(f"{sign} {position} {describe_work(work, run.plan.options)}", tone)
-    else:
-        span = Span(f"▸ {position}{step}", Tone.WAITING)
-    return (_build_run_part(span, f"{span.text[0]} run {run.current + 1}/{len(run.nodes)}", "m"),)
+        return Span(f"✗ {label} blocked", Tone.BLOCKED)
+    if run.status is RunStatus.PAUSED or run.pausing:
+        return Span(f"‖ {label} paused", Tone.WAITING)
+    if run.node is None:
+        return Span(f"▸ {label}", Tone.WAITING)
+
+    work = run.node.active_work
+    if work is None:
+        return Span(f"▸ {label} {run.node.step}", Tone.WAITING)
+    text = f"{label} {describe_work(work, run.plan.options)}"
+    return Span(f"✗ {text}", Tone.BLOCKED) if work.problem else Span(f"▸ {text}", Tone.WAITING)
 
 
 def _build_run_part(span: Span, short_text: str, key: str) -> StatusPart:
@@ -231,6 +257,25 @@ def build_other_run_line(run: OtherRun) -> StatusLine:
     key, description = KeySuggestion.OTHER_RUN.value
     key_part = StatusPart((Span(key, Tone.KEY), Span(f" {description}")))
     return StatusLine((StatusPart((message,), truncatable=True),), (key_part,))
+
+
+def _build_summary_lines(
+    view: ClusterView, ensemble: EnsembleView, location: tuple[StatusPart, ...], names: ShortNames, *, tabbed: bool
+) -> list[StatusLine]:
+    """Build the line with the location, the quorum and the PDBs. The tabbed layout has the PDBs on a second line."""
+    quorum = build_quorum_parts(ensemble.quorum, names)
+    budgets = build_budget_summary(view, ensemble, detailed=tabbed)
+    if not tabbed:
+        return [StatusLine(location, (*quorum, *budgets))]
+
+    has_quorum = ensemble.quorum.health is QuorumHealth.QUORUM  # otherwise the alert explains the state
+    tolerance = (StatusPart((build_tolerance_span(ensemble),)),) if has_quorum else ()
+    return [StatusLine(location, quorum), StatusLine(budgets, tolerance)]
+
+
+def _build_health_line(view: ClusterView, displayed: EnsembleView, *, show_key: bool) -> HealthLine:
+    healths = tuple((format_ensemble_name(ensemble, view), ensemble.quorum) for ensemble in view.ensembles)
+    return HealthLine(ensembles=healths, selected=format_ensemble_name(displayed, view), show_key=show_key)
 
 
 class Banner(StatusBar):
@@ -263,40 +308,43 @@ class Banner(StatusBar):
         holds the reasons why members are down.
         """
         run = activity.run if activity is not None else None
-        names = get_short_names(self)
         location = build_location_parts(context, ensemble, read_only, get_context_names(self))
         location += build_run_parts(run, unfinished_count)
         location += (build_zone_part(view),)
         if ensemble is None:
             self.show(StatusLine(location))
             return
-        quorum = build_quorum_parts(ensemble.quorum, names)
-        budgets = build_budget_summary(view, ensemble, detailed=tabbed)
-        lines = [StatusLine(location, quorum if tabbed else (*quorum, *budgets))]
-        if tabbed:
-            has_quorum = ensemble.quorum.health is QuorumHealth.QUORUM  # otherwise the alert explains the state
-            tolerance = (StatusPart((build_tolerance_span(ensemble),)),) if has_quorum else ()
-            lines.append(StatusLine(budgets, tolerance))
+
+        lines = _build_summary_lines(view, ensemble, location, get_short_names(self), tabbed=tabbed)
         if activity is not None:
             lines += [build_other_run_line(other) for other in activity.other_runs[:MAX_OTHER_RUNS]]
+
+        has_keys = activity is not None
         worst = find_worst_alert(view, ensemble, activity or RunActivity(), first_seen)
         if len(view.ensembles) > 1:
-            # Do not show the key twice: the alert below may suggest it too.
-            show_key = activity is not None and not (worst and worst[0].suggestion is KeySuggestion.ENSEMBLES)
-            healths = tuple((format_ensemble_name(other, view), other.quorum) for other in view.ensembles)
-            lines.append(
-                HealthLine(ensembles=healths, selected=format_ensemble_name(ensemble, view), show_key=show_key)
-            )
-        if worst:
-            (alert, since), width = worst, self.content_size.width
+            alert_shows_key = worst is not None and worst.alert.suggestion is KeySuggestion.ENSEMBLES
+            lines.append(_build_health_line(view, ensemble, show_key=has_keys and not alert_shows_key))
+        if worst is not None:
             event_causes = {entry.absence.name: entry.cause for entry in causes if entry.quote is None}
             advice = find_advice(view, ensemble, first_seen, event_causes)
-            if advice is not None and advice.to_restore:  # the advice gives the reasons
-                verb = "are" if advice.down[1:] else "is"
-                alert = replace(alert, message=f"No quorum: {summarize_names(sorted(advice.down), 2)} {verb} down")
-            # The line of another terminal's run already shows its key.
-            show_keys = activity is not None and alert.suggestion is not KeySuggestion.OTHER_RUN
-            lines += build_alert_lines(alert, since, show_keys=show_keys, width=width)
-            lines += build_advice_lines(advice, width, names) if advice is not None else ()
-            lines += build_quote_lines(causes, advice, width, names)
+            lines += self._build_problem_lines(worst, advice, causes, has_keys=has_keys)
         self.show(*lines)
+
+    def _build_problem_lines(
+        self, worst: DatedAlert, advice: QuorumAdvice | None, causes: Sequence[AbsenceCause], *, has_keys: bool
+    ) -> list[StatusLine]:
+        """Build the alert, followed by the advice and a quote from the log of a member that is down."""
+        alert = worst.alert
+        if advice is not None and advice.to_restore:  # the advice gives the reasons
+            verb = "are" if len(advice.down) > 1 else "is"
+            alert = replace(alert, message=f"No quorum: {summarize_names(sorted(advice.down), 2)} {verb} down")
+
+        width = self.content_size.width
+        names = get_short_names(self)
+        # The line of another terminal's run already shows its key.
+        show_keys = has_keys and alert.suggestion is not KeySuggestion.OTHER_RUN
+        lines = build_alert_lines(alert, worst.since, show_keys=show_keys, width=width)
+        if advice is not None:
+            lines += build_advice_lines(advice, width, names)
+        lines += build_quote_lines(causes, advice, width, names)
+        return lines

@@ -45,8 +45,13 @@ def describe_pod(
     pod: Document, events: Sequence[Document], node: Document | None, owners: Sequence[str], now: float
 ) -> list[PageRow]:
     """Describe a pod. `node` is its node, if that could be read, and `owners` is its chain of controllers."""
-    rows = (*_iter_pod_rows(pod, node, owners, now), *_iter_all_container_rows(pod, now), *_iter_volume_rows(pod))
-    return [*rows, *_iter_condition_rows(pod, now), *_iter_event_rows(events, now)]
+    return [
+        *_iter_pod_rows(pod, node, owners, now),
+        *_iter_all_container_rows(pod, now),
+        *_iter_volume_rows(pod),
+        *_iter_condition_rows(pod, now),
+        *_iter_event_rows(events, now),
+    ]
 
 
 def describe_node(node: Document, events: Sequence[Document], pods: Sequence[Pod] | str, now: float) -> list[PageRow]:
@@ -61,30 +66,37 @@ def describe_node(node: Document, events: Sequence[Document], pods: Sequence[Pod
 
 def describe_budget(budget: Document, events: Sequence[Document], members: Sequence[Pod], now: float) -> list[PageRow]:
     """Describe a PDB. `members` are the member pods that it covers."""
-    spec, status = get_mapping(budget, "spec"), get_mapping(budget, "status")
-    allowed, current, desired, expected = (
-        get_int(status, name) or 0
-        for name in ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
-    )
-    rows = [build_heading("PodDisruptionBudget")]
-    rows += [build_field(rule, str(spec[rule])) for rule in ("minAvailable", "maxUnavailable") if rule in spec]
-    rows.append(
-        build_field(
-            "allows", Span(f"{allowed} disruption{'s' * (allowed != 1)}", Tone.SAFE if allowed else Tone.WAITING)
-        )
-    )
-    if get_int(status, "observedGeneration") != get_int(budget, "metadata", "generation"):
-        rows.append(build_field("", Span("Status is stale. Evictions are rejected until it updates.", Tone.WAITING)))
-    rows.append(build_field("pods", f"{current} healthy, minimum {desired}, {expected} expected"))
-    rows.append(build_field("unready pods", get_text(spec, "unhealthyPodEvictionPolicy") or "IfHealthyBudget"))
-    rows.append(
-        build_field("members", join_names(pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members))
-    )
-    rows += [
-        build_field("evicted", f"{name}, {_format_ago(str(at), now)}")
-        for name, at in get_mapping(status, "disruptedPods").items()
+    return [
+        *_iter_budget_rows(budget, members, now),
+        *_iter_condition_rows(budget, now),
+        *_iter_event_rows(events, now),
     ]
-    return [*rows, *_iter_condition_rows(budget, now), *_iter_event_rows(events, now)]
+
+
+def _iter_budget_rows(budget: Document, members: Sequence[Pod], now: float) -> Iterator[PageRow]:
+    spec = get_mapping(budget, "spec")
+    status = get_mapping(budget, "status")
+    yield build_heading("PodDisruptionBudget")
+    for rule in ("minAvailable", "maxUnavailable"):
+        if rule in spec:
+            yield build_field(rule, str(spec[rule]))
+
+    allowed = get_int(status, "disruptionsAllowed") or 0
+    noun = "disruption" if allowed == 1 else "disruptions"
+    yield build_field("allows", Span(f"{allowed} {noun}", Tone.SAFE if allowed else Tone.WAITING))
+    if get_int(status, "observedGeneration") != get_int(budget, "metadata", "generation"):
+        yield build_field("", Span("Status is stale. Evictions are rejected until it updates.", Tone.WAITING))
+
+    current = get_int(status, "currentHealthy") or 0
+    desired = get_int(status, "desiredHealthy") or 0
+    expected = get_int(status, "expectedPods") or 0
+    yield build_field("pods", f"{current} healthy, minimum {desired}, {expected} expected")
+    yield build_field("unready pods", get_text(spec, "unhealthyPodEvictionPolicy") or "IfHealthyBudget")
+
+    member_labels = [pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members]
+    yield build_field("members", join_names(member_labels))
+    for name, evicted_at in get_mapping(status, "disruptedPods").items():
+        yield build_field("evicted", f"{name}, {_format_ago(str(evicted_at), now)}")
 
 
 def sanitize_document(document: Document) -> Document:
@@ -108,6 +120,7 @@ def _redact_value(value: object) -> object:
         return [_redact_value(item) for item in cast("list[object]", value)]
     if not isinstance(value, dict):
         return value
+
     redacted = {key: _redact_value(item) for key, item in cast("dict[str, object]", value).items()}
     if redacted.get("value") and SECRET_NAME_PATTERN.search(get_text(redacted, "name")):
         redacted["value"] = REDACTED
@@ -118,17 +131,22 @@ def _redact_value(value: object) -> object:
 
 
 def _iter_pod_rows(pod: Document, node: Document | None, owners: Sequence[str], now: float) -> Iterator[PageRow]:
-    status = get_text(pod, "status", "phase")
-    deleted_at = parse_timestamp(get_text(pod, "metadata", "deletionTimestamp"))
     yield build_heading("Pod")
-    status_span = Span(status or "unknown", Tone.PLAIN if status == "Running" else Tone.WAITING)
-    yield build_field("status", status_span, *([Span("  terminating", Tone.WAITING)] if deleted_at is not None else []))
-    reason = " ".join(filter(None, (get_text(pod, "status", "reason"), get_text(pod, "status", "message"))))
-    if reason:
+    phase = get_text(pod, "status", "phase")
+    status = [Span(phase or "unknown", Tone.PLAIN if phase == "Running" else Tone.WAITING)]
+    if parse_timestamp(get_text(pod, "metadata", "deletionTimestamp")) is not None:
+        status.append(Span("  terminating", Tone.WAITING))
+    yield build_field("status", *status)
+    if reason := _join_fields(get_mapping(pod, "status"), ("reason", "message"), " "):
         yield build_field("", Span(reason, Tone.WAITING))
-    node_name = get_text(pod, "spec", "nodeName")
-    topology = [get_text(node, "metadata", "labels", label) for label, _ in NODE_LABELS[:2]] if node is not None else []
-    yield build_field("node", node_name or "not scheduled", Span(f"  {', '.join(filter(None, topology))}", Tone.DIM))
+
+    topology = ""
+    if node is not None:
+        region_and_zone = [label for label, _ in NODE_LABELS[:2]]
+        topology = _join_fields(get_mapping(node, "metadata", "labels"), region_and_zone, ", ")
+    node_name = get_text(pod, "spec", "nodeName") or "not scheduled"
+    yield build_field("node", node_name, Span(f"  {topology}", Tone.DIM))
+
     yield build_field("IP", get_text(pod, "status", "podIP") or "none")
     yield build_field("owner", " ← ".join(owners) or "none (the pod is not recreated if deleted)")
     yield build_field("created", _format_ago(get_text(pod, "metadata", "creationTimestamp"), now))
@@ -138,6 +156,7 @@ def _iter_node_rows(node: Document, now: float) -> Iterator[PageRow]:
     yield build_heading("Node")
     if get_bool(node, "spec", "unschedulable"):
         yield build_field("cordoned", Span(describe_cordon(node, now), Tone.WAITING))
+
     labels = get_mapping(node, "metadata", "labels")
     for label, name in NODE_LABELS:
         if value := get_text(labels, label):
@@ -145,14 +164,15 @@ def _iter_node_rows(node: Document, now: float) -> Iterator[PageRow]:
     for taint in get_objects(node, "spec", "taints"):
         value = f"={get_text(taint, 'value')}" if get_text(taint, "value") else ""
         yield build_field("taint", Span(f"{get_text(taint, 'key')}{value}:{get_text(taint, 'effect')}", Tone.WAITING))
+
     allocatable = get_mapping(node, "status", "allocatable")
-    yield build_field(
-        "allocatable",
-        ", ".join(f"{name} {get_text(allocatable, name)}" for name in ("cpu", "memory", "pods") if name in allocatable),
-    )
+    quantities = [f"{name} {get_text(allocatable, name)}" for name in ("cpu", "memory", "pods") if name in allocatable]
+    yield build_field("allocatable", ", ".join(quantities))
+
     node_info = get_mapping(node, "status", "nodeInfo")
     version_fields = ("kubeletVersion", "containerRuntimeVersion", "osImage", "kernelVersion")
-    yield build_field("versions", ", ".join(filter(None, (get_text(node_info, name) for name in version_fields))))
+    yield build_field("versions", _join_fields(node_info, version_fields, ", "))
+
     addresses = [get_text(address, "address") for address in get_objects(node, "status", "addresses")]
     yield build_field("addresses", ", ".join(dict.fromkeys(addresses)) or "none")
     yield build_field("created", _format_ago(get_text(node, "metadata", "creationTimestamp"), now))
@@ -162,12 +182,16 @@ def describe_cordon(node: Document, now: float) -> str:
     """Describe which field manager cordoned the node and when, and for which maintenance run, if any."""
     run_id = get_text(node, "metadata", "annotations", RUN_ANNOTATION)
     for entry in get_objects(node, "metadata", "managedFields"):
-        if get_nested(entry, "fieldsV1", "f:spec", "f:unschedulable") is not None:
-            manager = get_text(entry, "manager")
-            if manager in ANONYMOUS_MANAGERS:
-                return "by an unknown user" + (f", perhaps maintenance {run_id}" if run_id else "")
-            actor = f"by {manager}" + (f", maintenance {run_id}" if run_id and manager == FIELD_MANAGER else "")
-            return f"{actor}, {_format_ago(get_text(entry, 'time'), now)}"
+        if get_nested(entry, "fieldsV1", "f:spec", "f:unschedulable") is None:
+            continue
+
+        manager = get_text(entry, "manager")
+        if manager in ANONYMOUS_MANAGERS:
+            return f"by an unknown user, perhaps maintenance {run_id}" if run_id else "by an unknown user"
+        ago = _format_ago(get_text(entry, "time"), now)
+        if run_id and manager == FIELD_MANAGER:
+            return f"by {manager}, maintenance {run_id}, {ago}"
+        return f"by {manager}, {ago}"
     return f"by maintenance {run_id}" if run_id else "by an unknown user"
 
 
@@ -178,6 +202,7 @@ def _iter_node_pod_rows(pods: Sequence[Pod] | str) -> Iterator[PageRow]:
         return
     if not pods:
         yield build_field("", "none")
+
     for pod in sorted(pods, key=lambda pod: (pod.namespace, pod.name)):
         healthy = pod.ready or pod.status in ("Succeeded", "Completed")
         yield build_field(pod.namespace, pod.name, Span(f"  {pod.status}", Tone.DIM if healthy else Tone.WAITING))
@@ -187,25 +212,26 @@ def _iter_node_pod_rows(pods: Sequence[Pod] | str) -> Iterator[PageRow]:
 
 
 def _iter_all_container_rows(pod: Document, now: float) -> Iterator[PageRow]:
-    statuses = {
-        get_text(status, "name"): status
-        for kind in ("initContainerStatuses", "containerStatuses")
-        for status in get_objects(pod, "status", kind)
-    }
-    for kind in ("initContainers", "containers"):
+    statuses: dict[str, Document] = {}
+    for kind in ("initContainerStatuses", "containerStatuses"):
+        for status in get_objects(pod, "status", kind):
+            statuses[get_text(status, "name")] = status
+
+    for kind, label in (("initContainers", "Init container"), ("containers", "Container")):
         for spec in get_objects(pod, "spec", kind):
             name = get_text(spec, "name")
-            yield build_heading(f"{'Init container' if kind == 'initContainers' else 'Container'} {name}")
+            yield build_heading(f"{label} {name}")
             yield from _iter_container_rows(spec, statuses.get(name, {}), now)
 
 
 def _iter_container_rows(spec: Document, status: Document, now: float) -> Iterator[PageRow]:
     yield build_field("image", get_text(spec, "image"))
-    yield build_field("state", *_format_container_state(get_mapping(status, "state"), now))
+    yield build_field("state", _format_container_state(get_mapping(status, "state"), now))
     restarts = get_int(status, "restartCount") or 0
     yield build_field("restarts", Span(str(restarts), Tone.WAITING if restarts else Tone.PLAIN))
     if last := get_mapping(status, "lastState", "terminated"):
         yield build_field("last exit", Span(_describe_exit(last, now), Tone.WAITING))
+
     for kind in ("requests", "limits"):
         quantities = get_mapping(spec, "resources", kind)
         yield build_field(kind, ", ".join(f"{name} {quantities[name]}" for name in sorted(quantities)) or "none")
@@ -214,24 +240,24 @@ def _iter_container_rows(spec: Document, status: Document, now: float) -> Iterat
             yield build_field(name, _describe_probe(probe))
 
 
-def _format_container_state(state: Document, now: float) -> Iterator[Span]:
+def _format_container_state(state: Document, now: float) -> Span:
     if running := get_mapping(state, "running"):
-        yield Span(f"running for {_format_elapsed(get_text(running, 'startedAt'), now)}")
-    elif terminated := get_mapping(state, "terminated"):
-        yield Span(
-            f"exited: {_describe_exit(terminated, now)}",
-            Tone.DIM if get_int(terminated, "exitCode") == 0 else Tone.BLOCKED,
-        )
-    else:
-        details = (get_text(state, "waiting", "reason"), get_text(state, "waiting", "message"))
-        yield Span(f"waiting: {': '.join(filter(None, details))}" if any(details) else "not started", Tone.WAITING)
+        return Span(f"running for {_format_elapsed(get_text(running, 'startedAt'), now)}")
+    if terminated := get_mapping(state, "terminated"):
+        tone = Tone.DIM if get_int(terminated, "exitCode") == 0 else Tone.BLOCKED
+        return Span(f"exited: {_describe_exit(terminated, now)}", tone)
+    if reason := _join_fields(get_mapping(state, "waiting"), ("reason", "message"), ": "):
+        return Span(f"waiting: {reason}", Tone.WAITING)
+    return Span("not started", Tone.WAITING)
 
 
 def _describe_exit(terminated: Document, now: float) -> str:
     code = get_int(terminated, "exitCode")
     ago = _format_ago(get_text(terminated, "finishedAt"), now)
-    summary = f"{get_text(terminated, 'reason') or 'Terminated'}, exit code {code}, {ago}"
-    return f"{summary}: {get_text(terminated, 'message')}" if get_text(terminated, "message") else summary
+    reason = get_text(terminated, "reason") or "Terminated"
+    summary = f"{reason}, exit code {code}, {ago}"
+    message = get_text(terminated, "message")
+    return f"{summary}: {message}" if message else summary
 
 
 def _describe_probe(probe: Document) -> str:
@@ -239,19 +265,23 @@ def _describe_probe(probe: Document) -> str:
     if command := get_strings(probe, "exec", "command"):
         action = " ".join(command)
     elif http := get_mapping(probe, "httpGet"):
-        action = f"{get_text(http, 'scheme') or 'HTTP'} {http.get('port')}{get_text(http, 'path')}"
+        scheme = get_text(http, "scheme") or "HTTP"
+        action = f"{scheme} {http.get('port')}{get_text(http, 'path')}"
     else:
-        action = f"port {get_nested(probe, 'tcpSocket', 'port') or get_nested(probe, 'grpc', 'port')}"
-    period, timeout = get_int(probe, "periodSeconds") or 10, get_int(probe, "timeoutSeconds") or 1
-    return (
-        f"{action}  period {period}s, timeout {timeout}s, failure threshold {get_int(probe, 'failureThreshold') or 3}"
-    )
+        port = get_nested(probe, "tcpSocket", "port") or get_nested(probe, "grpc", "port")
+        action = f"port {port}"
+
+    period = get_int(probe, "periodSeconds") or 10
+    timeout = get_int(probe, "timeoutSeconds") or 1
+    threshold = get_int(probe, "failureThreshold") or 3
+    return f"{action}  period {period}s, timeout {timeout}s, failure threshold {threshold}"
 
 
 def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
     volumes = get_objects(pod, "spec", "volumes")
     if not volumes:
         return
+
     yield build_heading("Volumes")
     for volume in volumes:
         if claim := get_text(volume, "persistentVolumeClaim", "claimName"):
@@ -274,25 +304,28 @@ def _iter_condition_rows(document: Document, now: float) -> Iterator[PageRow]:
     conditions = get_objects(document, "status", "conditions")
     if conditions:
         yield build_heading("Conditions")
+
     for condition in conditions:
-        kind, status = get_text(condition, "type"), get_text(condition, "status")
+        kind = get_text(condition, "type")
+        status = get_text(condition, "status")
         # Pressure and disruption conditions are bad when true. Readiness conditions are bad when not true.
         bad_if_true = kind.endswith(("Pressure", "Unavailable")) or kind == "DisruptionTarget"
         healthy = status == ("False" if bad_if_true else "True")
-        reason = (
-            " ".join(filter(None, (get_text(condition, "reason"), get_text(condition, "message"))))
-            if not healthy
-            else ""
+        reason = "" if healthy else _join_fields(condition, ("reason", "message"), " ")
+        elapsed = _format_elapsed(get_text(condition, "lastTransitionTime"), now)
+        yield build_field(
+            kind,
+            Span(status, Tone.PLAIN if healthy else Tone.WAITING),
+            Span(f"  for {elapsed}", Tone.DIM),
+            Span(f"  {reason}" if reason else "", Tone.WAITING),
         )
-        spans = [Span(status, Tone.PLAIN if healthy else Tone.WAITING)]
-        spans.append(Span(f"  for {_format_elapsed(get_text(condition, 'lastTransitionTime'), now)}", Tone.DIM))
-        yield build_field(kind, *spans, Span(f"  {reason}" if reason else "", Tone.WAITING))
 
 
 def _iter_event_rows(events: Sequence[Document], now: float) -> Iterator[PageRow]:
     yield build_heading("Events")
     if not events:
         yield build_field("", "none (Events usually expire after 1h)")
+
     for event in sort_newest_first(events)[:MAX_EVENTS]:
         times = get_int(event, "series", "count") or get_int(event, "count") or 1
         is_warning = get_text(event, "type") == "Warning"
@@ -327,6 +360,12 @@ def build_heading(title: str) -> PageRow:
 
 def build_field(name: str, *body: Span | str) -> PageRow:
     return build_row(Span(f"  {name:<{_LABEL_WIDTH}} ", Tone.DIM), body)
+
+
+def _join_fields(document: Document, keys: Iterable[str], separator: str) -> str:
+    """Join the texts of the document's fields, leaving out the missing and empty ones."""
+    texts = (get_text(document, key) for key in keys)
+    return separator.join(text for text in texts if text)
 
 
 def _format_elapsed(time_text: str, now: float) -> str:

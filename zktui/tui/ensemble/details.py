@@ -109,7 +109,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         cached = [*view.pods, *view.nodes, *view.budgets]
         version = next((obj.resource_version for obj in cached if obj.uid == self._subject.uid), "")
         if version != self._resource_version:
-            previous, self._resource_version = self._resource_version, version
+            previous = self._resource_version
+            self._resource_version = version
             if previous:
                 self.action_reload()
 
@@ -138,48 +139,59 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             ensemble, member = found
             history = self._monitor.get_history(ensemble.key)
             load = history.samples[-1].get_member(member.pod.name) if history is not None else NO_LOAD
-            server_rows += describe_server(view, ensemble, member, load, self._metrics)
+            server_rows += describe_server(view, ensemble, member, load=load, reply=self._metrics)
         self._page.show([*server_rows, *self._description_rows])
 
     async def _load(self) -> None:
-        api, subject = self._session.objects, self._subject
+        api = self._session.objects
+        subject = self._subject
         if api is None:
             self._show_error("not connected to an API server")
             return
         reply = await api.read(RESOURCE_BY_TYPE[type(subject)], self._namespace, subject.name)
         if not isinstance(reply, Success):
             deleted = isinstance(reply, Rejection) and reply.code == 404
-            self._show_error("deleted" if deleted else reply.message if isinstance(reply, Rejection) else reply.error)
+            self._show_error("deleted" if deleted else _describe_failure(reply))
             return
         if get_text(reply.value, "metadata", "uid") != subject.uid:
             self._show_error("deleted and recreated")
             return
-        # The kubelet's Events about a node use the node's name as the UID.
-        uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
-        events = await _list_events(api, self._namespace, uids)
-        now = self._session.clock.timestamp()
-        if isinstance(subject, DisruptionBudget):
-            covered = [pod for pod in self._painter.view.pods if find_pod_budgets(pod, (subject,))]
-            self._description_rows = describe_budget(reply.value, events, covered, now)
-        elif isinstance(subject, Pod):
-            node_name = get_text(reply.value, "spec", "nodeName")
-            node_reply = await api.read(NODES_RESOURCE, "", node_name) if node_name else None
-            node = node_reply.value if isinstance(node_reply, Success) else None
-            owners = await _read_owner_chain(api, self._namespace, reply.value)
-            self._description_rows = describe_pod(sanitize_document(reply.value), events, node, owners, now)
-        else:
-            pods = await self._session.cluster.list_pods_on_node(subject.name)
-            pods_or_error = pods.value if isinstance(pods, Success) else _describe_failure(pods)
-            warnings = _iter_crowding_rows(self._painter.view, subject.name)
-            self._description_rows = [*warnings, *describe_node(reply.value, events, pods_or_error, now)]
+
+        self._description_rows = await self._read_description(api, reply.value)
+        if isinstance(subject, Node):
             self._raw_node = reply.value
         self._document = sanitize_document(reply.value)
         self.refresh_bindings()
         self._pane.set_title_spans(subject.name)
         await self._update_page()
+
         if self._asks_cordon and self.check_action("cordon", (True,)):
             self.action_cordon(cordon=True)
         self._asks_cordon = False
+
+    async def _read_description(self, api: DynamicClient, document: Document) -> list[PageRow]:
+        """Read the Events and the objects that are related to the subject, and describe it."""
+        subject = self._subject
+        # The kubelet's Events about a node use the node's name as the UID.
+        uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
+        events = await _list_events(api, self._namespace, uids)
+        now = self._session.clock.timestamp()
+
+        if isinstance(subject, DisruptionBudget):
+            covered = [pod for pod in self._painter.view.pods if find_pod_budgets(pod, (subject,))]
+            return describe_budget(document, events, covered, now)
+
+        if isinstance(subject, Pod):
+            node_name = get_text(document, "spec", "nodeName")
+            node_reply = await api.read(NODES_RESOURCE, "", node_name) if node_name else None
+            node = node_reply.value if isinstance(node_reply, Success) else None
+            owners = await _read_owner_chain(api, self._namespace, document)
+            return describe_pod(sanitize_document(document), events=events, node=node, owners=owners, now=now)
+
+        pods = await self._session.cluster.list_pods_on_node(subject.name)
+        pods_or_error = pods.value if isinstance(pods, Success) else _describe_failure(pods)
+        warnings = _iter_crowding_rows(self._painter.view, subject.name)
+        return [*warnings, *describe_node(document, events, pods_or_error, now)]
 
     def action_previous_log(self) -> None:
         assert isinstance(self._subject, Pod), "only a pod has a log"
@@ -207,8 +219,10 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             return isinstance(self._subject, Pod)
         if action != "cordon":
             return True
-        node = self._document if not self._namespace else None
-        return not self._session.settings.read_only and node is not None and parameters != (self._is_cordoned,)
+        is_loaded_node = not self._namespace and self._document is not None
+        if self._session.settings.read_only or not is_loaded_node:
+            return False
+        return parameters != (self._is_cordoned,)
 
     @property
     def _is_cordoned(self) -> bool:
@@ -216,12 +230,13 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     def action_cordon(self, cordon: bool) -> None:
         """Cordon or uncordon the node. Ask first, because the user who cordoned it may still be working on it."""
-        name, yes_label = self._subject.name, "cordon" if cordon else "uncordon"
-        lines = (
-            [build_row("No new pods will be scheduled on this node. Running pods are not affected.")]
-            if cordon
-            else self._describe_existing_cordon()
-        )
+        name = self._subject.name
+        yes_label = "cordon" if cordon else "uncordon"
+
+        if cordon:
+            lines = [build_row("No new pods will be scheduled on this node. Running pods are not affected.")]
+        else:
+            lines = self._describe_existing_cordon()
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
@@ -231,9 +246,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _describe_existing_cordon(self) -> list[PageRow]:
         assert self._raw_node is not None, "only a node can be cordoned"
-        lines = [
-            build_row(f"The node was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")
-        ]
+        cordon = describe_cordon(self._raw_node, self._session.clock.timestamp())
+        lines = [build_row(f"The node was cordoned {cordon}.")]
         if isinstance(self._subject, Node) and get_cordon_run_id(self._subject):
             lines.append(build_row(Span("That maintenance run will pause if the node is uncordoned.", Tone.WAITING)))
         return lines
@@ -263,14 +277,17 @@ async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document)
     """Return the object's controller, the controller of that, and so on, up to the first one that cannot be read."""
     chain: list[str] = []
     for _ in range(MAX_OWNER_DEPTH):
-        owner = next(
-            (ref for ref in get_objects(owned, "metadata", "ownerReferences") if get_bool(ref, "controller")), None
-        )
+        references = get_objects(owned, "metadata", "ownerReferences")
+        owner = next((reference for reference in references if get_bool(reference, "controller")), None)
         if owner is None:
             break
-        group, kind, name = (get_text(owner, key) for key in ("apiVersion", "kind", "name"))
+        group = get_text(owner, "apiVersion")
+        kind = get_text(owner, "kind")
+        name = get_text(owner, "name")
         chain.append(f"{kind} {name}")
-        if not re.fullmatch(r"\w[\w.-]*/\w+ \w+ \w[\w.-]*", f"{group} {kind} {name}"):
+
+        is_safe_in_url = re.fullmatch(r"\w[\w.-]*/\w+ \w+ \w[\w.-]*", f"{group} {kind} {name}")
+        if not is_safe_in_url:
             break
         reply = await api.read(ApiResource(f"/apis/{group}", f"{kind.lower()}s"), namespace, name)
         if not isinstance(reply, Success) or get_text(reply.value, "metadata", "uid") != get_text(owner, "uid"):
@@ -297,6 +314,8 @@ def _dump_yaml(document: Document) -> str:
 
 
 def _iter_crowding_rows(view: ClusterView, node: str) -> Iterator[PageRow]:
-    for crowded in (other for ensemble in view.ensembles for other in ensemble.crowded_nodes if other.node == node):
-        yield build_row([Span("▲ ", Tone.WAITING)], f"{crowded.describe()}. To {SPREAD_ACTION}:")
-        yield build_row("  ", crowded.format_command(command_hints.get_connection_flags()))
+    for ensemble in view.ensembles:
+        for crowded in ensemble.crowded_nodes:
+            if crowded.node == node:
+                yield build_row([Span("▲ ", Tone.WAITING)], f"{crowded.describe()}. To {SPREAD_ACTION}:")
+                yield build_row("  ", crowded.format_command(command_hints.get_connection_flags()))

@@ -40,9 +40,11 @@ def find_empty_state(view: ClusterView, context: ClusterContext, settings: Setti
     denied = [kind for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.DENIED]
     if SourceKind.STATEFULSETS in denied or SourceKind.PODS in denied:
         return _build_denied_state(view, denied, context, settings)
+
     stale = [kind for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STALE]
     if stale:
         return _build_unreachable_state(view, stale, context)
+
     if SourceState.STARTING in (
         _get_source_state(view, SourceKind.STATEFULSETS),
         _get_source_state(view, SourceKind.OTHER_PODS),
@@ -67,14 +69,14 @@ def _build_denied_state(
     user = context.user or "This user"
     return EmptyState(
         EmptyReason.DENIED,
-        f"{user} is not permitted to list {names} {_describe_scope(context, settings)}.",
-        (
+        headline=f"{user} is not permitted to list {names} {_describe_scope(context, settings)}.",
+        lines=(
             *(view.sources[kind].error for kind in denied),
             "",
             "Ask for a role that can get, list and watch these resources, or use --namespace or --context.",
             "Nothing was changed.",
         ),
-        Tone.BLOCKED,
+        tone=Tone.BLOCKED,
     )
 
 
@@ -82,14 +84,14 @@ def _build_unreachable_state(view: ClusterView, stale: list[SourceKind], context
     # One outage affects every source, so the first source's error stands for all.
     return EmptyState(
         EmptyReason.UNREACHABLE,
-        f"Cannot reach the API server {context.server}.",
-        (
+        headline=f"Cannot reach the API server {context.server}.",
+        lines=(
             view.sources[stale[0]].error,
             "",
             "Retrying. Check the network, the VPN and your credentials.",
             "Nothing was changed.",
         ),
-        Tone.BLOCKED,
+        tone=Tone.BLOCKED,
     )
 
 
@@ -98,9 +100,9 @@ def _build_connecting_state(view: ClusterView, context: ClusterContext) -> Empty
     waiting = starting or [SourceKind.OTHER_PODS.label]
     return EmptyState(
         EmptyReason.CONNECTING,
-        f"Connecting to {context.context}…",
-        (f"Waiting for {', '.join(waiting)} from {context.server}.",),
-        Tone.DIM,
+        headline=f"Connecting to {context.context}…",
+        lines=(f"Waiting for {', '.join(waiting)} from {context.server}.",),
+        tone=Tone.DIM,
     )
 
 
@@ -109,15 +111,13 @@ def _build_not_found_state(context: ClusterContext, settings: Settings) -> Empty
         headline = f"No ZooKeeper ensemble named {settings.ensemble} {_describe_scope(context, settings)}."
     else:
         headline = f"No ZooKeeper ensemble found {_describe_scope(context, settings)}."
-    return EmptyState(
-        EmptyReason.NOT_FOUND,
-        headline,
-        (
-            "zktui detects ZooKeeper pods by their image, command, ports and labels.",
-            "A new ensemble appears here as soon as it is created.",
-            "",
-            *(() if settings.all_namespaces else ("To search all namespaces, run zktui --all-namespaces.",)),
-            f"To see why a workload was not detected, run {command_hints.format_zktui('status', '--explain')}",
-        ),
-        Tone.WAITING,
-    )
+
+    lines = [
+        "zktui detects ZooKeeper pods by their image, command, ports and labels.",
+        "A new ensemble appears here as soon as it is created.",
+        "",
+    ]
+    if not settings.all_namespaces:
+        lines.append("To search all namespaces, run zktui --all-namespaces.")
+    lines.append(f"To see why a workload was not detected, run {command_hints.format_zktui('status', '--explain')}")
+    return EmptyState(EmptyReason.NOT_FOUND, headline=headline, lines=tuple(lines), tone=Tone.WAITING)

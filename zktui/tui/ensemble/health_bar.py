@@ -57,9 +57,12 @@ class HealthLine(StatusLine, frozen=True):
         parts = [self._build_part(label, quorum) for label, quorum in self.ensembles]
         if sum(part.width + PART_GAP for part in parts) + key_hint.width <= width:
             return layout_line(StatusLine(tuple(parts), (key_hint,)), width, names)
+
         worst_first = sorted(self.ensembles, key=lambda entry: rank_health(entry[1]))
-        visible, remaining = list[StatusPart](), width - key_hint.width - PART_GAP - len(f"+{len(worst_first)} more")
-        for part in (self._build_part(label, quorum) for label, quorum in worst_first):
+        visible = list[StatusPart]()
+        remaining = width - key_hint.width - PART_GAP - len(f"+{len(worst_first)} more")
+        for label, quorum in worst_first:
+            part = self._build_part(label, quorum)
             remaining -= part.width + PART_GAP
             if remaining < 0:
                 break

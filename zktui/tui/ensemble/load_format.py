@@ -64,6 +64,7 @@ def compute_peaks(
         value = get_value(sample)
         if value is None:
             continue
+
         since = max(samples[max(0, index - 1)].at, sample.at - 3 * SAMPLE_INTERVAL)
         steps = max(1, int(sample.at // step - since // step))
         for position in range(max(0, end - steps + 1), end + 1):
@@ -73,8 +74,16 @@ def compute_peaks(
 
 def render_sparkline(values: Sequence[float | None]) -> str:
     """Render the values on a scale from zero. An unknown value leaves a gap, and an infinite one fills its cell."""
-    top = max([MIN_SCALE, *(value for value in values if value is not None and math.isfinite(value))])
-    return "".join(" " if value is None else _BARS[round(min(1, value / top) * (len(_BARS) - 1))] for value in values)
+    finite = [value for value in values if value is not None and math.isfinite(value)]
+    top = max([MIN_SCALE, *finite])
+    return "".join(_choose_bar(value, top) for value in values)
+
+
+def _choose_bar(value: float | None, top: float) -> str:
+    if value is None:
+        return " "
+    fraction = min(1, value / top)
+    return _BARS[round(fraction * (len(_BARS) - 1))]
 
 
 def _get_latency(sample: EnsembleLoad) -> float | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from textual import on
 from textual.app import ComposeResult
@@ -72,7 +72,10 @@ def _build_node_cell(member: Member, view: ClusterView, _load: MemberLoad) -> Ta
 def _build_ready_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     pod = member.pod
     total = max(1, len(pod.spec.containers))
-    tone = Tone.STALE if is_stale(view, SourceKind.PODS) else Tone.PLAIN if pod.ready else Tone.WAITING
+    tone = Tone.PLAIN if pod.ready else Tone.WAITING
+    if is_stale(view, SourceKind.PODS):
+        tone = Tone.STALE
+
     spans = [Span(f"{pod.containers_ready}/{total}", tone)]
     if pod.status != "Running":
         spans.append(Span(f" {pod.status}", Tone.WAITING))
@@ -87,7 +90,7 @@ def _build_zxid_cell(member: Member, view: ClusterView, _load: MemberLoad) -> Ta
 
 def _build_lag_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     lag = NO_VALUE if member.lag is None or member.role is ServerMode.LEADER else str(member.lag)
-    return build_cell(lag, Tone.WAITING if member.lag else _choose_report_tone(member, view), member.lag)
+    return build_cell(lag, Tone.WAITING if member.lag else _choose_report_tone(member, view), sort_value=member.lag)
 
 
 def _build_connections_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
@@ -95,16 +98,18 @@ def _build_connections_cell(member: Member, view: ClusterView, _load: MemberLoad
 
 
 def _build_requests_cell(member: Member, view: ClusterView, load: MemberLoad) -> TableCell:
-    return build_cell(format_rate(load.request_rate), _choose_report_tone(member, view), _round(load.request_rate))
+    return build_cell(
+        format_rate(load.request_rate), _choose_report_tone(member, view), sort_value=_round(load.request_rate)
+    )
 
 
 def _build_latency_cell(member: Member, view: ClusterView, load: MemberLoad) -> TableCell:
     if load.is_stalled:
-        return build_cell(STALLED.text, STALLED.tone, math.inf)
+        return build_cell(STALLED.text, STALLED.tone, sort_value=math.inf)
     if (average := _get_lifetime_latency(member.report, load)) is not None:
-        return build_cell(f"{format_milliseconds(average)}*", Tone.DIM, _round(average))
+        return build_cell(f"{format_milliseconds(average)}*", Tone.DIM, sort_value=_round(average))
     span = build_latency_span(load.latency)
-    return build_cell(span.text, span.tone or _choose_report_tone(member, view), load.latency)
+    return build_cell(span.text, span.tone or _choose_report_tone(member, view), sort_value=load.latency)
 
 
 def _get_lifetime_latency(report: MemberReport, load: MemberLoad) -> float | None:
@@ -126,14 +131,13 @@ def _build_restarts_cell(member: Member, _view: ClusterView, _load: MemberLoad) 
 
 def _build_age_cell(member: Member, view: ClusterView, _load: MemberLoad) -> TableCell:
     created_at = member.pod.created_at
+    age = NO_VALUE if created_at is None else format_age(view.timestamp - created_at)
     # Sort by the creation time, which is constant, because a row that differs is repainted.
-    return build_cell(
-        NO_VALUE if created_at is None else format_age(view.timestamp - created_at), Tone.DIM, -(created_at or 0)
-    )
+    return build_cell(age, Tone.DIM, sort_value=-(created_at or 0))
 
 
 def _build_number_cell(value: int | None, tone: Tone) -> TableCell:
-    return build_cell(NO_VALUE if value is None else str(value), tone, value)
+    return build_cell(NO_VALUE if value is None else str(value), tone, sort_value=value)
 
 
 def _choose_report_tone(member: Member, view: ClusterView) -> Tone:
@@ -141,19 +145,22 @@ def _choose_report_tone(member: Member, view: ClusterView) -> Tone:
 
 
 MEMBERS_TABLE = TableLayout[Member, ClusterView, MemberLoad](
-    (Column("MEMBER", 6, COMPACT_WIDTH), _build_name_cell),
-    (Column("ROLE", 10, 13, protected=True), lambda member, view, _: TableCell((build_role_span(member, view.at),))),
-    (Column("NODE", 6, COMPACT_WIDTH), _build_node_cell),
-    (Column("READY", 12, 22), _build_ready_cell),
-    (Column("ZXID", 10, 17, "right", drop_priority=5), _build_zxid_cell),
-    (Column("LAG", 3, 9, "right", drop_priority=1), _build_lag_cell),
-    (Column("CONNS", 5, 7, "right", drop_priority=4), _build_connections_cell),
-    (Column("REQ/S", 5, 7, "right", drop_priority=3), _build_requests_cell),
-    (Column("LAT", 4, 7, "right", drop_priority=2), _build_latency_cell),
-    (Column("RST", 3, 5, "right", drop_priority=6), _build_restarts_cell),
-    (Column("AGE", 4, 7, "right", drop_priority=7), _build_age_cell),
+    (Column("MEMBER", min_width=6, max_width=COMPACT_WIDTH), _build_name_cell),
     (
-        Column("ID", 2, 4, "right", drop_priority=8),
+        Column("ROLE", min_width=10, max_width=13, protected=True),
+        lambda member, view, _: TableCell((build_role_span(member, view.at),)),
+    ),
+    (Column("NODE", min_width=6, max_width=COMPACT_WIDTH), _build_node_cell),
+    (Column("READY", min_width=12, max_width=22), _build_ready_cell),
+    (Column("ZXID", min_width=10, max_width=17, align="right", drop_priority=5), _build_zxid_cell),
+    (Column("LAG", min_width=3, max_width=9, align="right", drop_priority=1), _build_lag_cell),
+    (Column("CONNS", min_width=5, max_width=7, align="right", drop_priority=4), _build_connections_cell),
+    (Column("REQ/S", min_width=5, max_width=7, align="right", drop_priority=3), _build_requests_cell),
+    (Column("LAT", min_width=4, max_width=7, align="right", drop_priority=2), _build_latency_cell),
+    (Column("RST", min_width=3, max_width=5, align="right", drop_priority=6), _build_restarts_cell),
+    (Column("AGE", min_width=4, max_width=7, align="right", drop_priority=7), _build_age_cell),
+    (
+        Column("ID", min_width=2, max_width=4, align="right", drop_priority=8),
         lambda member, _view, _load: _build_number_cell(member.myid, Tone.DIM),
     ),
 )
@@ -174,38 +181,60 @@ def build_detail_line(
     """
     if member is None:
         return StatusLine()
-    report, pod = member.report, member.pod
-    parts = [StatusPart((Span(pod.name, Tone.STRONG),))]
+
+    parts = [_build_detail(member.pod.name, Tone.STRONG)]
+    parts += _iter_problem_details(member, view, container=container, config_known=config_known)
+    parts += _iter_server_details(member, view, load)
+    return StatusLine(tuple(parts))
+
+
+def _build_detail(text: str, tone: Tone, *, drop_priority: int = 0) -> StatusPart:
+    return StatusPart((Span(text, tone),), drop_priority)
+
+
+def _iter_problem_details(
+    member: Member, view: ClusterView, *, container: str, config_known: bool
+) -> Iterator[StatusPart]:
+    report = member.report
+    pod = member.pod
     if exits := pod.list_exits(view.timestamp - RECENT_EXIT_SECONDS):
-        last = max(exits, key=lambda last: (last.container == container, last.finished_at))
-        text = f"{last.describe(container)} {format_age(view.timestamp - last.finished_at)} ago"
-        parts.append(StatusPart((Span(text, Tone.WAITING),)))
+        last = max(exits, key=lambda candidate: (candidate.container == container, candidate.finished_at))
+        age = format_age(view.timestamp - last.finished_at)
+        yield _build_detail(f"{last.describe(container)} {age} ago", Tone.WAITING)
+
     if report.error:
-        parts.append(StatusPart((Span(f"✗ {report.error}", Tone.BLOCKED),)))
+        yield _build_detail(f"✗ {report.error}", Tone.BLOCKED)
     if report.note:
-        parts += [StatusPart((Span(note, Tone.DIM),), 1) for note in report.note.split("; ")]
+        for note in report.note.split("; "):
+            yield _build_detail(note, Tone.DIM, drop_priority=1)
+
     if pod.message and not pod.ready:
-        parts.append(StatusPart((Span(pod.message, Tone.WAITING),)))
+        yield _build_detail(pod.message, Tone.WAITING)
     elif pod.is_terminating and pod.deleting_since is not None:
         elapsed = format_age(view.timestamp - pod.deleting_since)
-        parts.append(StatusPart((Span(f"terminating for {elapsed}", Tone.WAITING),)))
+        yield _build_detail(f"terminating for {elapsed}", Tone.WAITING)
+
     if config_known and member.server is None and report.mode is not ServerMode.UNKNOWN:
-        parts.append(StatusPart((Span("not in the running configuration", Tone.WAITING),)))
+        yield _build_detail("not in the running configuration", Tone.WAITING)
+
+
+def _iter_server_details(member: Member, view: ClusterView, load: MemberLoad) -> Iterator[StatusPart]:
+    report = member.report
     if _get_lifetime_latency(report, load) is not None:
-        parts.append(StatusPart((Span("* lifetime average", Tone.DIM),), 1))
+        yield _build_detail("* lifetime average", Tone.DIM, drop_priority=1)
     if member.server is not None:
-        parts.append(StatusPart((Span(f"myid {member.server.myid}", Tone.DIM),), 1))
+        yield _build_detail(f"myid {member.server.myid}", Tone.DIM, drop_priority=1)
     if report.source and not report.is_fresh(view.at):
-        parts.append(StatusPart((Span(f"last response {format_age(report.age(view.at))} ago", Tone.STALE),), 1))
+        yield _build_detail(f"last response {format_age(report.age(view.at))} ago", Tone.STALE, drop_priority=1)
+
     if report.version:
-        parts.append(StatusPart((Span(f"ZooKeeper {report.version}", Tone.DIM),), 2))
+        yield _build_detail(f"ZooKeeper {report.version}", Tone.DIM, drop_priority=2)
     if report.znodes is not None:
-        parts.append(StatusPart((Span(f"{report.znodes} znodes", Tone.DIM),), 3))
+        yield _build_detail(f"{report.znodes} znodes", Tone.DIM, drop_priority=3)
     if report.outstanding:
-        parts.append(StatusPart((Span(f"{report.outstanding} outstanding", Tone.WAITING),)))
-    if pod.ip:
-        parts.append(StatusPart((Span(pod.ip, Tone.DIM),), 4))
-    return StatusLine(tuple(parts))
+        yield _build_detail(f"{report.outstanding} outstanding", Tone.WAITING)
+    if member.pod.ip:
+        yield _build_detail(member.pod.ip, Tone.DIM, drop_priority=4)
 
 
 class EnsemblePane(GridPane):
@@ -222,13 +251,15 @@ class EnsemblePane(GridPane):
     def __init__(self, columns: Sequence[str] = ()) -> None:
         """`columns` lists the column titles in the desired order. The name and role columns always come first."""
         titles = [column.title.lower() for column in MEMBERS_TABLE.columns]
-        selected = dict.fromkeys(name.lower() for name in (*titles[:2], *(columns or titles)))
+        requested = [*titles[:2], *(columns or titles)]
+        selected = dict.fromkeys(name.lower() for name in requested)
         self._table = MEMBERS_TABLE.select(selected)
         self.warnings = [
             f"config.toml: unknown column {name!a} (known: {', '.join(titles)})"
             for name in selected
             if name not in titles
         ]
+
         super().__init__(Grid(self._table.columns, empty_message=NO_MEMBERS_MESSAGE, name_column=0), id="ensemble")
         self._view: ClusterView | None = None
         self._ensemble: EnsembleView | None = None
@@ -285,12 +316,14 @@ class EnsemblePane(GridPane):
     @property
     def lines_needed(self) -> int:
         """The height at which all members are visible, with the frame, the header and the lines below them."""
-        return 4 + len(self.grid.rows) + len(self._summary.lines) + 2 * self.has_errors
+        error_lines = 2 if self.has_errors else 0
+        return 4 + len(self.grid.rows) + len(self._summary.lines) + error_lines
 
     def _update_title(self) -> None:
         if self._ensemble is None:
             self.set_title_spans(PANE_KEY, "Ensemble")
             return
+
         spans = [PANE_KEY, Span("Ensemble "), Span(self._ensemble.ensemble.name)]
         if self._ensemble.ensemble.statefulset.is_updating:
             spans.append(Span(" · rolling update", Tone.WAITING))
@@ -304,11 +337,15 @@ class EnsemblePane(GridPane):
         if self._view is None:
             return
         uid = self.grid.cursor_uid
-        members = self._ensemble.members if self._ensemble else ()
-        member = next((m for m in members if m.pod.uid == uid), None)
-        config = self._ensemble.config if self._ensemble is not None else None
-        config_known = config is not None and uid in config.server_ids
-        container = self._ensemble.ensemble.get_owner_group(member.pod).container if self._ensemble and member else ""
+        ensemble = self._ensemble
+        members = ensemble.members if ensemble else ()
+        member = next((member for member in members if member.pod.uid == uid), None)
+        if ensemble is None or member is None:
+            self._detail.show(StatusLine())
+            return
+
+        config_known = ensemble.config is not None and uid in ensemble.config.server_ids
+        container = ensemble.ensemble.get_owner_group(member.pod).container
         load = self._get_load(member)
         line = build_detail_line(member, self._view, config_known=config_known, container=container, load=load)
         self._detail.show(line)

@@ -25,7 +25,7 @@ class OtherRun(Struct, frozen=True, kw_only=True):
     state: str
     is_paused: bool
     members_down: frozenset[tuple[str, str]]
-    """The namespace and the name of each member that it has evicted, and that has not rejoined."""
+    """The namespace and the name of each member that the run has evicted, and that has not rejoined."""
 
 
 class RunScanner:
@@ -101,11 +101,16 @@ def _summarize_run(run: UnfinishedRun) -> OtherRun:
         if len(run.nodes) > 1:
             state += f", node {run.nodes.index(current) + 1} of {len(run.nodes)}"
 
-    moved = (entry.pod for node in run.nodes for entry in node.pods if entry.member)
+    members_down: set[tuple[str, str]] = set()
+    for node in run.nodes:
+        for entry in node.pods:
+            if entry.member and entry.pod.name in run.members_down:
+                members_down.add((entry.pod.namespace, entry.pod.name))
+
     return OtherRun(
         owner=get_owner(run),
         node=current.name if current is not None else "",
         state=state,
         is_paused=is_paused,
-        members_down=frozenset((pod.namespace, pod.name) for pod in moved if pod.name in run.members_down),
+        members_down=frozenset(members_down),
     )

@@ -25,9 +25,9 @@ def budgets_unknown_reason(view: ClusterView) -> str:
 
 def find_budget_problem(view: ClusterView, ensemble: EnsembleView) -> Span | None:
     """Return what the banner's counts do not show. A failed read is not shown as "no PDB"."""
-    if not ensemble.budgets and (reason := budgets_unknown_reason(view)):
-        return Span(f"? PDB unknown: {reason}", Tone.WAITING)
     if not ensemble.budgets:
+        if reason := budgets_unknown_reason(view):
+            return Span(f"? PDB unknown: {reason}", Tone.WAITING)
         return Span("⚠ No PDB covers these members. A drain can break quorum.", Tone.BLOCKED)
     if any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members):
         return Span("✗ Multiple PDBs cover a member. Its eviction always fails.", Tone.BLOCKED)
@@ -45,8 +45,10 @@ def build_allowed_part(budget: DisruptionBudget, stale: bool, name_priority: int
 
 def build_allowed_span(budget: DisruptionBudget, stale: bool) -> Span:
     """Format the number of disruptions that the PDB allows, in a tone that shows whether an eviction would pass."""
-    tone = Tone.STALE if stale else Tone.SAFE if allows_eviction(budget) else Tone.WAITING
-    return Span(f"{budget.disruptions_allowed:>{len(str(budget.expected_pods))}}", tone)
+    text = str(budget.disruptions_allowed).rjust(len(str(budget.expected_pods)))
+    if stale:
+        return Span(text, Tone.STALE)
+    return Span(text, Tone.SAFE if allows_eviction(budget) else Tone.WAITING)
 
 
 def allows_eviction(budget: DisruptionBudget) -> bool:

@@ -34,12 +34,15 @@ def _build_budget_cell(ensemble: EnsembleView, view: ClusterView) -> TableCell:
 
 
 ENSEMBLES_TABLE = TableLayout[EnsembleView, ClusterView](
-    (Column("NAMESPACE", 9, 24), lambda ensemble, _: build_cell(ensemble.ensemble.namespace)),
-    (Column("ENSEMBLE", 8, 30), lambda ensemble, _: build_cell(ensemble.ensemble.name, Tone.STRONG)),
-    (Column("MEMBERS", 7, align="right", drop_priority=3), _build_members_cell),
-    (Column("PDB", 8, 26, drop_priority=2), _build_budget_cell),
+    (Column("NAMESPACE", min_width=9, max_width=24), lambda ensemble, _: build_cell(ensemble.ensemble.namespace)),
     (
-        Column("QUORUM", 20, 31, protected=True),
+        Column("ENSEMBLE", min_width=8, max_width=30),
+        lambda ensemble, _: build_cell(ensemble.ensemble.name, Tone.STRONG),
+    ),
+    (Column("MEMBERS", min_width=7, align="right", drop_priority=3), _build_members_cell),
+    (Column("PDB", min_width=8, max_width=26, drop_priority=2), _build_budget_cell),
+    (
+        Column("QUORUM", min_width=20, max_width=31, protected=True),
         lambda ensemble, _: TableCell((build_tolerance_span(ensemble),)),
     ),
 )
@@ -50,9 +53,10 @@ def _choose_initial_ensemble(view: ClusterView, current: EnsembleKey | None) -> 
     displayed = view.get_ensemble(current)
     if displayed is None or displayed.quorum.health is QuorumHealth.NO_QUORUM:
         return current
-    return next(
-        (ensemble.key for ensemble in view.ensembles if ensemble.quorum.health is QuorumHealth.NO_QUORUM), current
-    )
+    for ensemble in view.ensembles:
+        if ensemble.quorum.health is QuorumHealth.NO_QUORUM:
+            return ensemble.key
+    return current
 
 
 class EnsemblesScreen(CancelOnRemoveMixin, ModalScreen[EnsembleKey | None]):
