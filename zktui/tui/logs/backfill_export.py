@@ -33,6 +33,8 @@ RUN_LEAD_SECONDS = 5.0
 """How long before the start of a maintenance run its logs begin."""
 MAX_CLIPBOARD_CHARS = 70_000
 """The number of characters that terminals accept for the clipboard."""
+_END_OF_TIME = "~"
+"""A sort key that comes after every timestamp."""
 
 
 class RunRequested(Message):
@@ -59,8 +61,8 @@ class BackfillExportMixin(Pane):
     _ensemble: EnsembleView | None
     _save_all = False
     """Whether to save all buffered lines rather than only those that are shown."""
-    _backfilled_since = "~"
-    """The sort key of the time since which all lines have been read. "~" sorts after every time and means none."""
+    _backfilled_since = _END_OF_TIME
+    """The sort key of the time since which all lines have been read."""
     backfill_status = ""
     """The title's text about the older lines that are being read, or ""."""
 
@@ -70,13 +72,14 @@ class BackfillExportMixin(Pane):
         """Cancel and forget the backfill. Called when another ensemble is shown."""
         self.workers.cancel_group(self, "backfill")  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
         self.backfill_status = ""
-        self._backfilled_since = "~"
+        self._backfilled_since = _END_OF_TIME
 
     def go_to_time(self, target: str) -> None:
         """Show the first line at or after that time. Fetch older lines first if the buffer does not reach that far."""
         first_stamps = [line.stamp for line in self._log_view.ring.list_first_lines()]
         # The buffer reaches back less far for a member that logs a lot than for the others.
-        if stamp_sort_key(target) < min(self._backfilled_since, stamp_sort_key(max(first_stamps, default="~"))):
+        buffered_since = stamp_sort_key(max(first_stamps, default=_END_OF_TIME))
+        if stamp_sort_key(target) < min(self._backfilled_since, buffered_since):
             self._start_backfill(LogRange(since=target), f"loading logs since {target[:19]}Z", target)
         else:
             self._log_view.show_time(target)
@@ -87,7 +90,7 @@ class BackfillExportMixin(Pane):
         if not pods:
             self.notify("No previous logs: the shown members have not restarted.", markup=False)
             return
-        self._start_backfill(LogRange(previous=True), "loading previous logs", "", pods)
+        self._start_backfill(LogRange(previous=True), "loading previous logs", target="", pods=pods)
 
     def show_run(self, run_id: str, started_at: float, journals: Sequence[Path]) -> None:
         """Show the logs since a maintenance run began, with markers for its steps."""
@@ -109,8 +112,9 @@ class BackfillExportMixin(Pane):
     @property
     def _run_id_at_cursor(self) -> str:
         view = self._log_view
-        in_buffer = view.cursor is not None and view.ring.first <= view.cursor < view.ring.total
-        return get_marker_run_id(view.ring[view.cursor]) if in_buffer and view.cursor is not None else ""
+        if view.cursor is None or not view.ring.first <= view.cursor < view.ring.total:
+            return ""
+        return get_marker_run_id(view.ring[view.cursor])
 
     def _list_visible_pods(self) -> list[Pod]:
         members = self._ensemble.members if self._ensemble is not None else ()
@@ -129,7 +133,9 @@ class BackfillExportMixin(Pane):
             return
         self.backfill_status = f"{status}…"
         self._log_view.post_message(self._log_view.Changed())
-        containers = [(pod, ensemble.ensemble.get_log_container(pod)) for pod in pods or self._list_visible_pods()]
+
+        pods = pods or self._list_visible_pods()
+        containers = [(pod, ensemble.ensemble.get_log_container(pod)) for pod in pods]
 
         async def fetch() -> None:
             history = LogHistoryReader(self._session.logs)
@@ -142,6 +148,7 @@ class BackfillExportMixin(Pane):
             finally:
                 self.backfill_status = ""
                 self._log_view.post_message(self._log_view.Changed())
+
             for name, error in history.errors.items():
                 self.notify(f"The log of {name} is incomplete: {error}.", severity="warning", markup=False)
             if target:
@@ -149,7 +156,7 @@ class BackfillExportMixin(Pane):
                 self._log_view.show_time(target)
             elif older_count:
                 self._log_view.show_line(older_count, self._log_view.size.height // 2)
-            if not (older_count or target or history.errors):
+            elif not history.errors:
                 self.notify("No older lines.", markup=False)
 
         self.run_worker(fetch, name="backfill", group="backfill", exclusive=True)
@@ -171,9 +178,8 @@ class BackfillExportMixin(Pane):
 
     def action_save(self) -> None:
         name = self._ensemble.ensemble.name if self._ensemble is not None else ""
-        self._prompt.ask(
-            "save", self._save_label, "new file name", suggest_file_name(name, self._session.clock.timestamp())
-        )
+        file_name = suggest_file_name(name, self._session.clock.timestamp())
+        self._prompt.ask("save", label=self._save_label, placeholder="new file name", text=file_name)
 
     @property
     def _save_label(self) -> str:
@@ -193,6 +199,7 @@ class BackfillExportMixin(Pane):
         view = self._log_view
         numbered = view.ring.iter_from(0) if self._save_all else view.buffer.iter_lines(0, view.ring.total)
         lines = (line for _, line in numbered)  # decompressed by the thread that writes them
+
         try:
             path = expand_path(name)
         except RuntimeError as error:

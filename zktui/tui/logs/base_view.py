@@ -6,7 +6,7 @@ import asyncio
 import time
 from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Sequence
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from rich.segment import Segment
 from textual.message import Message
@@ -46,6 +46,12 @@ def _build_hue_rules(mode: str, colors: Sequence[str]) -> str:
     return "".join(f"BaseLogView:{mode} > .log--hue-{i} {{ color: {color}; }}\n" for i, color in enumerate(colors))
 
 
+class _ReadingPosition(NamedTuple):
+    line_number: int
+    offset: int
+    """The number of rows between the top of the viewport and the line."""
+
+
 class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     """Shows the newest `capacity` lines, and follows the end until the user scrolls up.
 
@@ -72,8 +78,8 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         self.empty_message = ""
         self.unseen_count = 0
         """The number of lines that have arrived below the viewport since the user left the end."""
-        self._position: tuple[int, int] | None = None
-        """The reading position, as a line number and its offset from the top of the viewport. None at the end."""
+        self._position: _ReadingPosition | None = None
+        """The line that the user is reading, or None at the end."""
         self._seeking = False
         """Whether the reading position has yet to be found among the lines that pass a new filter."""
         self._filter_task: asyncio.Task[None] | None = None
@@ -118,15 +124,16 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         labels = {pod: names.shorten(pod, limit) for pod in self._hues}
         width = max((measure_width(sanitize(label)) for label in labels.values()), default=4)
         if (labels, width) != (self._labels, self._name_width):
-            self._labels, self._name_width = labels, width
+            self._labels = labels
+            self._name_width = width
             self.repaint()
 
     def get_pod_style(self, pod: str) -> Style:
         """Return the color of a pod's name, without a background."""
         if not pod:
             return Style()
-        name = f"log--hue-{self._hues.setdefault(pod, len(self._hues) % HUE_COUNT)}"
-        return self.get_visual_style(name, partial=True)
+        hue = self._hues.setdefault(pod, len(self._hues) % HUE_COUNT)
+        return self.get_visual_style(f"log--hue-{hue}", partial=True)
 
     def clear(self) -> None:
         self._cancel_merge_task()
@@ -141,6 +148,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         old_count = self.buffer.unfiltered_count
         old_folded_count = self.buffer.filtered_count - len(self)
         delta = self.buffer.extend(lines)
+
         if self.buffer.filtered_count - len(self) != old_folded_count:
             self.repaint()  # a row shows the number of its folded frames
         if delta.added or delta.dropped:
@@ -169,7 +177,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         """Switch to the merged buffer, and keep the reading position."""
         if self._position is not None:
             number, offset = self._position
-            self._position = (merge.renumber(number), offset)
+            self._position = _ReadingPosition(merge.renumber(number), offset)
         first_unseen = self.buffer.ring.total
         if 0 < self.unseen_count <= len(self):
             first_unseen = self.buffer.get_line_number(len(self) - self.unseen_count)
@@ -178,7 +186,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         self._seeking = self._position is not None
         self.unseen_count = len(self) - self.buffer.find_row(merge.renumber(first_unseen))
         self.repaint()
-        self._update_viewport(0, RowChange(0, 0))
+        self._update_viewport(longest=0, delta=RowChange(dropped=0, added=0))
 
     def _cancel_merge_task(self) -> None:
         self._late_lines = []
@@ -212,6 +220,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
             self._seeking = False
         elif self._position is None:
             self._save_position()
+
         if follow != self.follow:
             self.follow = follow
             self.post_message(self.Changed())
@@ -237,7 +246,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         target = stamp_sort_key(stamp)
         row = bisect_left(range(len(self)), target, key=lambda row: stamp_sort_key(self.get_line(row).stamp))
         if row < len(self):
-            self.show_line(self.buffer.get_line_number(row), 0)
+            self.show_line(self.buffer.get_line_number(row), offset=0)
         else:
             self.set_follow(True)
 
@@ -245,10 +254,14 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         top = self.scroll_offset.y
         if number is None and len(self):
             number = self.buffer.get_line_number(min(top, len(self) - 1))
-        self._position = None if number is None else (number, max(0, self.buffer.find_row(number) - top))
+        if number is None:
+            self._position = None
+        else:
+            self._position = _ReadingPosition(number, offset=max(0, self.buffer.find_row(number) - top))
 
     def _get_batch_size(self, query: SearchQuery) -> int:
-        return max(1, SCAN_BATCH_SIZE // (REGEX_COST_FACTOR if query.is_regex else 1))
+        cost = REGEX_COST_FACTOR if query.is_regex else 1
+        return max(1, SCAN_BATCH_SIZE // cost)
 
     def _apply_filter(self, line_filter: LogFilter) -> None:
         """Apply a filter to the newest lines at once, and to older lines in the background."""
@@ -262,10 +275,11 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         self.unseen_count = 0
         if not self._seeking:
             self.set_follow(True)
+
         self.buffer.scan_older(self._get_batch_size(self.line_filter.query))
         if self.buffer.is_scanning:
             self._filter_task = spawn_task(self._filter_older_lines(), "log filter", self._handle_filter_error)
-        self._update_viewport(0, RowChange(0, 0))
+        self._update_viewport(longest=0, delta=RowChange(dropped=0, added=0))
 
     def _cancel_filter_task(self) -> None:
         if self._filter_task is not None:
@@ -280,7 +294,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         while self.buffer.is_scanning:
             await asyncio.sleep(0)
             prepended = self.buffer.scan_older(self._get_batch_size(self.line_filter.query))
-            self._update_viewport(0, RowChange(-prepended, 0))
+            self._update_viewport(longest=0, delta=RowChange(dropped=-prepended, added=0))
         self._filter_task = None
         self.record_success("filter")
         self.post_message(self.Changed())
@@ -291,23 +305,22 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         A negative number of dropped rows means that rows were added at the top.
         """
         self.post_message(self.Changed())
-        longest = max(self.virtual_size.width, longest + 20 + self._name_width if longest else 0)
-        position = self._position
-        if (
-            self._seeking
-            and position is not None
-            and self.buffer.is_scanning
-            and self.buffer.scanned_from > position[0]
-        ):
+        sought = self._position if self._seeking else None
+        if sought is not None and self.buffer.is_scanning and self.buffer.scanned_from > sought.line_number:
             return  # the old content stays painted for these few milliseconds
-        self.set_content_size(longest, self.count_scrollable_rows())
+
+        width = self.virtual_size.width
+        if longest:
+            width = max(width, longest + 20 + self._name_width)
+        self.set_content_size(width, self.count_scrollable_rows())
+
         if self.follow:
             self.jump_to_row(self.max_scroll_y)
         else:
             self.unseen_count = max(0, self.unseen_count + delta.added)
-            if self._seeking and position is not None:
+            if sought is not None:
                 self._seeking = False
-                self.jump_to_row(self.buffer.find_row(position[0]) - position[1])
+                self.jump_to_row(self.buffer.find_row(sought.line_number) - sought.offset)
             elif delta.dropped:
                 self.jump_to_row(self.scroll_offset.y - delta.dropped)
         self.refresh()
@@ -358,6 +371,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         tones = self.get_tone_styles(self.is_cursor_row(row))
         if row >= len(self):
             return [Segment("  " + self._describe_empty_view(), tones[Tone.DIM])]
+
         line = self.get_line(row)
         pod_style = self.get_pod_style(line.pod)
         if self.is_cursor_row(row):
@@ -376,8 +390,6 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
             return self.empty_message
         if not self.line_filter.is_restrictive:
             return "Only health checks so far. Press h to show them."
-        return (
-            "Filtering…"
-            if self.is_filtering
-            else "No matching lines. Press / to change the filter, or esc to clear it."
-        )
+        if self.is_filtering:
+            return "Filtering…"
+        return "No matching lines. Press / to change the filter, or esc to clear it."

@@ -23,8 +23,10 @@ from zktui.tui.widgets.page import Page, PageRow, build_row, wrap_row
 from zktui.tui.widgets.pane import Pane
 from zktui.util.text import format_count
 
-FRAME_WIDTH, FRAME_HEIGHT = 4, 2
-"""The border, and in the width also the margin and the scrollbar."""
+FRAME_WIDTH = 4
+"""The cells of the border, the margin and the scrollbar."""
+FRAME_HEIGHT = 2
+"""The lines of the border."""
 MAX_CHARS = 400_000
 """The dialog shows this much of an event, because it wraps all of it at once."""
 TAB_WIDTH = 4
@@ -72,10 +74,11 @@ class LogEventScreen(ErrorBoundaryMixin, ModalScreen[None]):
 def _iter_rows(event: Sequence[LogLine]) -> Iterator[PageRow]:
     first = event[0]
     if first.marker:
-        text = split_marker(first)[1]
+        _, text = split_marker(first)
     else:
         json_trace = parse_log_line(first.text).trace.splitlines()
         text = "\n".join([*(strip_colors(line.text) for line in event), *json_trace])
+
     for line in text[:MAX_CHARS].split("\n"):
         if is_frame(line):
             # A frame is one long word, which would leave "at" alone on its line.
@@ -83,6 +86,7 @@ def _iter_rows(event: Sequence[LogLine]) -> Iterator[PageRow]:
             yield build_row(f"   {keyword} ", location)
         else:
             yield build_row(" ", sanitize(line, TAB_WIDTH))
+
     if len(text) > MAX_CHARS:
         rest = format_count(len(text) - MAX_CHARS, "more character")
         yield build_row(" ", Span(f"… and {rest}. To get them, press esc, and then w to save the log.", Tone.WAITING))

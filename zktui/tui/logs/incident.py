@@ -97,14 +97,17 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         since = parse_time(self._since, now)
         since_text = f"{format_datetime(since)} {timezone.get_zone_abbreviation(since)}"
         self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}, loading…", Tone.WAITING))
+
         self._ensemble = self._session.store.get_view().get_ensemble(self._ensemble.key) or self._ensemble
         evidence = await collect_evidence(self._session.incident_sources, self._ensemble, since, now)
         self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}", Tone.DIM))
         self._summary.show(build_document_rows(build_summary_document(self._ensemble, evidence, format_datetime)))
+
         self._events = {str(index): event for index, event in enumerate(evidence.timeline)}
         self._grid.set_empty_message("No events in this period. Press g to choose an earlier start.")
-        today = format_datetime(now)[:11] if format_datetime(since)[:11] == format_datetime(now)[:11] else ""
-        self._grid.set_rows([TIMELINE_TABLE.build_row(uid, event, today) for uid, event in self._events.items()])
+        today = format_datetime(now)[: len("YYYY-MM-DD ")]
+        common_date = today if format_datetime(since).startswith(today) else ""
+        self._grid.set_rows([TIMELINE_TABLE.build_row(uid, event, common_date) for uid, event in self._events.items()])
         self._timeline_pane.set_title_spans("Timeline ", Span(format_count(len(self._events), "event"), Tone.DIM))
         self._show_evidence()
 
@@ -117,6 +120,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
             self._page.show([])
             self._evidence_pane.set_title_spans("Details")
             return
+
         heading = build_row(" ", Span(f"{event.member}: {event.text}" if event.member else event.text, Tone.STRONG))
         self._page.show([heading, *map(_build_log_row, event.lines)])
         self._page.scroll_home(animate=False)
@@ -161,7 +165,7 @@ def _build_log_row(line: LogLine) -> PageRow:
 
 def _build_time_cell(event: IncidentEvent, common_date: str) -> TableCell:
     """Build the time, without the date if the whole timeline has the same."""
-    return build_cell(format_datetime(event.timestamp).removeprefix(common_date), Tone.DIM, event.timestamp)
+    return build_cell(format_datetime(event.timestamp).removeprefix(common_date), Tone.DIM, sort_value=event.timestamp)
 
 
 def _build_text_cell(event: IncidentEvent, _common_date: str) -> TableCell:
@@ -169,12 +173,12 @@ def _build_text_cell(event: IncidentEvent, _common_date: str) -> TableCell:
 
 
 def _build_count_cell(event: IncidentEvent, _common_date: str) -> TableCell:
-    return build_cell(str(event.count) if event.count > 1 else "", Tone.DIM, event.count)
+    return build_cell(str(event.count) if event.count > 1 else "", Tone.DIM, sort_value=event.count)
 
 
 TIMELINE_TABLE = TableLayout[IncidentEvent, str](
-    (Column("TIME", 8, 19), _build_time_cell),
-    (Column("MEMBER", 6, COMPACT_WIDTH), lambda event, _: build_cell(event.member or "–")),
-    (Column("  EVENT", 20, 30), _build_text_cell),
-    (Column("COUNT", 5, align="right", drop_priority=1), _build_count_cell),
+    (Column("TIME", min_width=8, max_width=19), _build_time_cell),
+    (Column("MEMBER", min_width=6, max_width=COMPACT_WIDTH), lambda event, _: build_cell(event.member or "–")),
+    (Column("  EVENT", min_width=20, max_width=30), _build_text_cell),
+    (Column("COUNT", min_width=5, align="right", drop_priority=1), _build_count_cell),
 )

@@ -68,7 +68,8 @@ class LineRenderer(Struct, frozen=True):
     @property
     def indent(self) -> int:
         """The number of cells before the message."""
-        return len(self.timestamp_format.format("")) + self.name_width + (1 if self.raw else 7)
+        level_width = 0 if self.raw else len("ERROR ")
+        return len(self.timestamp_format.format("")) + self.name_width + 1 + level_width
 
     def render(self, line: LogLine, name_style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
         """Render a line. `name_style` is the member's color."""
@@ -77,15 +78,18 @@ class LineRenderer(Struct, frozen=True):
             Segment(fit_to_width(sanitize(self.labels.get(line.pod, line.pod)), self.name_width) + " ", name_style),
         ]
         if line.marker:
-            return [*head, *self._highlight(f"── {sanitize(split_marker(line)[1])} ──", tones[Tone.WAITING], tones)]
+            _, marker_text = split_marker(line)
+            return [*head, *self._highlight(f"── {sanitize(marker_text)} ──", tones[Tone.WAITING], tones)]
         if self.raw:
             return [*head, *self._highlight(sanitize(line.text, 8), tones[Tone.PLAIN], tones)]
+
         event = parse_log_line(line.text)
         level_style = tones[LEVEL_TONES[event.level]]
         message_style = tones[Tone.PLAIN] if event.level is LogLevel.INFO else level_style + RichStyle(bold=False)
         message = self._highlight(sanitize(event.message, 8), message_style, tones)
         if not event.needs_level_column:
             return [*head, Segment(" " * 6, message_style), *message]
+
         source = self._highlight(f"  {sanitize(event.source)}", tones[Tone.DIM], tones)
         has_match = len(source) > 1
         if not (self.shows_source or has_match):
@@ -97,8 +101,10 @@ class LineRenderer(Struct, frozen=True):
         search_hits = self.search_query.find_spans(text) if self.search_query is not None else []
         highlights = [(start, end, tones[Tone.WAITING] + RichStyle(reverse=True)) for start, end in search_hits]
         for start, end in self.filter_query.find_spans(text):
-            if not any(start < other[1] and other[0] < end for other in search_hits):
+            overlaps_search_hit = any(start < hit_end and hit_start < end for hit_start, hit_end in search_hits)
+            if not overlaps_search_hit:
                 highlights.append((start, end, style + RichStyle(reverse=True)))
+
         parts: list[Segment] = []
         position = 0
         for start, end, hit_style in sorted(highlights, key=_get_start):

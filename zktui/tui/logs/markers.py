@@ -7,7 +7,7 @@ from collections.abc import Callable
 from zktui.core.cache.view import EnsembleView
 from zktui.core.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
-from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.logs.markers import make_marker, to_step_marker
 from zktui.maintenance.report.log_markers import select_markers
 from zktui.session import Session
@@ -32,49 +32,63 @@ class MarkerTracker:
         """Forget the previous state. Called when another ensemble is shown."""
         self._leader = ""
         self._epoch = None
-        self._quorum_lost = self._has_late_members = False
-        self._journal, self._last_seq = None, 0
+        self._quorum_lost = False
+        self._has_late_members = False
+        self._journal = None
+        self._last_seq = 0
 
     def update(self, ensemble: EnsembleView) -> None:
-        quorum = ensemble.quorum
-        if quorum.leader:
-            epoch = quorum.epoch if quorum.epoch is not None else self._epoch
-            if self._leader and (quorum.leader != self._leader or (self._epoch or 0) < (epoch or 0)):
-                is_same = quorum.leader == self._leader
-                text = (
-                    f"Leader re-elected: {quorum.leader}"
-                    if is_same
-                    else f"Leader changed: {self._leader} → {quorum.leader}"
-                )
-                self._emit_marker(LogLevel.WARN, f"{text} (epoch {epoch})" if epoch else text)
-            self._leader, self._epoch = quorum.leader, epoch
-        late = quorum.late
-        if (late or quorum.health is QuorumHealth.NO_QUORUM) and not self._quorum_lost and self._leader:
-            if not late:
-                self._emit_marker(LogLevel.ERROR, "Quorum lost")
-            elif not self._has_late_members:
+        self._track_leader(ensemble.quorum)
+        self._track_quorum(ensemble.quorum)
+        self._emit_run_steps(ensemble)
+
+    def _track_leader(self, quorum: QuorumStatus) -> None:
+        if not quorum.leader:
+            return
+
+        epoch = quorum.epoch if quorum.epoch is not None else self._epoch
+        epoch_note = f" (epoch {epoch})" if epoch else ""
+        has_newer_epoch = (self._epoch or 0) < (epoch or 0)
+        if self._leader and quorum.leader != self._leader:
+            self._emit_marker(LogLevel.WARN, f"Leader changed: {self._leader} → {quorum.leader}{epoch_note}")
+        elif self._leader and has_newer_epoch:
+            self._emit_marker(LogLevel.WARN, f"Leader re-elected: {quorum.leader}{epoch_note}")
+
+        self._leader = quorum.leader
+        self._epoch = epoch
+
+    def _track_quorum(self, quorum: QuorumStatus) -> None:
+        had_quorum = bool(self._leader) and not self._quorum_lost
+        if had_quorum and quorum.late:
+            if not self._has_late_members:
                 self._emit_marker(LogLevel.WARN, f"Quorum unconfirmed: {quorum.describe_late()}")
-            self._quorum_lost, self._has_late_members = not late, bool(late)
+            self._has_late_members = True
+        elif had_quorum and quorum.health is QuorumHealth.NO_QUORUM:
+            self._emit_marker(LogLevel.ERROR, "Quorum lost")
+            self._quorum_lost = True
+            self._has_late_members = False
         elif quorum.health is QuorumHealth.QUORUM and (self._quorum_lost or self._has_late_members):
             # A filter that shows the loss must also show its end.
-            level, state = (LogLevel.ERROR, "restored") if self._quorum_lost else (LogLevel.WARN, "confirmed")
-            self._quorum_lost = self._has_late_members = False
+            level = LogLevel.ERROR if self._quorum_lost else LogLevel.WARN
+            state = "restored" if self._quorum_lost else "confirmed"
+            self._quorum_lost = False
+            self._has_late_members = False
             self._emit_marker(level, f"Quorum {state}: {quorum.serving}/{quorum.voters} up")
-        self._emit_run_steps(ensemble)
 
     def _emit_run_steps(self, ensemble: EnsembleView) -> None:
         engine = self._session.engine
         if engine is None:
             return
         if engine.journal is not self._journal:  # a resumed run keeps its id, but numbers its events from 1 again
-            self._journal, self._last_seq = engine.journal, 0
+            self._journal = engine.journal
+            self._last_seq = 0
+
         events = engine.journal.tail(self._last_seq)
         if events:
             self._last_seq = events[-1].seq
             members = {member.pod.name for member in ensemble.members}
-            members.update(
-                pod.pod.name for node in engine.run.nodes for pod in node.pods if pod.ensemble == ensemble.key
-            )
+            for node in engine.run.nodes:
+                members.update(pod.pod.name for pod in node.pods if pod.ensemble == ensemble.key)
             for event in select_markers(events):
                 self._add_marker(to_step_marker(engine.run.id, event, members))
 

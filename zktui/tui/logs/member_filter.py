@@ -72,10 +72,14 @@ class MemberBar(Widget, can_focus=True):
     def render(self) -> Content:
         parts: list[str | tuple[str, str]] = [("Show  ", Tone.KEY.value)]
         names = get_short_names(self).extend((), self._names)
-        limit = max(MIN_LABEL_WIDTH, (self.size.width - len("Show  ")) // max(1, len(self._names)) - len("[✓]   "))
+        member_width = (self.size.width - len("Show  ")) // max(1, len(self._names))
+        limit = max(MIN_LABEL_WIDTH, member_width - len("[✓]   "))
+
         for index, name in enumerate(self._names):
             tick = " " if name in self._hidden else "✓"
-            style = "reverse" if index == self._cursor else Tone.DIM.value if name in self._hidden else ""
+            style = Tone.DIM.value if name in self._hidden else ""
+            if index == self._cursor:
+                style = "reverse"
             parts += [(f"[{tick}] {sanitize(names.shorten(name, limit))}", style), "  "]
         return Content.assemble(*parts)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import ClassVar, Self
+from typing import ClassVar, NamedTuple, Self
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -39,6 +39,16 @@ _NEXT_LEVEL = {LogLevel.NONE: LogLevel.WARN, LogLevel.WARN: LogLevel.ERROR, LogL
 TITLE_MARGIN = 6
 """The cells of the top border that a title cannot use."""
 QUERY_PLACEHOLDER = "words to match, !word to exclude, ~regex"
+
+
+class _BindingState(NamedTuple):
+    """The state that the log pane's bindings depend on."""
+
+    is_following: bool = True
+    is_filtered: bool = False
+    is_searching: bool = False
+    has_selection: bool = False
+    is_on_run_step: bool = False
 
 
 class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
@@ -89,7 +99,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._log_view = LogView()
         self._member_bar = MemberBar()
         self._prompt = Prompt()
-        append, insert = self.guard_callback(self._log_view.extend), self.guard_callback(self._log_view.insert)
+        append = self.guard_callback(self._log_view.extend)
+        insert = self.guard_callback(self._log_view.insert)
         self._feed = LogFeed(session.logs, session.clock, append, self.report_error, on_late_lines=insert)
         self._ensemble_key: EnsembleKey | None = None
         self._member_names: tuple[str, ...] = ()
@@ -101,11 +112,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         """The error in the query that was entered last, or ""."""
         self._followed_before_search = False
         """Whether the view was following when the search began. Cancelling the search restores that."""
-        self._binding_state = (True, False, False, False, False)
-        """The state that the bindings depend on.
-
-        The flags mean: following, filtered, searching, lines selected, and the cursor on a maintenance step.
-        """
+        self._binding_state = _BindingState()
 
     def compose(self) -> ComposeResult:
         yield self._log_view
@@ -146,6 +153,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self.reset_backfill()
             self._log_view.clear()
             self._log_view.update_filter(hidden_pods=frozenset[str]())
+
         names = tuple(dict.fromkeys(member.pod.name for member in ensemble.members)) if ensemble else ()
         if names != self._member_names:
             self._member_names = names
@@ -153,10 +161,13 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._member_bar.set_names(names, self._log_view.line_filter.hidden_pods)
             self._log_view.empty_message = "Waiting for logs…" if names else _NO_ENSEMBLE_MESSAGE
             self._update_title()
+
         if (stale_since, unresponsive_since) != (self._stale_since, self._unresponsive_since):
-            self._stale_since, self._unresponsive_since = stale_since, unresponsive_since
+            self._stale_since = stale_since
+            self._unresponsive_since = unresponsive_since
             self._log_view.set_class(bool(stale_since), "-stale")
             self._update_title()
+
         self._ensemble = ensemble
         if ensemble is not None:
             self._markers.update(ensemble)
@@ -175,8 +186,14 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             return
         view = self._log_view
         self.set_title(self._build_title())
-        cursor_state = (view.selected_range is not None, bool(self._run_id_at_cursor))
-        state = (view.follow, view.line_filter.is_restrictive, view.search_query is not None, *cursor_state)
+
+        state = _BindingState(
+            is_following=view.follow,
+            is_filtered=view.line_filter.is_restrictive,
+            is_searching=view.search_query is not None,
+            has_selection=view.selected_range is not None,
+            is_on_run_step=bool(self._run_id_at_cursor),
+        )
         if state != self._binding_state:
             self._binding_state = state
             self.refresh_bindings()
@@ -189,11 +206,13 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
 
     def _build_member_title(self, width: int) -> Content:
         """List the members in their colors. Their names are shortened to leave room for the status that follows."""
-        view, members = self._log_view, self._member_names
+        view = self._log_view
+        members = self._member_names
         notes = {name: f" ✗ unreachable since {since}" for name, since in self._unresponsive_since.items()}
         key = f"{self._title_key} ".lstrip()
         available = width - len(f"{key}Logs ") - sum(len(notes.get(name, "")) + 1 for name in members)
         limit = max(MIN_LABEL_WIDTH, available // max(1, len(members)))
+
         names = get_short_names(self).extend((), members)
         parts: list[str | tuple[str, str | Style]] = [(key, Tone.KEY.value), ("Logs ", Tone.STRONG.value)]
         for name in members:
@@ -210,7 +229,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             parts.append(("follow", Tone.SAFE.value))
         else:
             parts.append(("paused", Tone.WAITING.value))
-            parts += [f", {view.unseen_count:,} new below"] if view.unseen_count else []
+            if view.unseen_count:
+                parts.append(f", {view.unseen_count:,} new below")
         return parts
 
     def _build_status_parts(self) -> list[str | tuple[str, str]]:
@@ -221,10 +241,12 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         if view.line_filter.level:
             parts += [" · ", (f"{view.line_filter.level} and above", Tone.KEY.value)]
         parts += self._build_search_parts()
+
         parts.append(f" · {view.buffer.filtered_count:,}")
         if view.buffer.filtered_count != view.buffer.unfiltered_count:
             parts.append(f" of {view.buffer.unfiltered_count:,}")
-        parts.append(" lines" + ("…" if view.is_filtering else ""))
+        parts.append(" lines…" if view.is_filtering else " lines")
+
         if not view.line_filter.show_polls:
             parts.append((", health checks hidden", Tone.DIM.value))
         if view.ring.dropped:
@@ -237,8 +259,11 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         if view.search_query is not None:
             current, matches = view.match_position
             tally = f"{current} of {matches:,}" if current else format_count(matches, "match", "matches")
-            summary = f"{sanitize(view.search_query.text)}: {tally}{'…' if view.is_searching else ''}"
+            summary = f"{sanitize(view.search_query.text)}: {tally}"
+            if view.is_searching:
+                summary += "…"
             parts += [" · search ", (summary, Tone.KEY.value)]
+
         if any(query is not None and query.has_timed_out for query in (view.line_filter.query, view.search_query)):
             parts += [" · ", ("⚠ regex timed out; results incomplete", Tone.BLOCKED.value)]
         if self._query_error:
@@ -254,6 +279,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             return self._prompt.is_open and self._prompt.purpose == "save"
         if self._prompt.is_open or self._member_bar.is_open:
             return False
+
         match action:
             case "save":
                 return not self._session.settings.served
@@ -263,8 +289,10 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
                 return not self._log_view.follow
             case "fold":
                 return parameters != (self._log_view.line_filter.fold_frames,)
-            case "open_run" | "show_event":
-                return self._can_open_run == (action == "open_run")
+            case "open_run":
+                return self._can_open_run
+            case "show_event":
+                return not self._can_open_run
             case "go_to_match" | "end_search":
                 return self._log_view.search_query is not None
             case "clear_selection":
@@ -347,12 +375,13 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
 
     def action_cycle_member(self, step: int) -> None:
         """Cycle through all members, and then each member alone."""
-        visible = [name for name in self._member_names if name not in self._log_view.line_filter.hidden_pods]
-        index = self._member_names.index(visible[0]) + 1 if len(visible) == 1 and len(self._member_names) > 1 else 0
-        index = (index + step) % (len(self._member_names) + 1)
-        self._set_hidden_members(
-            frozenset() if index == 0 else frozenset(self._member_names) - {self._member_names[index - 1]}
-        )
+        members = self._member_names
+        visible = [name for name in members if name not in self._log_view.line_filter.hidden_pods]
+        shown_alone = visible[0] if len(visible) == 1 and len(members) > 1 else None
+
+        choices = [None, *members]
+        chosen = choices[(choices.index(shown_alone) + step) % len(choices)]
+        self._set_hidden_members(frozenset() if chosen is None else frozenset(members) - {chosen})
 
     def show_member(self, name: str) -> None:
         """Follow the lines of this member alone."""
@@ -416,6 +445,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._query_error = error.message
             self._update_title()
             return
+
         if purpose == "filter":
             self._log_view.update_filter(query=query)
         elif self._log_view.search_query is None or query.text != self._log_view.search_query.text:

@@ -105,7 +105,7 @@ class LogView(BaseLogView):
         self._unfolded = self.cursor if is_unfolded else None
         if previous is not None or is_unfolded:
             self.repaint()
-            self._update_viewport(0, RowChange(0, 0))
+            self._update_viewport(longest=0, delta=RowChange(dropped=0, added=0))
 
     def set_cursor(self, number: int | None, *, extend: bool = False) -> None:
         """Move the cursor, or remove it if `number` is None. With `extend`, select the lines that it passes."""
@@ -122,7 +122,10 @@ class LogView(BaseLogView):
 
     def is_cursor_row(self, row: int) -> bool:
         bounds = self.selected_range
-        return bounds is not None and row < len(self) and bounds[0] <= self.buffer.get_line_number(row) <= bounds[1]
+        if bounds is None or row >= len(self):
+            return False
+        first, last = bounds
+        return first <= self.buffer.get_line_number(row) <= last
 
     def _get_last_visible_row(self) -> int:
         height = max(1, self.scrollable_content_region.height)
@@ -143,7 +146,9 @@ class LogView(BaseLogView):
         row = self.scroll_offset.y + event.y
         if self.wrap:
             wrapped = self._get_wrapped_lines()
-            row = wrapped[event.y][0] if event.y < len(wrapped) else len(self)
+            if event.y >= len(wrapped):
+                return
+            row, _ = wrapped[event.y]
         if row < len(self):
             self.set_cursor(self.buffer.get_line_number(row), extend=event.shift)
 
@@ -153,7 +158,8 @@ class LogView(BaseLogView):
 
     def set_follow(self, follow: bool) -> None:
         if follow and self.cursor is not None:
-            self.cursor = self._anchor = None
+            self.cursor = None
+            self._anchor = None
             self._unfold_at_cursor()
             self.repaint()
         super().set_follow(follow)
@@ -172,7 +178,9 @@ class LogView(BaseLogView):
         if self.cursor is None:
             return 0, len(numbers)
         index = bisect_left(numbers, self.cursor)
-        return index + 1 if numbers[index : index + 1] == [self.cursor] else 0, len(numbers)
+        is_on_match = index < len(numbers) and numbers[index] == self.cursor
+        position = index + 1 if is_on_match else 0
+        return position, len(numbers)
 
     @property
     def is_searching(self) -> bool:
@@ -248,11 +256,15 @@ class LogView(BaseLogView):
 
     def clear(self) -> None:
         self._stop_search()
-        self.cursor = self._anchor = self._unfolded = None
+        self.cursor = None
+        self._anchor = None
+        self._unfolded = None
         super().clear()
 
     def replace_buffer(self, buffer: LogBuffer) -> None:
-        self.cursor = self._anchor = self._unfolded = None
+        self.cursor = None
+        self._anchor = None
+        self._unfolded = None
         super().replace_buffer(buffer)
         self._start_search(self.search_query)
 
@@ -307,14 +319,17 @@ class LogView(BaseLogView):
         height = self.scrollable_content_region.height
         if not self.wrap or not height:
             return rows
-        fitting, used = 0, 0
-        while fitting < rows:
-            strip = self.get_row_strip(rows - fitting - 1)
-            used += len(self._wrap_strip(strip)) if strip is not None else 1
-            if used > height and fitting:
-                break
-            fitting += 1
-        return rows - fitting + height if rows > fitting else rows
+
+        # Count the rows on the last screen. The last row counts even if it is taller than the screen.
+        fitting_rows = 0
+        used_lines = 0
+        while fitting_rows < rows:
+            strip = self.get_row_strip(rows - fitting_rows - 1)
+            used_lines += len(self._wrap_strip(strip)) if strip is not None else 1
+            if used_lines > height and fitting_rows:
+                return rows - fitting_rows + height
+            fitting_rows += 1
+        return rows
 
     def on_resize(self) -> None:
         if self.wrap:
@@ -330,29 +345,40 @@ class LogView(BaseLogView):
         if not self.wrap:
             row = self.scroll_offset.y + y
             return self._paint_cut_match(row) or self._paint_cut_fold(row) or super().paint_line(y)
+
         wrapped = self._get_wrapped_lines()
-        row, strip = wrapped[y] if y < len(wrapped) else (-1, Strip([]))
-        base = self.get_tone_styles(row >= 0 and self.is_cursor_row(row))[Tone.PLAIN]
+        if y < len(wrapped):
+            row, strip = wrapped[y]
+            is_cursor = self.is_cursor_row(row)
+        else:
+            strip = Strip([])
+            is_cursor = False
+        base = self.get_tone_styles(is_cursor)[Tone.PLAIN]
         return strip.extend_cell_length(self.scrollable_content_region.width, base)
 
     def _paint_cut_match(self, row: int) -> Strip | None:
         """Return the row without its middle, if its first match would be cut off at the right edge."""
         has_query = self.line_filter.query or self._search is not None
-        if not has_query or self.scroll_offset.x or (strip := self.get_row_strip(row)) is None:
+        if not has_query or self.scroll_offset.x:
             return None
-        width, indent, start = self.scrollable_content_region.width, self.renderer.indent, 0
+        strip = self.get_row_strip(row)
+        if strip is None:
+            return None
+        width = self.scrollable_content_region.width
+        match = _find_first_match(strip)
+        if match is None or match.stop <= width:
+            return None
+
+        indent = self.renderer.indent
+        tail_width = max((width - indent) // 2, len(match) + 2 * MATCH_CONTEXT)
+        head_end = max(indent, width - tail_width - 1)
+        tail_start = min(match.start - MATCH_CONTEXT, strip.cell_length - tail_width)
+        if tail_start <= head_end:
+            return None
+
         tones = self.get_tone_styles(self.is_cursor_row(row))
-        for segment in strip:
-            if _is_match(segment):
-                tail = max((width - indent) // 2, segment.cell_length + 2 * MATCH_CONTEXT)
-                head = max(indent, width - tail - 1)
-                resume = min(start - MATCH_CONTEXT, strip.cell_length - tail)
-                if start + segment.cell_length <= width or resume <= head:
-                    return None
-                parts = [*strip.crop(0, head), Segment("…", tones[Tone.KEY]), *strip.crop(resume)]
-                return Strip(parts).adjust_cell_length(width, tones[Tone.PLAIN])
-            start += segment.cell_length
-        return None
+        parts = [*strip.crop(0, head_end), Segment("…", tones[Tone.KEY]), *strip.crop(tail_start)]
+        return Strip(parts).adjust_cell_length(width, tones[Tone.PLAIN])
 
     def _paint_cut_fold(self, row: int) -> Strip | None:
         """Return the row with a shortened message, if its number of frames would be cut off at the right edge."""
@@ -372,7 +398,8 @@ class LogView(BaseLogView):
 
     def _get_wrapped_lines(self) -> list[tuple[int, Strip]]:
         """Return the visible screen lines, each with the row that it belongs to."""
-        top, size = self.scroll_offset.y, self.scrollable_content_region.size
+        top = self.scroll_offset.y
+        size = self.scrollable_content_region.size
         cache_key = (
             top,
             size,
@@ -383,14 +410,19 @@ class LogView(BaseLogView):
             self.selected_range,
             self.has_focus,
         )
-        if self._wrap_cache[0] != cache_key:
-            wrapped: list[tuple[int, Strip]] = []
-            row = top
-            while len(wrapped) < size.height and (strip := self.get_row_strip(row)) is not None:
-                wrapped += [(row, line) for line in self._wrap_strip(strip)]
-                row += 1
-            self._wrap_cache = (cache_key, wrapped[: size.height])
-        return self._wrap_cache[1]
+
+        cached_key, cached_lines = self._wrap_cache
+        if cached_key == cache_key:
+            return cached_lines
+
+        wrapped: list[tuple[int, Strip]] = []
+        row = top
+        while len(wrapped) < size.height and (strip := self.get_row_strip(row)) is not None:
+            wrapped += [(row, line) for line in self._wrap_strip(strip)]
+            row += 1
+        visible = wrapped[: size.height]
+        self._wrap_cache = (cache_key, visible)
+        return visible
 
     def _wrap_strip(self, strip: Strip) -> list[Strip]:
         """Split a row into at most a screenful of lines. Continuation lines are indented to the message."""
@@ -439,6 +471,16 @@ class LogView(BaseLogView):
     def action_pan(self, step: int) -> None:
         if not self.wrap:
             self.scroll_to(x=self.scroll_offset.x + step, animate=False)
+
+
+def _find_first_match(strip: Strip) -> range | None:
+    """Return the cells of a row's first highlighted match."""
+    start = 0
+    for segment in strip:
+        if _is_match(segment):
+            return range(start, start + segment.cell_length)
+        start += segment.cell_length
+    return None
 
 
 def _is_match(segment: Segment) -> bool:
