@@ -12,7 +12,7 @@ from textual.widgets import Static
 
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app, get_context_names
-from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.text import Span, join_spans, to_content
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
@@ -20,7 +20,8 @@ from zktui.util.short_names import COMPACT_WIDTH
 
 T = TypeVar("T")
 MIN_SPLIT_WIDTH = 100
-MIN_SPLIT_HEIGHT, TALL_HEIGHT = 28, 45
+MIN_SPLIT_HEIGHT = 28
+TALL_HEIGHT = 45
 MIN_HEADING_WIDTH = 38
 STAGES = ("choose", "review", "run")
 
@@ -85,15 +86,20 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
 
     def set_title(self, *spans: Span) -> None:
         """Set the left part of the title line to the stages, followed by `spans`."""
-        stages: list[Span] = [Span(" ")]
-        for index, stage in enumerate(STAGES if self.STAGE is not None else ()):
-            is_current = index == self.STAGE
-            if is_current or not self.is_narrow:
-                stages.append(Span(f"{stage} ", Tone.STRONG if is_current else Tone.DIM))
-                stages.append(Span("› " if index < len(STAGES) - 1 and not self.is_narrow else "", Tone.DIM))
-        if (title := (*stages, *spans)) != self._title_spans:
+        title = (Span(" "), *self._format_stages(), *spans)
+        if title != self._title_spans:
             self._title_spans = title
             self.query_one("#heading", Static).update(to_content(*title))
+
+    def _format_stages(self) -> list[Span]:
+        if self.STAGE is None:
+            return []
+        if self.is_narrow:
+            return [Span(f"{STAGES[self.STAGE]} ", Tone.STRONG)]
+
+        current = STAGES[self.STAGE]
+        labels = [[Span(f"{stage} ", Tone.STRONG if stage == current else Tone.DIM)] for stage in STAGES]
+        return join_spans(Span("› ", Tone.DIM), labels)
 
     def _render_context(self) -> Content:
         """Show the context, shortened only if it would leave the heading too little room."""

@@ -71,9 +71,8 @@ def build_abort_dialog(run: Run) -> ConfirmScreen:
         stop = f"The command for {run.node.name} gets SIGTERM, and SIGKILL after {KILL_DELAY:.0f}s."
         lines.append(build_warning(f"{stop} Remote work that it started may continue."))
     if run.cordoned:
-        lines.append(
-            build_warning(f"{summarize_names(run.cordoned)} {'stay' if run.cordoned[1:] else 'stays'} cordoned.")
-        )
+        verb = "stay" if len(run.cordoned) > 1 else "stays"
+        lines.append(build_warning(f"{summarize_names(run.cordoned)} {verb} cordoned."))
         lines.append(build_line("Press u after the abort to uncordon."))
     return ConfirmScreen("Abort this run?", lines, "abort", "cancel", danger=True, unguarded=True)
 
@@ -99,16 +98,24 @@ def build_override_dialog(gate: Gate, pod: PodRun) -> ConfirmScreen:
         build_warning(OVERRIDE_RISKS[gate.name]),
         build_line("Skips only this check, once. The override is recorded in the journal."),
     ]
+
     if others:
         is_last = all(other.overridden for other in others)
         lines += [build_line(""), build_line("Also failing:" if is_last else "Also failing, and still enforced:")]
         lines += map(_build_gate_line, sorted(others, key=lambda other: other.overridden))
+
     count = format_count(1 + len(others), "check")
     return ConfirmScreen(f"{count} failing. Override?", lines, "override", "cancel", confirmation=name, danger=True)
 
 
 def _build_gate_line(gate: Gate) -> PageRow:
-    suffix = " (already overridden)" if gate.overridden else " (cannot be overridden)" if gate.final else ""
+    if gate.overridden:
+        suffix = " (already overridden)"
+    elif gate.final:
+        suffix = " (cannot be overridden)"
+    else:
+        suffix = ""
+
     is_blocked = gate.status is GateStatus.BLOCKED
     mark, tone = (STOP_MARK, Tone.BLOCKED) if is_blocked else (WAIT_MARK, Tone.WAITING)
     return build_row([Span(f"{mark} ", tone)], [Span(gate.summary), Span(suffix, tone)])
@@ -173,9 +180,7 @@ class NoteScreen(ErrorBoundaryMixin, ModalScreen[str | None]):
             yield Input(
                 self._note, placeholder=placeholder, max_length=MAX_NOTE_LENGTH, select_on_focus=False, compact=True
             )
-            keys = (("enter ", "save   "), ("esc ", "cancel"))
-            hints = [span for key, description in keys for span in (Span(key, Tone.KEY), Span(description))]
-            yield Static(to_content(*hints))
+            yield Static(to_content(Span("enter ", Tone.KEY), "save   ", Span("esc ", Tone.KEY), "cancel"))
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         self.dismiss(event.value.strip())

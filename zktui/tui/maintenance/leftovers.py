@@ -30,34 +30,46 @@ async def find_other_maintenance_warning(service: MaintenanceService) -> str:
     except TimeoutError:
         return UNKNOWN_WARNING
     if held := next((run for run in runs if run.holder and not run.free), None):
-        return (
-            f"{parse_holder(held.holder).identity or held.holder} holds the maintenance Lease and may need the cordon."
-        )
+        holder = parse_holder(held.holder).identity or held.holder
+        return f"{holder} holds the maintenance Lease and may need the cordon."
     return UNKNOWN_WARNING if service.read_failures else ""
 
 
 def build_dialog(run: Run, nodes: Sequence[Node], other_warning: str) -> ConfirmScreen:
     """Confirm the uncordon. If a node may be down or in use, its name must be typed, or a word for several nodes."""
     names = [node.name for node in nodes]
-    not_ready = [node.name for node in nodes if node.ready is not True]
+    is_group = len(names) > 1
+    warnings = [other_warning] if other_warning else []
+    warnings += _list_node_warnings(run, nodes)
+
+    subject = format_count(len(names), "node") if is_group else names[0]
+    lines = [build_line(f"Uncordon {subject}, so that pods can be scheduled there again.", Tone.STRONG)]
+    lines += map(build_warning, warnings)
+    if is_group:
+        lines += [build_line(f"  {name}") for name in names[:MAX_LISTED_NODES]]
+    if len(names) > MAX_LISTED_NODES:
+        lines.append(build_line(f"  and {len(names) - MAX_LISTED_NODES} more"))
+
+    confirmation = ""
+    if warnings:
+        confirmation = GROUP_CONFIRMATION if is_group else names[0]
+    return ConfirmScreen("Uncordon?", lines, "uncordon", "cancel", confirmation=confirmation, danger=bool(warnings))
+
+
+def _list_node_warnings(run: Run, nodes: Sequence[Node]) -> list[str]:
+    warnings: list[str] = []
+    if not_ready := [node.name for node in nodes if node.ready is not True]:
+        warnings.append(f"Not Ready: {summarize_names(not_ready, 1)}.")
+
+    names = {node.name for node in nodes}
     unverified = [
         node.name
         for node in run.nodes
         if node.name in names and node.work is not None and node.work.outcome is not WorkOutcome.COMPLETED
     ]
-    warnings = [other_warning] if other_warning else []
-    if not_ready:
-        warnings.append(f"Not Ready: {summarize_names(not_ready, 1)}.")
     if unverified:
         warnings.append(f"Maintenance of {summarize_names(unverified, 1)} is incomplete. It may still go down.")
-    subject = format_count(len(names), "node") if names[1:] else names[0]
-    lines = [build_line(f"Uncordon {subject}, so that pods can be scheduled there again.", Tone.STRONG)]
-    lines += map(build_warning, warnings)
-    if names[1:]:
-        lines += [build_line(f"  {name}") for name in names[:MAX_LISTED_NODES]]
-        lines += [build_line(f"  and {len(names) - MAX_LISTED_NODES} more")] if names[MAX_LISTED_NODES:] else []
-    confirmation = "" if not warnings else GROUP_CONFIRMATION if names[1:] else names[0]
-    return ConfirmScreen("Uncordon?", lines, "uncordon", "cancel", confirmation=confirmation, danger=bool(warnings))
+    return warnings
 
 
 async def uncordon_nodes(service: MaintenanceService, nodes: Sequence[Node], run_id: str) -> str:
@@ -68,5 +80,7 @@ async def uncordon_nodes(service: MaintenanceService, nodes: Sequence[Node], run
             await service.set_cordon(node, unschedulable=False, only_run_id=run_id)
         except RunStartError as error:
             errors.append(f"{error.message} {error.hint}".strip())
-    more = f" {format_count(len(errors) - 1, 'other node')} also failed." if errors[1:] else ""
-    return f"{errors[0]}{more}" if errors else ""
+
+    if len(errors) > 1:
+        return f"{errors[0]} {format_count(len(errors) - 1, 'other node')} also failed."
+    return errors[0] if errors else ""

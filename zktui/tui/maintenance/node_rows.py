@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.tui.support.format import LEADER_MARK, PENDING_MARK
-from zktui.tui.support.text import Span
+from zktui.tui.support.text import Span, join_spans
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
@@ -32,37 +33,56 @@ def build_summary_rows(
     if not selected:
         keys = [build_row(Span(f" {key:<6} ", Tone.KEY), text) for key, text in _KEY_HELP]
         return [*keys, build_row(" ", Span("Review is a dry run.", Tone.DIM))]
-    members = [member for node in selected for _, member in _list_members_on(node, view)]
+
+    members: list[Member] = []
+    spares: list[str] = []
+    for node in selected:
+        on_node = [placed.member for placed in _list_members_on(node, view)]
+        members += on_node
+        if node.name in destination_nodes and not on_node:
+            spares.append(node.name)
+    not_ready = [node.name for node in selected if node.ready is not True]
+    cordoned = [node.name for node in selected if node.unschedulable]
+    leaders = [member.pod.name for member in members if member.role is ServerMode.LEADER]
+
     counts = f"{format_count(len(selected), 'node')} selected, {format_count(len(members), 'member')} to move"
-    warning, note = Span(" ! ", Tone.WAITING), Span(f" {PENDING_MARK} ", Tone.DIM)
-    spares = [n.name for n in selected if n.name in destination_nodes and not _list_members_on(n, view)]
+    selected_names = summarize_names(node.name for node in selected)
+    rows = [build_row(" ", [Span(counts, Tone.STRONG), f": {selected_names}"], shorten=True)]
+
+    warning = Span(" ! ", Tone.WAITING)
+    note = Span(f" {PENDING_MARK} ", Tone.DIM)
     remarks = (
-        (warning, "NotReady, so evictions may never complete", [n.name for n in selected if n.ready is not True]),
-        (warning, "Already cordoned, and will stay cordoned", [n.name for n in selected if n.unschedulable]),
-        (
-            Span(f" {LEADER_MARK} ", Tone.LEADER),
-            "Evicting the leader causes an election",
-            [member.pod.name for member in members if member.role is ServerMode.LEADER],
-        ),
+        (warning, "NotReady, so evictions may never complete", not_ready),
+        (warning, "Already cordoned, and will stay cordoned", cordoned),
+        (Span(f" {LEADER_MARK} ", Tone.LEADER), "Evicting the leader causes an election", leaders),
         (note, "Added as a spare, because a member must move there", spares),
     )
-    rows = [build_row(" ", [Span(counts, Tone.STRONG), f": {summarize_names(n.name for n in selected)}"], shorten=True)]
-    rows += [
-        build_row(mark, f"{text}: {summarize_names(names, 2)}", shorten=True) for mark, text, names in remarks if names
-    ]
+    for mark, text, names in remarks:
+        if names:
+            rows.append(build_row(mark, f"{text}: {summarize_names(names, 2)}", shorten=True))
+
     if (ensemble := view.get_ensemble(selected_key)) is not None:
         rows.append(build_row(note, Span(f"{ensemble.ensemble.name}: {ensemble.quorum.describe()}", Tone.DIM)))
     return rows
 
 
-def _list_members_on(node: Node, view: ClusterView) -> list[tuple[EnsembleKey, Member]]:
+class _PlacedMember(NamedTuple):
+    ensemble_key: EnsembleKey
+    member: Member
+
+
+def _list_members_on(node: Node, view: ClusterView) -> list[_PlacedMember]:
     """Return the node's members. Leaders come first, and then those that are down, in case the cell is cut."""
-    members = ((ensemble.key, member) for ensemble in view.ensembles for member in ensemble.list_members_on(node.name))
-    return sorted(members, key=lambda pair: (pair[1].role is not ServerMode.LEADER, pair[1].role.is_serving))
+    members: list[_PlacedMember] = []
+    for ensemble in view.ensembles:
+        for member in ensemble.list_members_on(node.name):
+            members.append(_PlacedMember(ensemble.key, member))
+    members.sort(key=lambda placed: (placed.member.role is not ServerMode.LEADER, placed.member.role.is_serving))
+    return members
 
 
 def _build_list_cell(items: Iterable[Sequence[Span]]) -> TableCell:
-    return TableCell(tuple(span for item in items for span in (Span(", "), *item))[1:])
+    return TableCell(tuple(join_spans(Span(", "), items)))
 
 
 def _build_status_cell(node: Node) -> TableCell:
@@ -72,16 +92,17 @@ def _build_status_cell(node: Node) -> TableCell:
 
 
 def _build_scheduling_cell(node: Node) -> TableCell:
-    return (
-        table.build_cell("Cordoned", Tone.WAITING) if node.unschedulable else table.build_cell("Schedulable", Tone.DIM)
-    )
+    if node.unschedulable:
+        return table.build_cell("Cordoned", Tone.WAITING)
+    return table.build_cell("Schedulable", Tone.DIM)
 
 
 def _build_members_cell(node: Node, view: ClusterView, selected_key: EnsembleKey | None) -> TableCell:
-    return _build_list_cell(
-        [Span(member.pod.name if selected_key in (None, key) else f"{key.namespace}/{member.pod.name}")]
-        for key, member in _list_members_on(node, view)
-    )
+    labels: list[str] = []
+    for key, member in _list_members_on(node, view):
+        is_selected = selected_key is None or key == selected_key
+        labels.append(member.pod.name if is_selected else f"{key.namespace}/{member.pod.name}")
+    return _build_list_cell([Span(label)] for label in labels)
 
 
 def _format_role(member: Member, now: float) -> list[Span]:
@@ -99,13 +120,16 @@ def _build_role_cell(node: Node, view: ClusterView) -> TableCell:
 
 
 NODE_SELECTION_TABLE = TableLayout[Node, ClusterView, EnsembleKey | None](
-    (Column("NODE", 10, COMPACT_WIDTH + 2), lambda node, _, __: table.build_cell(node.name, Tone.STRONG)),
-    (Column("STATUS", 8), lambda node, _, __: _build_status_cell(node)),
-    (Column("SCHEDULING", 11), lambda node, _, __: _build_scheduling_cell(node)),
-    (Column("MEMBERS", 7, COMPACT_WIDTH - 2, drop_priority=1), _build_members_cell),
-    (Column("ROLE", 8, 20), lambda node, view, _: _build_role_cell(node, view)),
     (
-        Column("PRESSURE", 8, 14, drop_priority=2),
+        Column("NODE", min_width=10, max_width=COMPACT_WIDTH + 2),
+        lambda node, _, __: table.build_cell(node.name, Tone.STRONG),
+    ),
+    (Column("STATUS", min_width=8), lambda node, _, __: _build_status_cell(node)),
+    (Column("SCHEDULING", min_width=11), lambda node, _, __: _build_scheduling_cell(node)),
+    (Column("MEMBERS", min_width=7, max_width=COMPACT_WIDTH - 2, drop_priority=1), _build_members_cell),
+    (Column("ROLE", min_width=8, max_width=20), lambda node, view, _: _build_role_cell(node, view)),
+    (
+        Column("PRESSURE", min_width=8, max_width=14, drop_priority=2),
         lambda node, _, __: table.build_cell(", ".join(node.pressures), Tone.WAITING),
     ),
 )

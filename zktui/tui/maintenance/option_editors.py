@@ -69,7 +69,7 @@ def _build_flag_editor(field: str, *, danger: bool = True) -> OptionEditor:
     def list_presets(options: Options) -> Sequence[Options]:
         return [replace(options, **{field: value}) for value in (False, True)]  # pyright: ignore[reportArgumentType]  # a flag by name
 
-    return OptionEditor(field, format_value, list_presets, danger=danger)
+    return OptionEditor(field=field, format_value=format_value, list_presets=list_presets, danger=danger)
 
 
 def _list_hold_presets(options: Options) -> Sequence[Options]:
@@ -134,56 +134,56 @@ OPTION_EDITORS = (
     _build_flag_editor("force"),
     _build_flag_editor("accept_outage"),
     OptionEditor(
-        "hold",
-        lambda options: format_hold(options.hold),
-        _list_hold_presets,
-        lambda options, seconds: replace(options, hold=Hold(HoldKind.SECONDS, float(seconds))),
-        lambda options: options.hold.seconds,
+        field="hold",
+        format_value=lambda options: format_hold(options.hold),
+        list_presets=_list_hold_presets,
+        with_seconds=lambda options, seconds: replace(options, hold=Hold(HoldKind.SECONDS, float(seconds))),
+        get_seconds=lambda options: options.hold.seconds,
     ),
     OptionEditor(
-        "timeout",
-        lambda options: format_duration(options.timeout) if options.timeout else "none",
-        _list_timeout_presets,
-        lambda options, seconds: replace(options, timeout=float(seconds)),
-        lambda options: options.timeout,
+        field="timeout",
+        format_value=lambda options: format_duration(options.timeout) if options.timeout else "none",
+        list_presets=_list_timeout_presets,
+        with_seconds=lambda options, seconds: replace(options, timeout=float(seconds)),
+        get_seconds=lambda options: options.timeout,
     ),
     OptionEditor(
-        "grace_period",
-        _format_grace_period,
-        _list_grace_period_presets,
-        lambda options, seconds: replace(options, grace_period=seconds),
-        lambda options: options.grace_period or 0,
+        field="grace_period",
+        format_value=_format_grace_period,
+        list_presets=_list_grace_period_presets,
+        with_seconds=lambda options, seconds: replace(options, grace_period=seconds),
+        get_seconds=lambda options: options.grace_period or 0,
     ),
     OptionEditor(
-        "skip_wait_for_delete_timeout",
-        lambda options: (
+        field="skip_wait_for_delete_timeout",
+        format_value=lambda options: (
             format_duration(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "none"
         ),
-        _list_skip_wait_presets,
-        lambda options, seconds: replace(options, skip_wait_for_delete_timeout=seconds),
-        lambda options: options.skip_wait_for_delete_timeout,
+        list_presets=_list_skip_wait_presets,
+        with_seconds=lambda options, seconds: replace(options, skip_wait_for_delete_timeout=seconds),
+        get_seconds=lambda options: options.skip_wait_for_delete_timeout,
         danger=True,
     ),
     OptionEditor(
-        "pod_selector",
-        lambda options: options.pod_selector or "all pods",
-        lambda options: [options],
+        field="pod_selector",
+        format_value=lambda options: options.pod_selector or "all pods",
+        list_presets=lambda options: [options],
         get_text=lambda options: options.pod_selector,
         with_text=_with_pod_selector,
         placeholder="for example: app=web,tier in (a,b)",
     ),
     OptionEditor(
-        "spare",
-        lambda options: "automatic" if options.spare is None else str(options.spare),
-        _list_spare_presets,
+        field="spare",
+        format_value=lambda options: "automatic" if options.spare is None else str(options.spare),
+        list_presets=_list_spare_presets,
         danger=True,
     ),
     OptionEditor(
-        "dwell",
-        lambda options: "syncLimit" if options.dwell is None else format_duration(options.dwell),
-        _list_dwell_presets,
-        lambda options, seconds: replace(options, dwell=float(seconds)),
-        lambda options: options.dwell or 0.0,
+        field="dwell",
+        format_value=lambda options: "syncLimit" if options.dwell is None else format_duration(options.dwell),
+        list_presets=_list_dwell_presets,
+        with_seconds=lambda options, seconds: replace(options, dwell=float(seconds)),
+        get_seconds=lambda options: options.dwell or 0.0,
         danger=True,
     ),
     _build_flag_editor("cordon_ahead", danger=False),
@@ -191,29 +191,31 @@ OPTION_EDITORS = (
     _build_flag_editor("probe", danger=False),
     _build_flag_editor("probe_writes", danger=False),
     OptionEditor(
-        "exec",
-        lambda options: redact_command(options.exec.template) if options.exec is not None else "none",
-        lambda options: [options],
+        field="exec",
+        format_value=lambda options: redact_command(options.exec.template) if options.exec is not None else "none",
+        list_presets=lambda options: [options],
         get_text=lambda options: options.exec.template if options.exec is not None else "",
         with_text=_with_command,
         placeholder=f"for example: {COMMAND_EXAMPLE}",
     ),
     OptionEditor(
-        "until",
-        lambda options: options.until or "none",
-        lambda options: [replace(options, until=until) for until in (None, *Until)],
+        field="until",
+        format_value=lambda options: options.until or "none",
+        list_presets=lambda options: [replace(options, until=until) for until in (None, *Until)],
     ),
     OptionEditor(
-        "hold_timeout",
-        lambda options: format_duration(options.hold_timeout).removesuffix("00s") if options.hold_timeout else "none",
-        _list_hold_timeout_presets,
-        lambda options, seconds: replace(options, hold_timeout=float(seconds)),
-        lambda options: options.hold_timeout,
+        field="hold_timeout",
+        format_value=lambda options: (
+            format_duration(options.hold_timeout).removesuffix("00s") if options.hold_timeout else "none"
+        ),
+        list_presets=_list_hold_timeout_presets,
+        with_seconds=lambda options, seconds: replace(options, hold_timeout=float(seconds)),
+        get_seconds=lambda options: options.hold_timeout,
     ),
     OptionEditor(
-        "no_wait_for",
-        lambda options: _format_checks(options) or "none",
-        lambda options: [options],
+        field="no_wait_for",
+        format_value=lambda options: _format_checks(options) or "none",
+        list_presets=lambda options: [options],
         get_text=_format_checks,
         with_text=_with_checks,
         placeholder=", ".join(NodeCheck),
@@ -231,7 +233,8 @@ class WorkPreset(Struct, frozen=True):
     placeholder: str = ""
 
     def matches(self, until: Until | None, *, has_command: bool) -> bool:
-        return until is self.until and has_command == (until is not None)
+        needs_command = self.until is not None
+        return until is self.until and has_command == needs_command
 
     def apply(self, draft: OptionsDraft) -> OptionsDraft:
         options = replace(draft.options, until=self.until, exec=draft.options.exec if self.until else None)
@@ -241,16 +244,16 @@ class WorkPreset(Struct, frozen=True):
 
 
 WORK_PRESETS = (
-    WorkPreset("Hold the node for me", "you work on each drained node, and then uncordon it"),
+    WorkPreset(label="Hold the node for me", summary="you work on each drained node, and then uncordon it"),
     WorkPreset(
-        "Reboot with a command",
-        "run your command for each drained node, and wait for its reboot",
-        Until.REBOOTED,
+        label="Reboot with a command",
+        summary="run your command for each drained node, and wait for its reboot",
+        until=Until.REBOOTED,
     ),
     WorkPreset(
-        "Replace with a command",
-        "run your command for each drained node, and wait until it is deleted",
-        Until.REPLACED,
-        "for example: ./replace-node.sh {node}",
+        label="Replace with a command",
+        summary="run your command for each drained node, and wait until it is deleted",
+        until=Until.REPLACED,
+        placeholder="for example: ./replace-node.sh {node}",
     ),
 )

@@ -33,7 +33,9 @@ WORK_FIELDS = ("exec", "until", "hold_timeout", "hold", "no_wait_for")
 def list_editors(*, can_exec: bool, work_only: bool = False) -> list[OptionEditor]:
     """Return the editors to offer: all, or those of `WORK_FIELDS`."""
     editors = {editor.field: editor for editor in OPTION_EDITORS if can_exec or editor.field != "exec"}
-    return [editors[field] for field in (WORK_FIELDS if work_only else editors) if field in editors]
+    if work_only:
+        return [editors[field] for field in WORK_FIELDS if field in editors]
+    return list(editors.values())
 
 
 class OptionRow(LineView, inherit_bindings=False):
@@ -67,7 +69,8 @@ class OptionRow(LineView, inherit_bindings=False):
             self.refresh()
 
     def paint_line(self, y: int) -> Strip:  # noqa: ARG002  overrides
-        width, tones = self.size.width, self.get_tone_styles(self.has_focus)
+        width = self.size.width
+        tones = self.get_tone_styles(self.has_focus)
         spans = fit_spans([Span("▸ " if self.has_focus else "  "), *self._spans], width, NO_NAMES)
         return self.build_strip(to_segments(spans, width, tones), self.has_focus)
 
@@ -89,7 +92,11 @@ class _TextEdit(NamedTuple):
     origin: OptionRow
     """The row on which the edit began: its own, or that of a preset."""
     draft: OptionsDraft
-    """What Escape restores."""
+    """The draft that Escape restores."""
+
+    @property
+    def is_for_preset(self) -> bool:
+        return self.origin is not self.row
 
 
 class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
@@ -124,7 +131,9 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
     ) -> None:
         """`get_first_node` returns the node for which the command is shown. The plan may still be loading."""
         super().__init__()
-        self._draft, self._title, self._get_first_node = draft, title, get_first_node
+        self._draft = draft
+        self._title = title
+        self._get_first_node = get_first_node
         self._rows = [OptionRow(subject) for subject in (*presets, *editors)]
         self._cursor = self._rows[0]
         self._label_width = max(len(editor.name) for editor in editors) + 2
@@ -149,7 +158,10 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
 
     def on_mount(self) -> None:
         self.on_resize()
-        self._move_to(next(r for r in self._rows if isinstance(r.subject, OptionEditor) or self._is_chosen(r.subject)))
+        candidates = (
+            row for row in self._rows if isinstance(row.subject, OptionEditor) or self._is_chosen(row.subject)
+        )
+        self._move_to(next(candidates))
 
     def on_resize(self) -> None:
         self.query_one("#options").styles.max_height = max(1, get_app(self).size.height - 6)
@@ -158,7 +170,8 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
 
     def _parse_edit(self) -> tuple[Options, str]:
         """Return the options with the text that is being typed or, if that is invalid, without it and the error."""
-        options, edit = self._draft.options, self._edit
+        options = self._draft.options
+        edit = self._edit
         if edit is None or edit.editor.with_text is None:
             return options, ""
         try:
@@ -167,8 +180,9 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
             return options, str(error)
 
     def _is_chosen(self, preset: WorkPreset) -> bool:
-        options, edit = self._draft.options, self._edit
-        is_entering = edit is not None and edit.origin is not edit.row
+        options = self._draft.options
+        edit = self._edit
+        is_entering = edit is not None and edit.is_for_preset
         return preset.matches(options.until, has_command=options.exec is not None or is_entering)
 
     def _paint(self) -> None:
@@ -176,29 +190,37 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
         for row in self._rows:
             row.show(*self._format_row(row))
         self._paint_preview(options.exec)
+
         error = error or self._error
         summary = Span(f"! {error}", Tone.BLOCKED) if error else Span(self._describe_cursor())
         self.query_one("#summary", Static).update(to_content(summary))
-        hints = (span for key, text in self._list_keys() for span in (Span(f"{key} ", Tone.KEY), Span(f"{text}   ")))
+
+        hints: list[Span] = []
+        for key, text in self._list_keys():
+            hints += [Span(f"{key} ", Tone.KEY), Span(f"{text}   ")]
         self.query_one("#keys", Static).update(to_content(*hints))
 
     def _paint_preview(self, command: ExecCommand | None) -> None:
-        preview, lines = self.query_one("#preview", Static), list[Content]()
+        preview = self.query_one("#preview", Static)
+        lines = list[Content]()
         if command is not None:
             line = Span(redact_command(command.render(self._get_first_node())), Tone.STRONG)
             lines = [to_content(Span("For the first node:", Tone.DIM)), to_content(Span("$ ", Tone.DIM), line)]
-        if command is not None and not preview.display:
-            self.query_one(VerticalScroll).scroll_end(animate=False)
+            if not preview.display:
+                self.query_one(VerticalScroll).scroll_end(animate=False)
+
         preview.display = command is not None or isinstance(self._rows[0].subject, WorkPreset)
         preview.update(Content("\n").join(lines))
 
     def _format_row(self, row: OptionRow) -> tuple[Span, ...]:
         subject = row.subject
         if isinstance(subject, WorkPreset):
-            is_chosen = self._is_chosen(subject)
-            return (Span(f"({'●' if is_chosen else ' '}) {subject.label}", Tone.SAFE if is_chosen else Tone.PLAIN),)
+            if self._is_chosen(subject):
+                return (Span(f"(●) {subject.label}", Tone.SAFE),)
+            return (Span(f"( ) {subject.label}"),)
         if self._edit is not None and self._edit.row is row:
             return (Span(subject.name, Tone.KEY),)
+
         value = subject.format_value(self._draft.options)
         changed_tone = Tone.WAITING if subject.danger else Tone.SAFE
         tone = changed_tone if value != subject.format_value(Options()) else Tone.PLAIN
@@ -210,30 +232,45 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
         return self._cursor.subject.summary
 
     def _list_keys(self) -> Sequence[tuple[str, str]]:
-        subject, closing = self._cursor.subject, (("enter", "apply"), ("esc", "cancel"))
-        if (edit := self._edit) is not None:
-            return ("enter", "done" if edit.origin is edit.row else "apply"), ("↑↓", "other options"), ("esc", "undo")
+        if self._edit is not None:
+            enter_label = "apply" if self._edit.is_for_preset else "done"
+            return [("enter", enter_label), ("↑↓", "other options"), ("esc", "undo")]
+
+        subject = self._cursor.subject
+        keys = [("↑↓", "move")]
         if isinstance(subject, WorkPreset):
-            return ("↑↓", "move"), ("space", "choose"), *closing[0 if self._is_chosen(subject) else 1 :]
-        seconds = [("0-9", "type seconds")] if subject.with_seconds is not None else []
-        return ("↑↓", "move"), ("space", "change" if subject.with_text is None else "edit"), *seconds, *closing
+            keys.append(("space", "choose"))
+            if self._is_chosen(subject):
+                keys.append(("enter", "apply"))
+        else:
+            keys.append(("space", "change" if subject.with_text is None else "edit"))
+            if subject.with_seconds is not None:
+                keys.append(("0-9", "type seconds"))
+            keys.append(("enter", "apply"))
+        return [*keys, ("esc", "cancel")]
 
     # -- the cursor
 
     def _move_to(self, row: OptionRow) -> None:
-        self._cursor, self._typing, self._error = row, False, ""
+        self._cursor = row
+        self._typing = False
+        self._error = ""
         self.set_focus(row, scroll_visible=False)  # Widget.focus is deferred, so the next key would miss the row.
         row.scroll_visible(animate=False)
         self._paint()
 
     def action_move(self, step: int) -> None:
         if self._finish_edit():
-            self._move_to(self._rows[max(0, min(self._rows.index(self._cursor) + step, len(self._rows) - 1))])
+            index = self._rows.index(self._cursor) + step
+            self._move_to(self._rows[max(0, min(index, len(self._rows) - 1))])
 
     def on_descendant_focus(self) -> None:
         """Follow a click."""
         row = self.focused
-        if isinstance(row, OptionRow) and (row is not self._cursor or self._edit is not None) and self._finish_edit():
+        if not isinstance(row, OptionRow):
+            return
+        has_moved = row is not self._cursor or self._edit is not None
+        if has_moved and self._finish_edit():
             self._move_to(row)
 
     def on_click(self, event: events.Click) -> None:
@@ -248,7 +285,8 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
 
     def action_cycle_value(self, step: int) -> None:
         self._typing = False
-        subject, options = self._cursor.subject, self._draft.options
+        subject = self._cursor.subject
+        options = self._draft.options
         if isinstance(subject, WorkPreset):
             if step > 0:
                 self._choose(subject)
@@ -256,40 +294,60 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
             self._begin_edit(subject.field, self._draft)
         else:
             presets = list(subject.list_presets(options))
-            index = presets.index(options) if options in presets else 0 if step < 0 else -1
+            # From a typed value, a step forward leads to the first preset, and a step back to the last.
+            index = 0 if step < 0 else -1
+            if options in presets:
+                index = presets.index(options)
             self._apply(presets[(index + step) % len(presets)])
 
     def _choose(self, preset: WorkPreset) -> None:
-        before, self._draft = self._draft, preset.apply(self._draft)
+        before = self._draft
+        self._draft = preset.apply(self._draft)
         if preset.until is not None:
             self._begin_edit("exec", before, preset.placeholder)
         self._paint()
 
     def action_digit(self, digit: str) -> None:
-        was_typing, self._typing = self._typing, True
-        self._edit_seconds(lambda seconds: f"{seconds if was_typing else ''}{digit}")
+        was_typing = self._typing
+        self._typing = True
+        self._edit_seconds(lambda seconds: f"{seconds}{digit}" if was_typing else digit)
 
     def action_erase(self) -> None:
         self._typing = True
         self._edit_seconds(lambda seconds: str(seconds)[:-1])
 
     def _edit_seconds(self, edit: Callable[[int], str]) -> None:
-        editor, options = self._cursor.subject, self._draft.options
+        editor = self._cursor.subject
+        options = self._draft.options
         if isinstance(editor, WorkPreset) or editor.with_seconds is None or editor.get_seconds is None:
             return
         digits = edit(int(editor.get_seconds(options)))[:MAX_DIGITS]
-        self._apply(editor.with_seconds(options, int(digits)) if digits else editor.list_presets(options)[0])
+        if digits:
+            self._apply(editor.with_seconds(options, int(digits)))
+        else:
+            self._apply(editor.list_presets(options)[0])
 
     # -- text
 
+    def _get_editor_row(self, name: str) -> tuple[OptionRow, OptionEditor]:
+        for row in self._rows:
+            if isinstance(row.subject, OptionEditor) and row.subject.field == name:
+                return row, row.subject
+        raise AssertionError(f"the form has no option {name}")
+
     def _begin_edit(self, name: str, before: OptionsDraft, placeholder: str = "") -> None:
-        row, editor = next((r, e) for r in self._rows if isinstance(e := r.subject, OptionEditor) and e.field == name)
+        row, editor = self._get_editor_row(name)
         field = row.query_ancestor(Horizontal).query_one(OptionInput)
-        self._edit = _TextEdit(row, editor, field, self._cursor, before)
-        self._cursor, self._error = row, ""
-        field.value, field.placeholder = editor.get_text(self._draft.options), placeholder or editor.placeholder
-        field.cursor_position, field.display = len(field.value), True
+        self._edit = _TextEdit(row=row, editor=editor, field=field, origin=self._cursor, draft=before)
+        self._cursor = row
+        self._error = ""
+
+        field.value = editor.get_text(self._draft.options)
+        field.placeholder = placeholder or editor.placeholder
+        field.cursor_position = len(field.value)
+        field.display = True
         row.styles.width = self._label_width + 2
+
         if name == "exec":  # to bring the preview into view
             self.query_one(VerticalScroll).scroll_end(animate=False, immediate=True)
         self.set_focus(field, scroll_visible=False)
@@ -313,7 +371,8 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
         return not error
 
     def on_input_changed(self) -> None:
-        self._error = "" if self._edit is not None else self._error
+        if self._edit is not None:
+            self._error = ""
         self._paint()
 
     def on_key(self, event: events.Key) -> None:
@@ -337,11 +396,12 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
 
     def action_done(self) -> None:
         """Choose the preset or finish the text under the cursor, or else apply. A preset's command does both."""
-        subject, edit = self._cursor.subject, self._edit
+        subject = self._cursor.subject
+        edit = self._edit
         if isinstance(subject, WorkPreset) and not self._is_chosen(subject):
             self._choose(subject)
-        elif edit is not None and edit.origin is not edit.row and not edit.field.value.strip():
+        elif edit is not None and edit.is_for_preset and not edit.field.value.strip():
             self._error = "Type a command, or press ↓ to wait for the node without one."
             self._paint()
-        elif self._finish_edit() and (edit is None or edit.origin is not edit.row):
+        elif self._finish_edit() and (edit is None or edit.is_for_preset):
             self.dismiss(self._draft)

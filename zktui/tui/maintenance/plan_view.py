@@ -37,49 +37,66 @@ def build_acknowledge_dialog(item: PlanFinding) -> ConfirmScreen:
     lines = [build_row("", Span(item.sentence, Tone.STRONG))]
     if remedy := get_remedy(item.finding):
         lines.append(build_row("", Span(f"Instead: {remedy}", Tone.DIM)))
-    title, label = (f"Evict {name}?", "evict it") if name else ("Continue anyway?", "continue anyway")
-    return ConfirmScreen(title, lines, label, confirmation=name, danger=True)
+
+    if name:
+        return ConfirmScreen(f"Evict {name}?", lines, "evict it", confirmation=name, danger=True)
+    return ConfirmScreen("Continue anyway?", lines, "continue anyway", danger=True)
 
 
 def build_start_dialog(plan: Plan, note: str) -> ConfirmScreen:
     """Confirm the start of the run. If an option causes an irreversible loss, a name must be typed."""
     options = plan.options
-    losses = [
-        warning
-        for enabled, warning in (
-            (options.accept_outage, "The ensemble may lose quorum while a member is down."),
-            (options.delete_emptydir_data, "Data in emptyDir volumes is deleted."),
-            (options.force, "Pods without a controller are not recreated."),
-        )
-        if enabled
-    ]
-    warnings = count_problems(plan, FindingLevel.WARN)
-    cautions = [*losses, f"The review has {format_count(warnings, 'warning')}."] if warnings else losses
+    names = [node.name for node in plan.nodes]
+    losses = _list_losses(plan)
+    cautions = list(losses)
+    if warning_count := count_problems(plan, FindingLevel.WARN):
+        cautions.append(f"The review has {format_count(warning_count, 'warning')}.")
+
     lines = [
         build_row("", Span(f"Drain {describe_cost(plan)}.", Tone.STRONG)),
         *(build_row(Span("! ", Tone.WAITING), Span(text, Tone.WAITING)) for text in cautions),
         *_build_node_rows(plan),
-        *work_review.build_dialog_rows(options, [node.name for node in plan.nodes]),
+        *work_review.build_dialog_rows(options, names),
     ]
     if note:
         lines.append(build_row(Span("Note: ", Tone.DIM), note))
     if options.timeout:
         timeout = f"The run fails if one eviction or check takes over {format_duration(options.timeout)}."
         lines.append(build_row("", Span(timeout, Tone.DIM)))
-    pace = "One node at a time. " if plan.nodes[1:] else ""
+
+    pace = "One node at a time. " if len(names) > 1 else ""
     lines.append(build_row("", Span(f"{pace}You can pause or abort the run at any time.", Tone.DIM)))
-    confirmation = (plan.ensembles[0].name if plan.ensembles else plan.nodes[0].name) if losses else ""
+
+    confirmation = ""
+    if losses:
+        confirmation = plan.ensembles[0].name if plan.ensembles else names[0]
     return ConfirmScreen("Start maintenance?", lines, "start", confirmation=confirmation, danger=bool(losses))
+
+
+def _list_losses(plan: Plan) -> list[str]:
+    """Describe the irreversible losses that the plan's options allow."""
+    losses: list[str] = []
+    if plan.options.accept_outage:
+        losses.append("The ensemble may lose quorum while a member is down.")
+    if plan.options.delete_emptydir_data:
+        losses.append("Data in emptyDir volumes is deleted.")
+    if plan.options.force:
+        losses.append("Pods without a controller are not recreated.")
+    return losses
 
 
 def _build_node_rows(plan: Plan) -> list[PageRow]:
     """List a few nodes with their position in the order, and count the rest. Nodes with members are preferred."""
     names = [node.name for node in plan.nodes]
-    if len(line := join_names(names)) <= work_review.DIALOG_LINE_WIDTH:
+    line = join_names(names)
+    if len(line) <= work_review.DIALOG_LINE_WIDTH:
         return [build_row("  ", line)]
+
     limit = MAX_LISTED_NODES if len(names) <= MAX_LISTED_NODES else MAX_LISTED_NODES - 1
-    listed = sorted(sorted(range(len(names)), key=lambda index: not plan.nodes[index].members)[:limit])
+    by_preference = sorted(range(len(names)), key=lambda index: not plan.nodes[index].members)
+    listed = sorted(by_preference[:limit])
     rows = [build_row(Span(f"{index + 1:>3}. ", Tone.DIM), names[index]) for index in listed]
+
     if hidden := [node for index, node in enumerate(plan.nodes) if index not in listed]:
         suffix = "" if any(node.members for node in hidden) else " without members"
         rows.append(build_row("     ", Span(f"and {format_count(len(hidden), 'more node')}{suffix}", Tone.DIM)))

@@ -47,7 +47,8 @@ from zktui.util.redact import redact_command
 from zktui.util.structs import replace
 from zktui.util.text import format_count
 
-WORK_KEY, COPY_KEY = "x", "y"
+WORK_KEY = "x"
+COPY_KEY = "y"
 ENTER_DELAY = 0.7
 """The seconds without Enter before that key acts here. It also closes the previous screen, and may be held down."""
 
@@ -116,9 +117,12 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
 
     def fit_to_size(self) -> None:
         super().fit_to_size()
-        first, *more = self._node_names
-        name = get_short_names(self).shorten(first, self.size.width // 3)
-        self.set_title(Span(f"  {format_count(len(self._node_names), 'node') if more else name}", Tone.STRONG))
+        first, *others = self._node_names
+        if others:
+            subject = format_count(len(self._node_names), "node")
+        else:
+            subject = get_short_names(self).shorten(first, self.size.width // 3)
+        self.set_title(Span(f"  {subject}", Tone.STRONG))
 
     def on_screen_suspend(self) -> None:
         self._enter_ready_at = math.inf
@@ -135,19 +139,22 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         self._paint()
         self.refresh_bindings()
         self.plan = await self.session.maintenance.review(self._node_names, self._options)
-        self._first_node = next((node.name for node in self.plan.nodes), self._first_node)
+        if self.plan.nodes:
+            self._first_node = self.plan.nodes[0].name
         self._delay_enter()  # An Enter that is held down while the plan loads must not skip it.
         self._paint()
         self.refresh_bindings()
         self.query_one(Page).scroll_home(animate=False)
 
     def _paint(self) -> None:
-        banner, page = self.query_one(StatusBanner), self.query_one(Page)
+        banner = self.query_one(StatusBanner)
+        page = self.query_one(Page)
         if self.plan is None:
             message = "Reading nodes, pods, PDBs, volumes and members. Review is a dry run."
             banner.show(Headline(Severity.IDLE, "…", "READING", message))
             page.show([])
             return
+
         banner.show(plan_view.build_plan_headline(self.plan))
         details = build_document_rows(build_details(self.plan)) if self._shows_details else []
         page.show([*self._build_overview_rows(self.plan), build_row(), *details])
@@ -156,12 +163,15 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         """Build the plan's sections, below the result of the last fix and the user's note."""
         note = Paragraph(Styled(self._note, TextStyle.STRONG), Styled("Note:", TextStyle.MUTED)) if self._note else None
         result = Paragraph(self._remediation_result) if self._remediation_result is not None else None
+
         can_exec = self.session.maintenance.can_exec
         offer = "reboot or replace each node with a command" if can_exec else "wait for each node's reboot"
         hint = None if plan.options.has_work else Hint(offer, WORK_KEY)
         overview = build_overview(plan, explain=self._shows_details, offer=hint)
+
         document = (build_section("", result, note), *overview, self._build_command_section())
-        return build_document_rows(tuple(Section(s.title, tuple(filter(self._is_offered, s.blocks))) for s in document))
+        sections = [Section(section.title, tuple(filter(self._is_offered, section.blocks))) for section in document]
+        return build_document_rows(tuple(sections))
 
     def _build_command_section(self) -> Section:
         if not has_command_line(self._node_names, self._options):
@@ -171,19 +181,29 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         return build_section("Command line", command, Hint("copy it", COPY_KEY))
 
     def _format_command_line(self, redact: Callable[[str], str] = str) -> str:
-        nodes, options = self._node_names, self._options
-        return format_command_line(self.session, self._ensemble_key, nodes, options, self._note, redact)
+        return format_command_line(
+            self.session,
+            ensemble=self._ensemble_key,
+            nodes=self._node_names,
+            options=self._options,
+            note=self._note,
+            redact=redact,
+        )
 
     def action_copy(self) -> None:
-        get_app(self).copy_to_clipboard(command := self._format_command_line())
+        command = self._format_command_line()
+        get_app(self).copy_to_clipboard(command)
         has_secrets = command != self._format_command_line(redact_command)
-        self.notify(f"Copied the command line{', including its secrets' if has_secrets else ''}.", timeout=3)
+        suffix = ", including its secrets" if has_secrets else ""
+        self.notify(f"Copied the command line{suffix}.", timeout=3)
 
     def _is_offered(self, block: Block) -> bool:
-        return not (isinstance(block, Hint) and block.key == FIX_KEY and self.session.maintenance.read_only)
+        is_fix = isinstance(block, Hint) and block.key == FIX_KEY
+        return not (is_fix and self.session.maintenance.read_only)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        plan, can_change = self.plan, not self.session.maintenance.read_only
+        plan = self.plan
+        can_change = not self.session.maintenance.read_only
         if action in ("start", "start_after_pause"):
             return True if self._can_start else None
         if action == "acknowledge":
@@ -193,23 +213,25 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         if action == "copy":
             return has_command_line(self._node_names, self._options)
         if action == "cordon_ahead":
-            return bool(self._node_names[1:])
+            return len(self._node_names) > 1
         return super().check_action(action, parameters)
 
     @property
     def _can_start(self) -> bool:
-        plan = self.plan
-        return (
-            plan is not None and plan.can_start and not plan.unacknowledged and not self.session.maintenance.read_only
-        )
+        if self.plan is None or self.session.maintenance.read_only:
+            return False
+        return self.plan.can_start and not self.plan.unacknowledged
 
     def action_toggle_details(self) -> None:
         """Unfold the simulation and scroll to it, or fold it and return to the top."""
         self._shows_details = not self._shows_details
         self._paint()
-        page, top = self.query_one(Page), 0
+
+        page = self.query_one(Page)
+        top = 0
         if self._shows_details and self.plan is not None:
-            width, names = page.scrollable_content_region.width, get_short_names(self)
+            width = page.scrollable_content_region.width
+            names = get_short_names(self)
             top = 1 + sum(len(wrap_row(row, width, names)) for row in self._build_overview_rows(self.plan))
         page.scroll_to(y=top, animate=False, force=True)
 
@@ -266,7 +288,9 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         editors = list_editors(can_exec=can_exec, work_only=work_only)
         presets = WORK_PRESETS if work_only and can_exec else ()
         draft = OptionsDraft(self._options, self._is_hold_chosen)
-        form = OptionsScreen(draft, editors, title, lambda: self._first_node, presets)
+        form = OptionsScreen(
+            draft=draft, editors=editors, title=title, get_first_node=lambda: self._first_node, presets=presets
+        )
         get_app(self).push_screen(form, self._apply_options)
 
     def _apply_options(self, draft: OptionsDraft | None) -> None:
@@ -332,10 +356,10 @@ def format_command_line(
 
     `redact` is applied to the user's own texts before they are quoted, because quoting would disguise a secret.
     """
-    context, settings = session.context, session.settings
+    context = session.context
     connection = ConnectionFlags(context.context if context.kubeconfig else "", context.kubeconfig)
-    scope = ["-A"] if settings.all_namespaces else [] if ensemble else ["-n", settings.namespace or context.namespace]
-    name = f"{ensemble.namespace}/{ensemble.name}" if ensemble is not None else settings.ensemble
+    command = connection.format_zktui(*_list_scope_flags(session, ensemble), "maintain", *nodes)
+
     values = options_to_json(options)
     if options.hold.kind is HoldKind.ASK:
         values["hold"] = HoldKind.ASK.value  # so that a --yes which is added later does not remove the hold
@@ -345,5 +369,20 @@ def format_command_line(
         values["exec"] = redact(options.exec.template)
     if note:
         values["note"] = redact(note)
-    command = connection.format_zktui(*scope, *(["--ensemble", name] if name else []), "maintain", *nodes)
     return " ".join((command, *format_option_flags(values)))
+
+
+def _list_scope_flags(session: Session, ensemble: EnsembleKey | None) -> list[str]:
+    """Return the flags that select the namespace and the ensemble."""
+    settings = session.settings
+    flags: list[str] = []
+    if settings.all_namespaces:
+        flags.append("-A")
+    elif ensemble is None:
+        flags += ["-n", settings.namespace or session.context.namespace]
+
+    if ensemble is not None:
+        flags += ["--ensemble", f"{ensemble.namespace}/{ensemble.name}"]
+    elif settings.ensemble:
+        flags += ["--ensemble", settings.ensemble]
+    return flags

@@ -12,6 +12,7 @@ from textual.widgets import Static
 
 from zktui.maintenance.model.run import JournalEvent
 from zktui.tui.maintenance.panels import details, header, journal, pdb, pod_activity, work
+from zktui.tui.maintenance.panels.move_state import Move
 from zktui.tui.maintenance.panels.node_state import NodeState
 from zktui.tui.maintenance.panels.node_table import NodeTable
 from zktui.tui.maintenance.panels.pod_activity import PodActivity
@@ -27,6 +28,7 @@ from zktui.util.short_names import ShortNames
 
 PANES = ("now", "steps", "budget", "journal", "output")
 """The ids of the panes, in the order of their number keys."""
+MIDDLE_PANES = ("steps", "budget")
 FRAME = 2
 """The lines or cells that a pane's frame takes."""
 MIN_FEED_HEIGHT = FRAME + 2
@@ -50,19 +52,49 @@ def _needs_user(view: RunView) -> bool:
 def _lacks_output_room(view: RunView, height: int) -> bool:
     """Return whether the pane is too low for a command that is running, or whose effect is still to be seen."""
     node = view.run.node
-    if node is None or (work := node.active_work) is None or not view.shows_output or height >= OUTPUT_HEIGHT:
+    if node is None or not view.shows_output or height >= OUTPUT_HEIGHT:
         return False
-    has_taken_effect = not work.problem and node.health is not None and (node.health.has_rebooted or node.health.gone)
-    return work.is_running or (not has_taken_effect and len(view.output.lines) > height - FRAME)
+    work = node.active_work
+    if work is None:
+        return False
+    if work.is_running:
+        return True
+
+    has_node_changed = node.health is not None and (node.health.has_rebooted or node.health.gone)
+    if has_node_changed and not work.problem:
+        return False
+    return len(view.output.lines) > height - FRAME
+
+
+def _choose_middle_height(view: RunView, height: int, *, compact: bool) -> int:
+    """Return the usual height of the row with the nodes and the PDB, out of `height` lines for all panes."""
+    table_height = len(view.nodes) + 1 + FRAME
+    wanted = max(table_height, 7 if compact else 9)
+    limit = max(6, height * 2 // 5)
+    if compact and height < 24:
+        limit = min(limit, 7)
+    return min(wanted, limit)
+
+
+def _choose_chart_width(width: int, zoomed: str | None) -> int:
+    if zoomed == "budget":
+        return width
+    if zoomed == "steps":
+        return 0
+    return max(19, min(44, width * 5 // 16))
 
 
 def _fit_details(view: RunView, needed: int, room: int, *, compact: bool) -> int:
     """Return the height of the selected node's pane, which shares `room` with the bottom row."""
     has_feed = view.shows_output or view.followed_move is not None
-    reserved = MIN_FEED_HEIGHT if (has_feed or not compact) and room - MIN_FEED_HEIGHT >= FRAME + 4 else 0
+    wants_bottom_row = has_feed or not compact
+    can_spare_lines = room - MIN_FEED_HEIGHT >= FRAME + 4
+    reserved = MIN_FEED_HEIGHT if wants_bottom_row and can_spare_lines else 0
     height = min(needed, room - reserved)
+
     # One line of output is of use, but one line of the journal is often the end of a wrapped entry.
-    return room if room - height < (FRAME + 1 if has_feed else MIN_FEED_HEIGHT) else height
+    min_bottom_height = FRAME + 1 if has_feed else MIN_FEED_HEIGHT
+    return room if room - height < min_bottom_height else height
 
 
 class RunLayout(Vertical):
@@ -92,9 +124,10 @@ class RunLayout(Vertical):
         super().__init__(id="body")
         self.table = NodeTable()
         self._pages = {name: Page(id=name, follow=name in ("journal", "output")) for name in PANES if name != "steps"}
-        self._zoomed = ""
-        """The pane that fills the compact layout, or ""."""
-        self._keeps_middle = self._verbose = False
+        self._zoomed: str | None = None
+        """The pane that fills the compact layout."""
+        self._keeps_middle = False
+        self._verbose = False
         self._shown: dict[str, Hashable] = {}
         """What each widget was last given, because setting a title or a text again lays out the whole screen."""
         self._now_height = 0
@@ -111,11 +144,11 @@ class RunLayout(Vertical):
             yield self._pages["output"]
 
     def toggle_zoom(self, name: str) -> None:
-        self._zoomed = "" if name in ("now", self._zoomed) else name
+        self._zoomed = None if name in ("now", self._zoomed) else name
 
     def reveal(self, name: str) -> None:
         """Keep the nodes and the PDB on the screen for as long as one of them is the chosen pane."""
-        self._keeps_middle = name in ("steps", "budget")
+        self._keeps_middle = name in MIDDLE_PANES
 
     def focus_pane(self, name: str) -> None:
         """Focus the pane or, if it is hidden, the first of the nodes and the output that is not."""
@@ -128,12 +161,15 @@ class RunLayout(Vertical):
 
     def toggle_verbose(self, events: Sequence[JournalEvent]) -> None:
         """Switch the journal between all of `events` and the main ones. Zoom it if the screen has no room for it."""
-        self._verbose, page = not self._verbose, self._pages["journal"]
+        self._verbose = not self._verbose
+        page = self._pages["journal"]
         page.show(journal.build_rows(events, verbose=self._verbose))
-        if self._verbose and not (page.display and self.query_one("#bottom").display):
+
+        is_visible = page.display and self.query_one("#bottom").display
+        if self._verbose and not is_visible:
             self._zoomed = "journal"
         elif not self._verbose and self._zoomed == "journal" and not page.has_focus:
-            self._zoomed = ""
+            self._zoomed = None
 
     def get_selected(self, view: RunView) -> NodeState | None:
         return next((node for node in view.nodes if node.name == self.table.cursor_uid), view.current)
@@ -141,33 +177,48 @@ class RunLayout(Vertical):
     def show(self, view: RunView, activity: PodActivity | None, width: int, height: int, *, compact: bool) -> None:
         """Draw the view into `width` by `height` cells."""
         names = get_short_names(self).extend((node.name for node in view.nodes), (move.name for move in view.moves))
-        height -= self._show_members(view, width, names, compact=compact) + 1
+        members_height = self._show_members(view, width, names, compact=compact)
+        height -= members_height + 1  # the progress bar takes one line
+
         if self._has_changed("label", view.headline.label) and _needs_user(view):
-            self._zoomed = ""
-        zoomed, self._keeps_middle = self._zoomed if compact else "", self._keeps_middle and not compact
+            self._zoomed = None
+        zoomed = self._zoomed if compact else None
+        if compact:
+            self._keeps_middle = False
+        can_hide_middle = not zoomed and not self._keeps_middle
         self._show_nodes(view)
-        middle_height = min(max(len(view.nodes) + 1 + FRAME, 7 if compact else 9), max(6, height * 2 // 5))
-        middle_height = min(middle_height, 7) if compact and height < 24 else middle_height
-        room = 0 if zoomed else height - middle_height
-        now_height = self._show_details(view, width, room, names, compact=compact)
-        is_yielding = not zoomed and not self._keeps_middle and _lacks_output_room(view, room - now_height)
-        if zoomed or is_yielding:
-            middle_height, room = height if zoomed in ("steps", "budget") else 0, height if is_yielding else 0
-        now_height = _fit_details(view, now_height, room, compact=compact)
+
+        # `room` is what the middle row leaves for the details above it and the feeds below it.
+        if zoomed:
+            middle_height = height if zoomed in MIDDLE_PANES else 0
+            room = 0
+        else:
+            middle_height = _choose_middle_height(view, height, compact=compact)
+            room = height - middle_height
+        needed_height = self._show_details(view, width, room, names, compact=compact)
+        output_needs_room = can_hide_middle and _lacks_output_room(view, room - needed_height)
+        if output_needs_room:
+            middle_height = 0
+            room = height
+        now_height = _fit_details(view, needed_height, room, compact=compact)
         self._place(self._pages["now"], height=now_height)
-        chart_width = width if zoomed == "budget" else 0 if zoomed == "steps" else max(19, min(44, width * 5 // 16))
+
+        chart_width = _choose_chart_width(width, zoomed)
         self._place(self.query_one("#middle"), height=middle_height)
         self._place(self.table, is_shown=zoomed != "budget")
         self._show_budget(view, chart_width, middle_height, names)
         self._show_progress(view, width, has_budget_pane=bool(chart_width and middle_height))
-        mode = zoomed or ("compact" if compact else "")
-        self._show_feeds(view, activity, width, height - middle_height - now_height, names, mode)
-        is_focus_moved = self.screen.focused not in (self._pages["now"], self._pages["journal"])
-        if self._has_changed("yielding", is_yielding) and not zoomed and not self._keeps_middle and is_focus_moved:
+
+        bottom_height = height - middle_height - now_height
+        self._show_feeds(view, activity, names, width=width, height=bottom_height, zoomed=zoomed, compact=compact)
+
+        keeps_focus = self.screen.focused in (self._pages["now"], self._pages["journal"])
+        if self._has_changed("output needs room", output_needs_room) and can_hide_middle and not keeps_focus:
             self.focus_pane("steps")
 
     def _has_changed(self, name: str, value: Hashable) -> bool:
-        has_changed, self._shown[name] = self._shown.get(name) != value, value
+        has_changed = self._shown.get(name) != value
+        self._shown[name] = value
         return has_changed
 
     def _place(
@@ -181,7 +232,8 @@ class RunLayout(Vertical):
                 widget.styles.width = width
 
     def _set_title(self, widget: Widget, title: str, width: int, names: ShortNames, hint: Sequence[Span] = ()) -> None:
-        key = Span(f"{PANES.index(widget.id or '') + 1} ", Tone.KEY)
+        number = PANES.index(widget.id or "") + 1
+        key = Span(f"{number} ", Tone.KEY)
         spans = tuple(fit_spans([key, Span(title, Tone.STRONG)], max(4, width - 6), names))
         if self._has_changed(f"title {widget.id}", (spans, tuple(hint))):
             widget.border_title = to_content(*spans)
@@ -189,18 +241,20 @@ class RunLayout(Vertical):
 
     def _show_members(self, view: RunView, width: int, names: ShortNames, *, compact: bool) -> int:
         """Update the chips, and return the number of their lines."""
-        lines = header.build_ensemble_lines(view, width - 2, 4 if compact else 6, names)
+        lines = header.build_ensemble_lines(view, width=width - 2, max_lines=4 if compact else 6, names=names)
         members = self.query_one("#members", Static)
         set_severity_class(members, header.get_severity(view))
         if self._has_changed("members", tuple(map(tuple, lines))):
             members.update(Content("\n").join([to_content(*line) for line in lines]), layout=False)
+
         members_height = len(lines) if compact else max(3, len(lines))
         self._place(members, height=members_height)
         return members_height
 
     def _show_progress(self, view: RunView, width: int, *, has_budget_pane: bool) -> None:
         budget = () if has_budget_pane else pdb.format_summary(view)
-        if self._has_changed("progress", progress := tuple(header.build_progress_line(view, width - 2, budget))):
+        progress = tuple(header.build_progress_line(view, width - 2, budget))
+        if self._has_changed("progress", progress):
             self.query_one("#progress", Static).update(to_content(*progress), layout=False)
         self._place(self.query_one("#progress"), height=1)
 
@@ -208,6 +262,7 @@ class RunLayout(Vertical):
         """Update the table. Its cursor returns to the current node whenever there is something new to see there."""
         self.table.show(view.nodes)
         self._set_title(self.table, "Nodes", 20, ShortNames())
+
         current = view.current
         stage = (identify_step(view.run), view.headline.label, current and current.name, self.table.size.height)
         if self._has_changed("stage", stage) and current is not None:
@@ -224,53 +279,88 @@ class RunLayout(Vertical):
 
     def _show_details(self, view: RunView, width: int, room: int, names: ShortNames, *, compact: bool) -> int:
         """Update the selected node's pane, and return the height that it needs. Within a step that only grows."""
-        page, selected, inner_width = self._pages["now"], self.get_selected(view), width - FRAME - 1
+        page = self._pages["now"]
+        selected = self.get_selected(view)
+        inner_width = width - FRAME - 1
         rows = details.build_rows(view, selected, inner_width, compact=compact)
         page.add_names([node.name for node in view.nodes])
         page.show(rows)
+
         copy_hint = (Span("y ", Tone.KEY), Span("copy name", Tone.DIM))
         name = selected.name if selected is not None else "Run"
-        self._set_title(page, name, width, names, copy_hint)
+        self._set_title(page, name, width, names, hint=copy_hint)
+
         needed = FRAME + sum(len(wrap_row(row, inner_width, names)) for row in rows)
         stage = (identify_step(view.run), bool(view.run.gates), view.notice, len(view.cordoned), name, width, room)
-        if self._has_changed("details", (*stage, view.run.node and view.run.node.active_work)):
+        active_work = view.run.node.active_work if view.run.node is not None else None
+        if self._has_changed("details", (*stage, active_work)):
             self._now_height = STEADY_NOW_HEIGHT if room >= STEADY_NOW_HEIGHT + OUTPUT_HEIGHT else 0
             page.scroll_home(animate=False)
         self._now_height = max(self._now_height, needed)
         return self._now_height
 
     def _show_feeds(
-        self, view: RunView, activity: PodActivity | None, width: int, height: int, names: ShortNames, mode: str
+        self,
+        view: RunView,
+        activity: PodActivity | None,
+        names: ShortNames,
+        *,
+        width: int,
+        height: int,
+        zoomed: str | None,
+        compact: bool,
     ) -> None:
-        """Update the bottom row. `mode` is the zoomed pane, "compact" for one pane at a time, or ""."""
+        """Update the bottom row. With `compact`, it has room for either the journal or the output."""
         move = None if view.shows_output else view.followed_move
         has_output = view.shows_output or move is not None
-        is_output_shown = mode == "output" or (has_output and mode != "journal")
-        is_journal_shown = not (mode and is_output_shown)
+        is_output_shown = zoomed == "output" or (has_output and zoomed != "journal")
+        is_journal_shown = not (compact and is_output_shown)
         output_width = width * 3 // 5 if is_journal_shown else width
-        output, journal_page = self._pages["output"], self._pages["journal"]
+
+        output = self._pages["output"]
+        journal_page = self._pages["journal"]
         self._place(self.query_one("#bottom"), is_shown=height > 0)
         self._place(output, width=output_width, is_shown=is_output_shown)
         self._place(journal_page, is_shown=is_journal_shown)
+
         zone = timezone.get_zone_abbreviation(view.timestamp)
-        self._set_title(journal_page, f"Journal ({zone}){', verbose' * self._verbose}", width, names)
-        hidden = [] if self.query_one("#middle").display else [("2", "nodes"), ("3", "PDB")]
-        hidden += [] if is_journal_shown else [("4", "journal")]
-        hint = [span for key, label in hidden for span in (Span(f"  {key} ", Tone.KEY), Span(label, Tone.DIM))]
-        hint[:1] = [Span(span.text.lstrip(), span.tone) for span in hint[:1]]
-        if move is not None:
-            member = move.member
-            is_current = activity is not None and (member is None or activity.pod == member.pod.key)
-            title = f"Events and log: {member.pod.name if member is not None else move.name}"
-            self._set_title(output, title, output_width, names, hint)
-            shown = activity if is_current else None if member is not None else PodActivity(move.pod.pod)
-            if self._has_changed("output", (shown, output_width, height)):
-                output.show(
-                    pod_activity.build_rows(
-                        shown, view.start_timestamp, output_width - FRAME - 1, height - FRAME, names
-                    )
-                )
-        else:
-            self._set_title(output, work.format_output_title(view.output), output_width, names, hint)
+        journal_title = f"Journal ({zone}), verbose" if self._verbose else f"Journal ({zone})"
+        self._set_title(journal_page, journal_title, width, names)
+
+        hint = self._format_hidden_pane_keys(is_journal_shown=is_journal_shown)
+        if move is None:
+            self._set_title(output, work.format_output_title(view.output), output_width, names, hint=hint)
             if self._has_changed("output", view.output):
                 output.show(work.build_output_rows(view.output))
+            return
+
+        pod_name = move.member.pod.name if move.member is not None else move.name
+        self._set_title(output, f"Events and log: {pod_name}", output_width, names, hint=hint)
+        shown = _choose_activity(move, activity)
+        if self._has_changed("output", (shown, output_width, height)):
+            rows = pod_activity.build_rows(
+                shown, since=view.start_timestamp, width=output_width - FRAME - 1, height=height - FRAME, names=names
+            )
+            output.show(rows)
+
+    def _format_hidden_pane_keys(self, *, is_journal_shown: bool) -> list[Span]:
+        hidden: list[tuple[str, str]] = []
+        if not self.query_one("#middle").display:
+            hidden += [("2", "nodes"), ("3", "PDB")]
+        if not is_journal_shown:
+            hidden.append(("4", "journal"))
+
+        spans: list[Span] = []
+        for key, label in hidden:
+            gap = "  " if spans else ""
+            spans += [Span(f"{gap}{key} ", Tone.KEY), Span(label, Tone.DIM)]
+        return spans
+
+
+def _choose_activity(move: Move, last_read: PodActivity | None) -> PodActivity | None:
+    """Return the activity to show for a moving member, or None if its current pod has yet to be read."""
+    if move.member is None:
+        return last_read or PodActivity(move.pod.pod)
+    if last_read is not None and last_read.pod == move.member.pod.key:
+        return last_read
+    return None

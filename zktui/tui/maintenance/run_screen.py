@@ -192,17 +192,22 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         if move is None:
             self._activity = None
             return
+
         ensemble = self.session.store.get_view().get_ensemble(move.pod.ensemble)
         if move.member is not None and ensemble is not None:
-            pod, session = move.member.pod, self.session
+            pod = move.member.pod
+            session = self.session
             container = ensemble.ensemble.get_owner_group(pod).container
-            self._activity = await read_activity(session.objects, session.logs, pod, container, self._activity)
+            self._activity = await read_activity(
+                session.objects, session.logs, pod, container=container, previous=self._activity
+            )
             self.paint()
 
     # -- painting
 
     def _build_view(self) -> RunView:
-        engine, clock = self._engine, self.session.clock
+        engine = self._engine
+        clock = self.session.clock
         return build_run_view(
             RunInputs(
                 run=engine.run,
@@ -223,20 +228,24 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         """Update every pane from the newest state of the engine and the cluster."""
         if self.is_being_removed:
             return
+
         # Only new events are processed, because a journal can be long.
         if events := self._engine.journal.tail(self.last_event_seq):
             self._body.append_events(events)
             self._timeout_started = find_timeout_start(events) or self._timeout_started
             self.last_event_seq = events[-1].seq
-        view, size = self._build_view(), get_app(self).size
+
+        view = self._build_view()
+        size = get_app(self).size
         self._update_title(view)
         self._body.show(view, self._activity, size.width, size.height - 2, compact=self.is_narrow)
+
         if _identify_followed_pod(view) != _identify_followed_pod(self.view):
             self._pod_changed.set()
         self.view = view
-        if (
-            keys := (view.offers.actions, view.offers.choices, view.offers.is_routine, _has_output(view))
-        ) != self._shown_keys:
+
+        keys = (view.offers.actions, view.offers.choices, view.offers.is_routine, _has_output(view))
+        if keys != self._shown_keys:
             self._shown_keys = keys
             self.refresh_bindings()
 
@@ -254,8 +263,12 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action in ("override", "choose", "unlisted"):
-            offers, name = self._find_offers(), parameters[0] if parameters else action
-            return name in (*offers.actions, *offers.choices) and offers.is_routine == (action == "unlisted")
+            offers = self._find_offers()
+            name = parameters[0] if parameters else action
+            is_offered = name in offers.actions or name in offers.choices
+            # Each of these keys has two bindings. The footer omits the one that applies during a routine wait.
+            is_unlisted = action == "unlisted"
+            return is_offered and is_unlisted == offers.is_routine
         if action in RUN_ACTIONS:
             return action in self._find_offers().actions
         if action == "tab" and parameters[0] == "output":
@@ -264,7 +277,9 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
 
     def _find_offers(self) -> Offers:
         """Return the offers for the engine's newest state, which may not be painted yet."""
-        return self.view.offers if self.view and self.view.run is self._engine.run else self._build_view().offers
+        if self.view is not None and self.view.run is self._engine.run:
+            return self.view.offers
+        return self._build_view().offers
 
     def _admit_press(self) -> bool:
         """Return whether a key that can change the cluster may act. Pause and abort never wait."""
@@ -292,6 +307,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         """Uncordon the held node. After a confirmation, uncordon a node that blocks the run or that it left behind."""
         if not self._admit_press():
             return
+
         run = self._engine.run
         if run.status.has_ended:
             self.run_worker(self._uncordon_leftovers, name="wizard: uncordon", group="uncordon")
@@ -311,15 +327,18 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             self._is_uncordoning = False
 
     async def _confirm_and_uncordon(self) -> None:
-        service, run = self.session.maintenance, self._engine.run
+        service = self.session.maintenance
+        run = self._engine.run
         self._show_notice("Checking for other maintenance…")
         warning = await leftovers.find_other_maintenance_warning(service)
         self._show_notice("")
+
         nodes = self._build_view().cordoned
         if not nodes or not self.is_active:
             return
         if not await get_app(self).push_screen_wait(leftovers.build_dialog(run, nodes, warning)):
             return
+
         # A node that was uncordoned meanwhile may have someone else's cordon by now.
         confirmed = {node.uid for node in nodes}
         remaining = [node for node in self._build_view().cordoned if node.uid in confirmed]
@@ -345,9 +364,11 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
 
     def action_choose(self, name: str) -> None:
         """Confirm and apply a choice about the awaited node check, or else about the current node's work."""
-        run, choice = self._engine.run, WorkChoice(name)
+        run = self._engine.run
+        choice = WorkChoice(name)
         if not self._admit_press():
             return
+
         if (wait := run.check_wait) is not None:
             self._confirm_and_send(
                 work_dialogs.build_check_dialog(wait),
@@ -378,8 +399,10 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         """Override one gate for one step, once the pod's name is typed. The gate is fixed when the dialog opens."""
         if not self._admit_press():
             return
+
         run = self._engine.run
-        gate, pod = self._find_offers().gate, find_gated_pod(run)
+        gate = self._find_offers().gate
+        pod = find_gated_pod(run)
         if run.awaiting_node and run.node is not None:
             name = run.node.name
             self._confirm_and_send(
@@ -388,7 +411,8 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             )
         elif gate is not None and pod is not None:
             self._confirm_and_send(
-                dialogs.build_override_dialog(gate, pod), RunCommand(CommandKind.OVERRIDE, gate.name, pod.pod.name)
+                dialogs.build_override_dialog(gate, pod),
+                RunCommand(CommandKind.OVERRIDE, gate=gate.name, confirmation=pod.pod.name),
             )
 
     def _confirm_and_send(self, dialog: ConfirmScreen, command: RunCommand) -> None:
@@ -413,6 +437,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         if before.status.has_ended:
             self._show_notice("The run has already ended. Nothing was changed.")
             return
+
         self._engine.send_command(command)
         after = self._engine.run
         is_answer = after.message != before.message and replace(after, message=before.message) == before
@@ -420,7 +445,9 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
 
     def action_copy(self) -> None:
         # The `y` that confirmed a dialog may still be repeating.
-        if self.key_guard.admit_press() and self.view is not None and (node := self._body.get_selected(self.view)):
+        if not self.key_guard.admit_press() or self.view is None:
+            return
+        if node := self._body.get_selected(self.view):
             get_app(self).copy_to_clipboard(node.name)
             self._show_notice(f"Copied {node.name}")
 
@@ -444,9 +471,11 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         self.run_worker(self._open_resume, name="wizard: resume", group="leave", exclusive=True)
 
     async def _open_resume(self) -> None:
-        service, run_id = self.session.maintenance, self._engine.run.id
+        service = self.session.maintenance
+        run_id = self._engine.run.id
         await self._wait_for_journal()
-        if not (runs := await service.find_resumable(run_id)):
+        runs = await service.find_resumable(run_id)
+        if not runs:
             reason = "; ".join(map(str, service.read_failures)) or "it has been finished or discarded"
             self._show_notice(f"Cannot resume the run: {reason}. Nothing was changed.")
         elif self.is_active:
@@ -475,11 +504,17 @@ def _has_output(view: RunView) -> bool:
 
 def _identify_followed_pod(view: RunView | None) -> Hashable:
     move = view.followed_move if view is not None else None
-    return (move.member.pod.uid, move.member.pod.phase) if move is not None and move.member is not None else None
+    if move is None or move.member is None:
+        return None
+    return move.member.pod.uid, move.member.pod.phase
 
 
 def _identify_work(run: Run) -> Hashable:
     """Return the current node, and the attempt and problem of any work in progress on it."""
     node = run.node
-    work = node.active_work if node is not None else None
-    return node and node.name, work and (work.attempts, work.problem)
+    if node is None:
+        return None
+    work = node.active_work
+    if work is None:
+        return node.name
+    return node.name, work.attempts, work.problem

@@ -13,7 +13,7 @@ from textual.worker import Worker
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.kube.labels import parse_selector
-from zktui.core.kube.objects import Node
+from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
@@ -26,7 +26,7 @@ from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.format import WAIT_MARK
 from zktui.tui.support.repaint import PAINT_INTERVAL
-from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.text import Span, capitalize_first, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.prompt import Prompt
@@ -135,7 +135,8 @@ class SelectNodesScreen(WizardScreen[None]):
 
     def _place_cursor(self) -> None:
         """Move the cursor to the initial node, as soon as the nodes are known."""
-        nodes, grid = self.session.store.get_view().nodes, self.query_one(Grid)
+        nodes = self.session.store.get_view().nodes
+        grid = self.query_one(Grid)
         if self._initial_node and nodes:
             grid.move_to(next((node.uid for node in nodes if node.name == self._initial_node), ""))
             self._initial_node = ""
@@ -146,8 +147,10 @@ class SelectNodesScreen(WizardScreen[None]):
         return next((node for node in self.session.store.get_view().nodes if node.uid == uid), None)
 
     def _update_full_name(self) -> None:
-        node, line = self._find_cursor_node(), self.query_one("#full-name", Static)
-        if (name := node.name if node is not None else "") != self._shown_name:
+        node = self._find_cursor_node()
+        line = self.query_one("#full-name", Static)
+        name = node.name if node is not None else ""
+        if name != self._shown_name:
             self._shown_name = name
             line.update(to_content(Span(name, Tone.STRONG), Span("   y", Tone.KEY), " copy") if name else "")
 
@@ -162,13 +165,16 @@ class SelectNodesScreen(WizardScreen[None]):
     def _update_summary(self, view: ClusterView) -> None:
         marks = self.query_one(Grid).marks
         selected = [node for node in view.nodes if node.uid in marks]
-        notice = [build_row(Span(" ! ", Tone.WAITING), self._selection_error)] if self._selection_error else []
+        summary = build_summary_rows(selected, view, self._ensemble_key, self._destination_nodes)
+
         if self._lookup_running:
-            message = "Checking whether a spare node is needed." + " The review opens next." * self._review_requested
-            notice = [build_row(Span(f" {WAIT_MARK} ", Tone.WAITING), message)]
-        self.query_one("#selection", Page).show(
-            [*notice, *build_summary_rows(selected, view, self._ensemble_key, self._destination_nodes)]
-        )
+            message = "Checking whether a spare node is needed."
+            if self._review_requested:
+                message += " The review opens next."
+            summary.insert(0, build_row(Span(f" {WAIT_MARK} ", Tone.WAITING), message))
+        elif self._selection_error:
+            summary.insert(0, build_row(Span(" ! ", Tone.WAITING), self._selection_error))
+        self.query_one("#selection", Page).show(summary)
 
     def on_grid_marks_changed(self) -> None:
         self._update_summary(self.session.store.get_view())
@@ -179,9 +185,10 @@ class SelectNodesScreen(WizardScreen[None]):
     def action_clear(self) -> None:
         if self._lookup_worker is not None:
             self._lookup_worker.cancel()
-        self._lookup_running = self._review_requested = False
+        self._lookup_running = False
+        self._review_requested = False
         self.query_one(Grid).set_marks(frozenset())
-        self._add_marks(set(), "")
+        self._add_marks(set(), empty_error="")
 
     # -- selecting several nodes
 
@@ -193,13 +200,15 @@ class SelectNodesScreen(WizardScreen[None]):
     def action_mark_ensemble(self) -> None:
         """Mark the nodes of the ensemble's members, or of all ensembles if none is chosen, and the nodes it needs."""
         view = self.session.store.get_view()
-        ensembles = [e for e in view.ensembles if self._ensemble_key in (None, e.key)]
-        pods = [member.pod for ensemble in ensembles for member in ensemble.members]
+        pods: list[Pod] = []
+        for ensemble in view.ensembles:
+            if self._ensemble_key in (None, ensemble.key):
+                pods += [member.pod for member in ensemble.members]
         member_nodes = frozenset(pod.node for pod in pods if pod.node and not pod.is_finished)
+
         self._lookup_running = bool(member_nodes)
-        self._add_marks(
-            {node.uid for node in view.nodes if node.name in member_nodes}, "No member is scheduled on a node."
-        )
+        uids = {node.uid for node in view.nodes if node.name in member_nodes}
+        self._add_marks(uids, empty_error="No member is scheduled on a node.")
         if member_nodes:
             self._lookup_worker = self.run_worker(
                 self._mark_destination_nodes(member_nodes), name="wizard: needed nodes", group="needed", exclusive=True
@@ -207,20 +216,24 @@ class SelectNodesScreen(WizardScreen[None]):
 
     async def _mark_destination_nodes(self, member_nodes: frozenset[str]) -> None:
         """Mark the other nodes that `--ensemble-nodes` selects: those that must receive a member, as no other can."""
-        error, names = "A spare node may be missing from the selection.", frozenset[str]()
+        error = "A spare node may be missing from the selection."
+        names = frozenset[str]()
         with self.catch_errors("read which nodes are needed"):
             try:
                 node_names = await self.session.maintenance.select_nodes(
                     ensemble_nodes=True, ensemble=self._ensemble_key
                 )
-                error, names = "", frozenset(node_names) - member_nodes
+                error = ""
+                names = frozenset(node_names) - member_nodes
             except RunStartError as exc:
                 error = f"{error} {exc.message}"
+
         self._lookup_running = False
         self._destination_nodes |= names
         uids = {node.uid for node in self.session.store.get_view().nodes if node.name in names}
         self._marks_before_selector |= uids
         self._add_marks(uids, error)
+
         if self._review_requested and not error:
             self.action_review()
         self._review_requested = False
@@ -249,15 +262,18 @@ class SelectNodesScreen(WizardScreen[None]):
         grid = self.query_one(Grid)
         grid.set_marks(self._marks_before_selector)
         if not text.strip():
-            self._add_marks(set(), "")
+            self._add_marks(set(), empty_error="")
             return
+
         try:
             selector = parse_selector(text)
         except ValueError as error:
-            self._add_marks(set(), f"{str(error)[:1].upper()}{str(error)[1:]}.")
+            self._add_marks(set(), empty_error=f"{capitalize_first(str(error))}.")
             return
+
         nodes = self.session.store.get_view().nodes
-        self._add_marks({node.uid for node in nodes if selector.matches(node.labels)}, f"No node matches {text}.")
+        uids = {node.uid for node in nodes if selector.matches(node.labels)}
+        self._add_marks(uids, empty_error=f"No node matches {text}.")
 
     def _add_marks(self, uids: set[str], empty_error: str) -> None:
         """Add these nodes to the marks, or show `empty_error` if there are none."""

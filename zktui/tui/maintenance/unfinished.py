@@ -43,7 +43,7 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
-from zktui.util.document import Hint
+from zktui.util.document import Hint, Section
 from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.structs import replace
 from zktui.util.text import format_age, format_count
@@ -100,18 +100,22 @@ class UnfinishedScreen(WizardScreen[None]):
         while True:
             await asyncio.sleep(SCAN_INTERVAL)
             with self.catch_errors("list unfinished runs"):
-                self.runs = await (
-                    service.find_resumable(self._resume_id) if self._resume_id else service.list_unfinished()
-                )
+                if self._resume_id:
+                    self.runs = await service.find_resumable(self._resume_id)
+                else:
+                    self.runs = await service.list_unfinished()
                 self._paint()
 
     @property
     def selected_run(self) -> UnfinishedRun | None:
         """The run under the cursor. A session that cannot run commands neither resumes nor sees one."""
         uid = self.query_one(Grid).cursor_uid
-        run = next((run for run in self.runs if _get_row_uid(run) == uid), next(iter(self.runs), None))
-        if run is None or run.options.exec is None or self.session.maintenance.can_exec:
+        if not self.runs:
+            return None
+        run = next((run for run in self.runs if _get_row_uid(run) == uid), self.runs[0])
+        if run.options.exec is None or self.session.maintenance.can_exec:
             return run
+
         reason = run.blocking_reason or f"{EXEC_UNAVAILABLE_REASON.rstrip('.')}. Resume the run in a terminal."
         return replace(run, options=replace(run.options, exec=None), blocking_reason=reason)
 
@@ -121,30 +125,37 @@ class UnfinishedScreen(WizardScreen[None]):
 
     def _paint(self) -> None:
         now = self.session.clock.timestamp()
-        self.query_one("#runs", Grid).set_rows(
-            [UNFINISHED_TABLE.build_row(_get_row_uid(run), run, now) for run in self.runs]
-        )
-        self.query_one("#runs").display = len(self.runs) > 1
-        run_count = len(self.runs)
-        read_errors = "" if run_count else "; ".join(map(str, self.session.maintenance.read_failures))
-        are_active = bool(self.runs) and all(seems_active(run, now) for run in self.runs)
-        noun = "active run" if are_active else "unfinished run"
-        title = "Unfinished runs" if read_errors else format_count(run_count, noun).capitalize()
+        grid = self.query_one("#runs", Grid)
+        grid.set_rows([UNFINISHED_TABLE.build_row(_get_row_uid(run), run, now) for run in self.runs])
+        grid.display = len(self.runs) > 1
+
+        read_errors = "" if self.runs else "; ".join(map(str, self.session.maintenance.read_failures))
+        title = "Unfinished runs" if read_errors else self._format_run_count(now)
         self.set_title(Span(f" {title}", Tone.STRONG))
         run = self.selected_run
+        self._paint_banner(run, read_errors)
+
         error = self._takeover_error or read_errors
+        rows = [build_row(Span(f" {STOP_MARK} ", Tone.BLOCKED), error), build_row()] if error else []
+        self.query_one("#progress", Page).show([*rows, *self._build_run_rows(run, now)])
+        self.refresh_bindings()
+
+    def _format_run_count(self, now: float) -> str:
+        are_active = bool(self.runs) and all(seems_active(run, now) for run in self.runs)
+        noun = "active run" if are_active else "unfinished run"
+        return format_count(len(self.runs), noun).capitalize()
+
+    def _paint_banner(self, run: UnfinishedRun | None, read_errors: str) -> None:
         if self._takeover_error:
             headline = Headline(Severity.BLOCKED, STOP_MARK, "ERROR", "Cannot take over the run.")
         elif read_errors:
             headline = Headline(Severity.WAITING, "?", "UNKNOWN", "Cannot check for unfinished runs.")
         else:
             headline = build_unfinished_headline(run)
+
         width = self.size.width - BANNER_LABEL_WIDTH
         (message,) = get_short_names(self).fit([headline.message], width, can_wrap=True)
         self.query_one(StatusBanner).show(replace(headline, message=message))
-        rows = [build_row(Span(f" {STOP_MARK} ", Tone.BLOCKED), error), build_row()] if error else []
-        self.query_one("#progress", Page).show([*rows, *self._build_run_rows(run, now)])
-        self.refresh_bindings()
 
     def _build_run_rows(self, run: UnfinishedRun | None, now: float) -> list[PageRow]:
         if run is None:
@@ -153,7 +164,7 @@ class UnfinishedScreen(WizardScreen[None]):
         view = self.session.store.get_view()
         _, *sections = build_unfinished_document(run, now, view)  # the banner shows the summary
         if self.session.maintenance.read_only:
-            sections = [replace(s, blocks=tuple(b for b in s.blocks if not isinstance(b, Hint))) for s in sections]
+            sections = [_remove_hints(section) for section in sections]
         return build_document_rows(tuple(sections))
 
     def on_resize(self) -> None:
@@ -163,10 +174,15 @@ class UnfinishedScreen(WizardScreen[None]):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self.selected_run if self.is_mounted else None
-        if action in ("resume", "abort"):
-            possible = run is not None and run.free and not self._busy and not self.session.maintenance.read_only
-            return True if possible and (action == "abort" or _is_resumable(run)) else None
-        return super().check_action(action, parameters)
+        if action not in ("resume", "abort"):
+            return super().check_action(action, parameters)
+
+        # With None, the footer still shows the disabled key.
+        if run is None or not run.free or self._busy or self.session.maintenance.read_only:
+            return None
+        if action == "resume" and run.blocking_reason:
+            return None
+        return True
 
     def action_resume(self) -> None:
         """Confirm the resume. First ask for the run's command if it is needed and this machine does not have it."""
@@ -189,13 +205,13 @@ class UnfinishedScreen(WizardScreen[None]):
             *work_review.build_dialog_rows(changes.apply(run.options), nodes),
         ]
         resume = partial(self.session.maintenance.resume, run, run.confirmation, changes=changes)
-        self._confirm_takeover(run, "Resume this run?", "resume", lines, resume)
+        self._confirm_takeover(run, title="Resume this run?", yes_label="resume", lines=lines, take_over=resume)
 
     def action_abort(self) -> None:
         if (run := self.selected_run) is not None:
             lines = build_document_rows(build_discard_confirmation(run), full_names=True)
             abandon = partial(self.session.maintenance.abandon, run, run.confirmation)
-            self._confirm_takeover(run, "Discard this run?", "discard", lines, abandon)
+            self._confirm_takeover(run, title="Discard this run?", yes_label="discard", lines=lines, take_over=abandon)
 
     def _confirm_takeover(
         self, run: UnfinishedRun, title: str, yes_label: str, lines: list[PageRow], take_over: Takeover
@@ -231,8 +247,8 @@ def _get_row_uid(run: UnfinishedRun) -> str:
     return f"{run.namespace}/{run.run_id}"
 
 
-def _is_resumable(run: UnfinishedRun | None) -> bool:
-    return run is not None and not run.blocking_reason
+def _remove_hints(section: Section) -> Section:
+    return replace(section, blocks=tuple(block for block in section.blocks if not isinstance(block, Hint)))
 
 
 def _is_command_due(node: NodeRun, options: Options) -> bool:
@@ -260,12 +276,15 @@ def _build_age_cell(run: UnfinishedRun, now: float) -> TableCell:
 
 
 UNFINISHED_TABLE = TableLayout[UnfinishedRun, float](
-    (Column("RUN", 10, 24), lambda run, _: table.build_cell(run.run_id)),
-    (Column("STATE", 8, 16), _build_state_cell),
-    (Column("CORDONED", 8, COMPACT_WIDTH), _build_cordoned_cell),
-    (Column("OWNER", 8, 20, drop_priority=1), lambda run, _: table.build_cell(get_owner(run), Tone.STRONG)),
-    (Column("NAMESPACE", 9, 20, drop_priority=2), lambda run, _: table.build_cell(run.namespace)),
-    (Column("AGE", 3, 7, align="right", drop_priority=3), _build_age_cell),
+    (Column("RUN", min_width=10, max_width=24), lambda run, _: table.build_cell(run.run_id)),
+    (Column("STATE", min_width=8, max_width=16), _build_state_cell),
+    (Column("CORDONED", min_width=8, max_width=COMPACT_WIDTH), _build_cordoned_cell),
+    (
+        Column("OWNER", min_width=8, max_width=20, drop_priority=1),
+        lambda run, _: table.build_cell(get_owner(run), Tone.STRONG),
+    ),
+    (Column("NAMESPACE", min_width=9, max_width=20, drop_priority=2), lambda run, _: table.build_cell(run.namespace)),
+    (Column("AGE", min_width=3, max_width=7, align="right", drop_priority=3), _build_age_cell),
 )
 
 

@@ -33,6 +33,7 @@ def _build_retry_dialog(name: str, work: NodeWork, options: Options) -> ConfirmS
     if options.exec is not None:
         lines.append(build_row("  ", [Span(redact_command(options.exec.render(name)), Tone.KEY)]))
     lines.append(build_line(describe_wait(name, work)))
+
     was_cut_off = work.result.exit_code == SSH_DISCONNECT_CODE
     may_have_run = was_cut_off or work.result.status is ExecStatus.UNKNOWN
     if may_have_run:
@@ -53,6 +54,7 @@ def _build_continue_dialog(name: str, work: NodeWork, options: Options) -> Confi
     if options.until is not None and _is_command_problem(work, options):
         summary = build_line(f"Ignore the failure, and wait until {name} has been {options.until}.", Tone.STRONG)
         return ConfirmScreen("Continue?", [summary, state], "continue", "cancel")
+
     lines = [
         build_line(f"Treat the maintenance of {name} as complete.", Tone.STRONG),
         state,
@@ -96,9 +98,9 @@ def build_command_form() -> FormScreen[ExecCommand]:
     """Ask for the command of a run that was started on another machine."""
 
     def parse(values: FormValues) -> ExecCommand | str:
-        return (
-            ExecCommand(values["exec"]) if values["exec"] else "Enter a command. {node} is replaced by the node name."
-        )
+        if not values["exec"]:
+            return "Enter a command. {node} is replaced by the node name."
+        return ExecCommand(values["exec"])
 
     title = "This run's command is not stored on this machine"
     return FormScreen(title, [FormField("exec", "--exec", COMMAND_EXAMPLE)], "review", parse)

@@ -12,7 +12,8 @@ from zktui.tui.widgets.document import to_styled_spans
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.document import Command
 
-DIALOG_COMMAND_LINES, DIALOG_LINE_WIDTH = 4, 64
+DIALOG_COMMAND_LINES = 4
+DIALOG_LINE_WIDTH = 64
 """The room that a dialog has for commands on a small terminal."""
 
 
@@ -20,11 +21,13 @@ def build_dialog_rows(options: Options, nodes: Sequence[str]) -> list[PageRow]:
     """Build the rows that a confirmation adds for the work on these nodes."""
     command = options.exec
     is_short = command is None or all(len(command.render(name)) <= DIALOG_LINE_WIDTH for name in nodes)
-    rows = [
-        build_row(Span("  $ ", Tone.DIM), Span(block.line, Tone.STRONG))
-        if isinstance(block, Command)
-        else build_row("  " * block.indent, to_styled_spans(block.text))
-        for block in build_work_blocks(options, nodes, DIALOG_COMMAND_LINES if is_short else 1)
-    ]
-    has_commands = command is not None and bool(command.template and nodes)
-    return [build_row("", "Run on this machine, for each drained node:"), *rows] if has_commands else rows
+
+    rows: list[PageRow] = []
+    if command is not None and command.template and nodes:
+        rows.append(build_row("", "Run on this machine, for each drained node:"))
+    for block in build_work_blocks(options, nodes, DIALOG_COMMAND_LINES if is_short else 1):
+        if isinstance(block, Command):
+            rows.append(build_row(Span("  $ ", Tone.DIM), Span(block.line, Tone.STRONG)))
+        else:
+            rows.append(build_row("  " * block.indent, to_styled_spans(block.text)))
+    return rows

@@ -35,14 +35,21 @@ def build_rows(view: RunView, selected: NodeState | None, width: int, *, compact
     gap = [] if compact else [build_row()]
     if selected is not None:
         rows += [*gap, build_row(" ", format_steps(selected.steps, width - 1))]
-    if selected is not None and selected is not view.current:
-        body = list(_iter_other_node_rows(view, selected))
-    elif view.run.status.has_ended:
-        body = summary.build_final_rows(view)
-    else:
-        body = list(_iter_current_rows(view, selected, compact=compact)) if selected is not None else []
-    body += [gates.build_note_row(view.run.note)] if view.run.note else []
+
+    body = _build_body_rows(view, selected, compact=compact)
+    if view.run.note:
+        body.append(gates.build_note_row(view.run.note))
     return [*rows, *gap, *body] if body else rows
+
+
+def _build_body_rows(view: RunView, selected: NodeState | None, *, compact: bool) -> list[PageRow]:
+    if selected is not None and selected is not view.current:
+        return list(_iter_other_node_rows(view, selected))
+    if view.run.status.has_ended:
+        return summary.build_final_rows(view)
+    if selected is None:
+        return []
+    return list(_iter_current_rows(view, selected, compact=compact))
 
 
 def _build_headline_row(headline: Headline) -> PageRow:
@@ -53,7 +60,8 @@ def _build_headline_row(headline: Headline) -> PageRow:
 
 def _iter_other_node_rows(view: RunView, state: NodeState) -> Iterator[PageRow]:
     yield from map(summary.build_move_row, state.moves)
-    if staying := [name for name in state.members if all(move.name != name for move in state.moves)]:
+    moved = {move.name for move in state.moves}
+    if staying := [name for name in state.members if name not in moved]:
         yield node_health.build_field("Members", Span(", ".join(staying)))
     yield from summary.build_outcome_rows(state, view.run)
     if state.node.step is NodeStep.SKIPPED and state.node.note:
@@ -61,9 +69,31 @@ def _iter_other_node_rows(view: RunView, state: NodeState) -> Iterator[PageRow]:
 
 
 def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Iterator[PageRow]:
-    run, node = view.run, state.node
+    run = view.run
+    node = state.node
     yield from gates.build_gate_rows(view, compact=compact)
     yield from summary.build_unplanned_rows(run)
+    yield from _iter_wait_rows(view, node, compact=compact)
+
+    output_needs_room = compact and view.shows_output
+    for move in state.moves:
+        if output_needs_room and move.status is MoveStatus.REJOINED:
+            continue
+        yield from _iter_move_rows(move, node, view.headline, view.now)
+    if node.step is NodeStep.DRAIN:
+        yield from _iter_other_pod_rows(node)
+
+    is_deleted = node.health is not None and node.health.gone
+    if node.is_held and not run.plan.options.keep_node and not is_deleted:
+        text = "The cluster autoscaler may delete this node (--keep-node prevents that)."
+        yield build_row(" ", [Span(text, Tone.DIM)])
+    if _is_message_useful(view, state):
+        yield build_row(" ", [Span(run.message, Tone.DIM)], shorten=True)
+
+
+def _iter_wait_rows(view: RunView, node: NodeRun, *, compact: bool) -> Iterator[PageRow]:
+    """Yield the rows for the node check, the work, the hold or the heartbeat that the run is waiting for."""
+    run = view.run
     if run.check_wait is not None:
         yield from work.build_check_rows(view, run.check_wait)
     elif node.active_work is not None:
@@ -74,43 +104,48 @@ def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Ite
         if "override" in view.offers.actions and not view.offers.is_routine:
             yield gates.build_key_row("o", "Uncordon without waiting")
         yield from node_health.build_rows(node, view.now, awaits_heartbeat=True)
-    for move in state.moves:
-        if not (compact and view.shows_output and move.status is MoveStatus.REJOINED):  # the output needs the line
-            yield from _iter_move_rows(move, node, view.headline, view.now)
-    if node.step is NodeStep.DRAIN:
-        yield from _iter_other_pod_rows(node)
-    if node.is_held and not run.plan.options.keep_node and not (node.health is not None and node.health.gone):
-        text = "The cluster autoscaler may delete this node (--keep-node prevents that)."
-        yield build_row(" ", [Span(text, Tone.DIM)])
-    if _is_message_useful(view, state):
-        yield build_row(" ", [Span(run.message, Tone.DIM)], shorten=True)
 
 
 def _is_message_useful(view: RunView, state: NodeState) -> bool:
     """Return whether only the engine's message can explain a delay, such as a failed read or a rejected request."""
-    run, node = view.run, state.node
-    is_slow = node.since is not None and view.now - node.since >= SLOW_STEP_SECONDS
+    run = view.run
+    if not run.message or run.message == view.notice:
+        return False
+    if run.status is RunStatus.PAUSED or run.pausing or run.aborting:
+        return False
+
+    since = state.node.since
+    is_slow = since is not None and view.now - since >= SLOW_STEP_SECONDS
+    return is_slow and not _is_delay_explained(view, state)
+
+
+def _is_delay_explained(view: RunView, state: NodeState) -> bool:
+    """Return whether the pane's other rows show what the run is waiting for."""
+    run = view.run
+    node = state.node
+    if node.step is NodeStep.HOLD or run.awaiting_node or run.check_wait is not None:
+        return True
+    if any(not gate.is_open for gate in run.gates):
+        return True
+
     others = node.remaining_ordinary_pods
-    is_explained = (
-        node.step is NodeStep.HOLD
-        or bool(run.awaiting_node)
-        or run.check_wait is not None
-        or any(not gate.is_open for gate in run.gates)
-        or (bool(others) and all(pod.step is not PodStep.PENDING for pod in others))
-        or (node.step is not NodeStep.UNCORDON and any(m.status is not MoveStatus.REJOINED for m in state.moves))
-    )
-    is_halted = run.status is RunStatus.PAUSED or run.pausing or run.aborting
-    return bool(run.message) and run.message != view.notice and is_slow and not is_explained and not is_halted
+    if others and all(pod.step is not PodStep.PENDING for pod in others):
+        return True
+    has_moving_member = any(move.status is not MoveStatus.REJOINED for move in state.moves)
+    return has_moving_member and node.step is not NodeStep.UNCORDON
 
 
 def _iter_hold_rows(view: RunView, node: NodeRun) -> Iterator[PageRow]:
-    run, hold = view.run, view.run.plan.options.hold
+    run = view.run
+    hold = view.run.plan.options.hold
     if not view.headline.offers_uncordon and not run.aborting:
         yield gates.build_key_row("space, then u" if run.status is RunStatus.PAUSED else "u", f"Uncordon {node.name}")
+
     if hold.seconds and node.since is not None and run.status is RunStatus.RUNNING:
         elapsed = view.now - node.since
         bar = Span(format_progress_bar(elapsed, hold.seconds, 16), Tone.WAITING)
-        yield node_health.build_field("Uncordon", bar, Span(f" in {format_elapsed(max(0.0, hold.seconds - elapsed))}"))
+        time_left = format_elapsed(max(0.0, hold.seconds - elapsed))
+        yield node_health.build_field("Uncordon", bar, Span(f" in {time_left}"))
     yield from node_health.build_rows(node, view.now)
 
 
@@ -119,24 +154,37 @@ def _iter_move_rows(move: Move, node: NodeRun, headline: Headline, now: float) -
     if move.status is MoveStatus.REJOINED:
         yield summary.build_move_row(move)
         return
+
     # A run that was resumed on another machine does not have the time.
     ago = f" {format_elapsed(now - pod.evicted_at)} ago" if pod.evicted_at is not None else ""
-    if pod.step is PodStep.UNSCHEDULABLE and move.is_missing and not move.destination and node.cordoned_by_us:
+    is_unschedulable = pod.step is PodStep.UNSCHEDULABLE and move.is_missing and not move.destination
+    if is_unschedulable and node.cordoned_by_us:
         text = f"{move.label} was evicted{ago} and stays Pending until this node is uncordoned."
         yield build_row(WAIT_HEAD, text, shorten=True)
         return
+
     if move.status is MoveStatus.EVICTING:
         attempt = f" (attempt {pod.attempts})" if pod.attempts > 1 else ""
         reply = f". Last response: {pod.last_reply}" if pod.last_reply else ""
         yield build_row(WAIT_HEAD, f"Eviction of {move.label} sent{attempt}{reply}", shorten=True)
         return
+
     spans = [Span(f"{move.label} evicted{ago}")]
-    spans += [Span(", deleted")] if move.is_deleted else []
-    spans += [Span(f", scheduled on {move.destination}")] if move.destination else []
+    if move.is_deleted:
+        spans.append(Span(", deleted"))
+    if move.destination:
+        spans.append(Span(f", scheduled on {move.destination}"))
     yield build_row([Span(f" {OK_MARK} ", Tone.SAFE)], spans, shorten=True)
+    yield from _iter_replacement_rows(move, headline)
+
+
+def _iter_replacement_rows(move: Move, headline: Headline) -> Iterator[PageRow]:
+    """Yield a row on why the evicted member has not rejoined yet, unless that is shown elsewhere."""
+    pod = move.pod
     # The run's note is older than the chips, so it is dropped once the member has overtaken it.
     has_overtaken = bool(move.destination) and pod.step is not PodStep.SCHEDULED
-    if pod.note and pod.step.is_deleted and not has_overtaken and not pod.gates and not pod.cause:
+    is_note_current = pod.step.is_deleted and not has_overtaken
+    if pod.note and is_note_current and not pod.gates and not pod.cause:
         yield build_row(WAIT_HEAD, f"{move.label} is {pod.note}", shorten=True)
     elif move.problem and move.problem not in headline.message:
         yield build_row(WAIT_HEAD, [Span(f"{move.label} is {move.problem}", Tone.WAITING)], shorten=True)
@@ -150,7 +198,10 @@ def _iter_other_pod_rows(node: NodeRun) -> Iterator[PageRow]:
         return
     text = f"{len(pods) - len(remaining)} of {format_count(len(pods), 'other pod')} deleted"
     yield build_row(WAIT_HEAD, text)
+
     remaining.sort(key=lambda pod: pod.step is PodStep.TERMINATING)
-    for pod in [pod for pod in remaining if pod.step is not PodStep.PENDING][:MAX_OTHER_PODS]:
-        status = Span(f"  {pod.note or pod.last_reply}", Tone.DIM)
+    leaving = [pod for pod in remaining if pod.step is not PodStep.PENDING]
+    for pod in leaving[:MAX_OTHER_PODS]:
+        note = pod.note or pod.last_reply
+        status = Span(f"  {note}", Tone.DIM)
         yield build_row("   ", [Span(f"{pod.pod.namespace}/{pod.pod.name}"), status])

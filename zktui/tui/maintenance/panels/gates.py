@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
@@ -30,28 +30,50 @@ def build_key_row(key: str, text: str, indent: str = " ") -> PageRow:
 
 def build_gate_rows(view: RunView, *, compact: bool) -> list[PageRow]:
     """Build the rows for the next pod's checks, failing ones first. With `compact`, those that pass share one row."""
-    gates, pod = view.run.gates, find_gated_pod(view.run)
+    gates = view.run.gates
+    pod = find_gated_pod(view.run)
     if pod is None:
         return []
+
     # A gate for any other pod only borrows the name of a check.
     is_checklist = pod.member and pod.step is PodStep.GATE
-    failing = sorted((g for g in gates if g.status is not GateStatus.OK), key=lambda g: (g.overridden, _is_waiting(g)))
-    passing = [gate for gate in gates if gate.status is GateStatus.OK]
-    rows = [_build_heading(pod, max(view.now - gate.at for gate in gates))] if is_checklist else []
+    rows: list[PageRow] = []
+    if is_checklist:
+        rows.append(_build_heading(pod, age=max(view.now - gate.at for gate in gates)))
     label_width = 0 if compact else max(len(gate.name.label) for gate in gates)
+
+    failing = [gate for gate in gates if gate.status is not GateStatus.OK]
+    failing.sort(key=lambda gate: (gate.overridden, _is_waiting(gate)))
     for index, gate in enumerate(failing):
-        label = f"{gate.name.label:<{label_width}}  " if is_checklist and not (compact and gate.names_itself) else ""
-        later_actions = (other.action for other in failing[index + 1 :] if other in view.run.blocked_gates)
-        is_shared = gate.action and gate.action.kind is not ActionKind.OVERRIDE and gate.action in later_actions
-        shown = replace(gate, action=None, remedy="") if is_shared else gate
-        rows += _iter_failing_rows(shown, label, view, " " * (3 + len(label)) if not compact else INDENT)
-    if compact and passing:
-        labels = ", ".join(gate.name.label for gate in passing)
-        return [*rows, build_row([Span(f" {OK_MARK} ", Tone.SAFE)], [Span(labels, Tone.DIM)])]
-    for gate in passing:
-        head = [Span(f" {OK_MARK} ", Tone.SAFE), Span(f"{gate.name.label:<{label_width}}  ")]
-        rows.append(build_row(head, [Span(gate.evidence, Tone.DIM)], shorten=True))
+        has_label = is_checklist and not (compact and gate.names_itself)
+        label = f"{gate.name.label:<{label_width}}  " if has_label else ""
+        indent = INDENT if compact else INDENT + " " * len(label)
+        shown = _drop_repeated_action(gate, failing[index + 1 :], view)
+        rows += _iter_failing_rows(shown, label, view, indent)
+
+    passing = [gate for gate in gates if gate.status is GateStatus.OK]
+    rows += _iter_passing_rows(passing, label_width, compact=compact)
     return rows
+
+
+def _drop_repeated_action(gate: Gate, later_gates: Sequence[Gate], view: RunView) -> Gate:
+    """Return the gate without its action and remedy, if a blocked gate further down offers the same action."""
+    if gate.action is None or gate.action.kind is ActionKind.OVERRIDE:
+        return gate
+    later_actions = [other.action for other in later_gates if other in view.run.blocked_gates]
+    return replace(gate, action=None, remedy="") if gate.action in later_actions else gate
+
+
+def _iter_passing_rows(gates: Sequence[Gate], label_width: int, *, compact: bool) -> Iterator[PageRow]:
+    mark = Span(f" {OK_MARK} ", Tone.SAFE)
+    if compact and gates:
+        labels = ", ".join(gate.name.label for gate in gates)
+        yield build_row([mark], [Span(labels, Tone.DIM)])
+        return
+
+    for gate in gates:
+        head = [mark, Span(f"{gate.name.label:<{label_width}}  ")]
+        yield build_row(head, [Span(gate.evidence, Tone.DIM)], shorten=True)
 
 
 def _is_waiting(gate: Gate) -> bool:
@@ -68,14 +90,25 @@ def _iter_failing_rows(gate: Gate, label: str, view: RunView, indent: str) -> It
         body = [Span("Overridden. ", Tone.WAITING), Span(gate.evidence, Tone.DIM)]
         yield build_row([Span(" ! ", Tone.WAITING), Span(label)], body, shorten=True)
         return
+
     mark, tone = (WAIT_MARK, Tone.WAITING) if _is_waiting(gate) else (STOP_MARK, Tone.BLOCKED)
     body = [Span(gate.evidence, Tone.STRONG)]
-    if gate.progress is None and gate.closed_since is not None and (waited := view.now - gate.closed_since) >= 1:
-        body.append(Span(f" ({format_elapsed(waited)})", Tone.DIM))
-    if len(indent) > len(INDENT):
+    if gate.progress is None and gate.closed_since is not None:
+        waited = view.now - gate.closed_since
+        if waited >= 1:
+            body.append(Span(f" ({format_elapsed(waited)})", Tone.DIM))
+
+    has_label_column = len(indent) > len(INDENT)
+    if has_label_column:
         yield build_row([Span(f" {mark} {label}", tone)], body, shorten=True)
     else:
         yield build_row([Span(f" {mark} ", tone)], [Span(label, tone), *body], shorten=True)
+
+    yield from _iter_remedy_rows(gate, view, indent)
+
+
+def _iter_remedy_rows(gate: Gate, view: RunView, indent: str) -> Iterator[PageRow]:
+    """Yield the progress of a failing gate or what would open it, and the key for its action."""
     if gate.progress is not None:
         yield build_row(indent, [Span(format_progress_bar(*gate.progress, 16), Tone.WAITING)])
     elif gate.remedy and (gate.action is None or gate.action.text != gate.remedy):
@@ -88,13 +121,20 @@ def _iter_failing_rows(gate: Gate, label: str, view: RunView, indent: str) -> It
 
 def _iter_action_rows(gate: Gate, action: Action, view: RunView, indent: str) -> Iterator[PageRow]:
     """Show the action's key only if pressing it would carry out this very action."""
-    offers, text = view.offers, capitalize_action(action)
-    is_offered = {
-        ActionKind.UNCORDON: action == offers.uncordon,
-        ActionKind.OVERRIDE: gate == offers.gate,
-        ActionKind.ABORT: "abort" in offers.actions,
-    }.get(action.kind, action == offers.remediation)
-    if is_offered:
-        is_deferred = action.kind is ActionKind.UNCORDON and view.run.status is RunStatus.PAUSED
-        key = ACTION_KEYS.get(action.kind, REMEDIATE_KEY)
-        yield build_key_row(f"space, then {key}" if is_deferred else key, text, indent)
+    offers = view.offers
+    match action.kind:
+        case ActionKind.UNCORDON:
+            is_offered = action == offers.uncordon
+        case ActionKind.OVERRIDE:
+            is_offered = gate == offers.gate
+        case ActionKind.ABORT:
+            is_offered = "abort" in offers.actions
+        case _:
+            is_offered = action == offers.remediation
+    if not is_offered:
+        return
+
+    key = ACTION_KEYS.get(action.kind, REMEDIATE_KEY)
+    if action.kind is ActionKind.UNCORDON and view.run.status is RunStatus.PAUSED:
+        key = f"space, then {key}"
+    yield build_key_row(key, capitalize_action(action), indent)

@@ -30,12 +30,16 @@ _SHOWN_ELSEWHERE = (JournalKind.HOLD, JournalKind.TOTALS)
 
 def build_rows(events: Sequence[JournalEvent], *, verbose: bool) -> list[PageRow]:
     """Build a row for each event. Other panes have the hold, the outcome and the probe's totals."""
-    return [
-        build_row(
-            [Span(f" {format_time(event.timestamp)} ", Tone.DIM)],
-            [Span(event.text, EVENT_TONES.get(event.kind, Tone.PLAIN))],
-            shorten=True,
-        )
-        for event in events
-        if event.is_shown(verbose=verbose) and (verbose or not (event.is_outcome or event.kind in _SHOWN_ELSEWHERE))
-    ]
+    return [_build_event_row(event) for event in events if _is_listed(event, verbose=verbose)]
+
+
+def _is_listed(event: JournalEvent, *, verbose: bool) -> bool:
+    if not event.is_shown(verbose=verbose):
+        return False
+    is_in_other_pane = event.is_outcome or event.kind in _SHOWN_ELSEWHERE
+    return verbose or not is_in_other_pane
+
+
+def _build_event_row(event: JournalEvent) -> PageRow:
+    time = Span(f" {format_time(event.timestamp)} ", Tone.DIM)
+    return build_row([time], [Span(event.text, EVENT_TONES.get(event.kind, Tone.PLAIN))], shorten=True)

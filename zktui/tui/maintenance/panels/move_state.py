@@ -81,28 +81,38 @@ def is_down(member: Member, now: float) -> bool:
 
 def list_moves(run: Run, members: Mapping[EnsembleKey, Sequence[Member]], now: float) -> tuple[Move, ...]:
     """Return the run's evictions in order. `members` holds the current members of each watched ensemble."""
-    return tuple(
-        replace(
-            _build_move(node.name, pod, members.get(pod.ensemble) if pod.ensemble is not None else None, now),
-            label=run.plan.name_pod(pod.pod),
-        )
-        for node in run.nodes
-        for pod in node.pods
-        if pod.member and (pod.step.is_possibly_down or pod.step is PodStep.REJOINED)
-    )
+    moves: list[Move] = []
+    for node in run.nodes:
+        for pod in node.pods:
+            if pod.member and (pod.step.is_possibly_down or pod.step is PodStep.REJOINED):
+                ensemble_members = members.get(pod.ensemble) if pod.ensemble is not None else None
+                move = _build_move(node.name, pod, ensemble_members, now)
+                moves.append(replace(move, label=run.plan.name_pod(pod.pod)))
+    return tuple(moves)
 
 
 def _build_move(node: str, pod: PodRun, members: Sequence[Member] | None, now: float) -> Move:
+    """Compare an eviction with the ensemble's members, which are None if it is not watched."""
     if pod.step is PodStep.REJOINED:
         return Move(node, pod, MoveStatus.REJOINED)
-    original = next((member for member in members or () if member.pod.uid == pod.pod.uid), None)
-    replacement = next((member for member in members or () if _is_replacement(member, pod)), None)
+    if members is None:
+        return Move(node, pod, MoveStatus.EVICTING if pod.step is PodStep.EVICT else MoveStatus.UNKNOWN)
+
+    replacement = next((member for member in members if _is_replacement(member, pod)), None)
     if replacement is not None:
-        status = MoveStatus.DOWN if is_down(replacement, now) else MoveStatus.UNKNOWN
-        return Move(node, pod, MoveStatus.UP if is_up(replacement, now) else status, replacement)
-    if pod.step is PodStep.EVICT and (members is None or (original is not None and not original.pod.is_terminating)):
+        return Move(node, pod, _rate_replacement(replacement, now), replacement)
+
+    original = next((member for member in members if member.pod.uid == pod.pod.uid), None)
+    is_untouched = original is not None and not original.pod.is_terminating
+    if pod.step is PodStep.EVICT and is_untouched:
         return Move(node, pod, MoveStatus.EVICTING, original)
-    return Move(node, pod, MoveStatus.UNKNOWN if members is None else MoveStatus.DOWN, original)
+    return Move(node, pod, MoveStatus.DOWN, original)
+
+
+def _rate_replacement(replacement: Member, now: float) -> MoveStatus:
+    if is_up(replacement, now):
+        return MoveStatus.UP
+    return MoveStatus.DOWN if is_down(replacement, now) else MoveStatus.UNKNOWN
 
 
 def _is_replacement(member: Member, pod: PodRun) -> bool:

@@ -29,20 +29,24 @@ def build_rows(node: NodeRun, now: float, *, compact: bool = False, awaits_heart
         return []
     if health.gone:
         return [build_field("Node", Span("deleted", Tone.WAITING))]
-    is_new = node.since is not None and now - node.since < FIRST_READ_SECONDS
-    last = health.heartbeat_at
-    is_omitted = is_new if last is None else awaits_heartbeat and now - last < LATE_HEARTBEAT_AGE
-    heartbeat = [] if is_omitted else [SEPARATOR, _format_heartbeat(health, now)]
+
+    if health.heartbeat_at is None:
+        omits_heartbeat = node.since is not None and now - node.since < FIRST_READ_SECONDS
+    else:
+        omits_heartbeat = awaits_heartbeat and now - health.heartbeat_at < LATE_HEARTBEAT_AGE
+    heartbeat = [] if omits_heartbeat else [SEPARATOR, _format_heartbeat(health, now)]
     state = [_format_ready(health), *heartbeat, SEPARATOR, _format_boot_id(health)]
     versions = format_versions(health)
-    if not health.read_error and compact and not has_new_versions(health):
+
+    if health.read_error:
+        last_read = [Span(span.text, Tone.STALE) for span in (*state, SEPARATOR, *versions)]
+        return [
+            build_field("Node", Span(f"cannot be read: {health.read_error}", Tone.BLOCKED)),
+            build_field("Last read", *last_read),
+        ]
+    if compact and not has_new_versions(health):
         return [build_field("Node", *state)]
-    if not health.read_error:
-        return [build_field("Node", *state), build_field("Versions", *versions)]
-    return [
-        build_field("Node", Span(f"cannot be read: {health.read_error}", Tone.BLOCKED)),
-        build_field("Last read", *(Span(span.text, Tone.STALE) for span in (*state, SEPARATOR, *versions))),
-    ]
+    return [build_field("Node", *state), build_field("Versions", *versions)]
 
 
 def _format_ready(health: NodeHealth) -> Span:
@@ -68,18 +72,22 @@ def _format_boot_id(health: NodeHealth) -> Span:
 
 
 def has_new_versions(health: NodeHealth) -> bool:
-    before, after = health.before, health.after
+    before = health.before
+    after = health.after
     return (before.kernel_version, before.kubelet_version) != (after.kernel_version, after.kubelet_version)
 
 
 def format_versions(health: NodeHealth) -> list[Span]:
     """Format the kernel and kubelet versions, with the previous ones if they have changed."""
-    before, after = health.before, health.after
+    before = health.before
+    after = health.after
     kernel = _format_version("kernel", before.kernel_version, after.kernel_version)
     return [*kernel, SEPARATOR, *_format_version("kubelet", before.kubelet_version, after.kubelet_version)]
 
 
 def _format_version(name: str, before: str, after: str) -> list[Span]:
+    old = before or "unknown"
+    new = after or "unknown"
     if before != after:
-        return [Span(f"{name} {before or 'unknown'} → "), Span(after or "unknown", Tone.STRONG)]
-    return [Span(f"{name} {after or 'unknown'}")]
+        return [Span(f"{name} {old} → "), Span(new, Tone.STRONG)]
+    return [Span(f"{name} {new}")]

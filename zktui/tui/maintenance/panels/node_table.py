@@ -28,19 +28,23 @@ STATUS_MARKS = {
 
 def _build_phase_cell(node: NodeState) -> TableCell:
     mark, tone = STATUS_MARKS[node.status]
-    return build_cell(f"{'●' if node.status is Status.ACTIVE else mark} {node.phase}", tone)
+    if node.status is Status.ACTIVE:
+        mark = "●"
+    return build_cell(f"{mark} {node.phase}", tone)
 
 
 def _build_member_cell(node: NodeState) -> TableCell:
     if not node.members:
         return build_cell("  –", Tone.DIM)
-    more = [Span(f" +{len(node.members) - 1}", Tone.DIM)] if node.members[1:] else []
+    first, *others = node.members
+    more = [Span(f" +{len(others)}", Tone.DIM)] if others else []
     star = Span(f"{LEADER_MARK} " if node.has_leader else "  ", Tone.LEADER)
-    return TableCell((star, Span(node.members[0]), *more))
+    return TableCell((star, Span(first), *more))
 
 
 def _build_destination_cell(node: NodeState) -> TableCell:
-    return build_cell(", ".join(dict.fromkeys(m.destination for m in node.moves if m.destination)), Tone.DIM)
+    destinations = dict.fromkeys(move.destination for move in node.moves if move.destination)
+    return build_cell(", ".join(destinations), Tone.DIM)
 
 
 def _build_elapsed_cell(node: NodeState) -> TableCell:
@@ -48,11 +52,11 @@ def _build_elapsed_cell(node: NodeState) -> TableCell:
 
 
 NODE_TABLE = TableLayout[NodeState](
-    (Column("NODE", 6, COMPACT_WIDTH), lambda node: build_cell(node.name)),
-    (Column("PHASE", 13), _build_phase_cell),
-    (Column("  MEMBER", 8, COMPACT_WIDTH), _build_member_cell),
-    (Column("MOVED TO", COMPACT_WIDTH, COMPACT_WIDTH, drop_priority=1), _build_destination_cell),
-    (Column("TIME", 5, 6, "right"), _build_elapsed_cell),
+    (Column("NODE", min_width=6, max_width=COMPACT_WIDTH), lambda node: build_cell(node.name)),
+    (Column("PHASE", min_width=13), _build_phase_cell),
+    (Column("  MEMBER", min_width=8, max_width=COMPACT_WIDTH), _build_member_cell),
+    (Column("MOVED TO", min_width=COMPACT_WIDTH, max_width=COMPACT_WIDTH, drop_priority=1), _build_destination_cell),
+    (Column("TIME", min_width=5, max_width=6, align="right"), _build_elapsed_cell),
 )
 
 
@@ -84,22 +88,32 @@ def format_steps(steps: Sequence[Step], width: int) -> list[Span]:
         line = _join_steps(steps, has_times=has_times, is_short=False)
         if measure_cell(line) <= width:
             return line
-    start, end = 0, len(steps)
+
+    start = 0
+    end = len(steps)
     while True:
-        line = _join_steps(steps[start:end], has_times=False, is_short=True)
-        line = [Span("…  " if start else "", Tone.DIM), *line, Span("  …" if steps[end:] else "", Tone.DIM)]
+        line = [
+            Span("…  " if start > 0 else "", Tone.DIM),
+            *_join_steps(steps[start:end], has_times=False, is_short=True),
+            Span("  …" if end < len(steps) else "", Tone.DIM),
+        ]
         if measure_cell(line) <= width or end - start <= 1:
             return line
-        is_first_over = steps[start].status is Status.DONE or steps[end - 1].status is Status.ACTIVE
-        start, end = (start + 1, end) if is_first_over else (start, end - 1)
+
+        if steps[start].status is Status.DONE or steps[end - 1].status is Status.ACTIVE:
+            start += 1
+        else:
+            end -= 1
 
 
 def _join_steps(steps: Sequence[Step], *, has_times: bool, is_short: bool) -> list[Span]:
     line: list[Span] = []
     for step in steps:
+        if line:
+            line.append(Span("   " if has_times else "  "))
+
         mark, tone = STATUS_MARKS[step.status]
         label = "In sync" if is_short and step.kind is StepKind.SYNC else step.label
-        line += [Span("   " if has_times else "  ")] if line else []
         line += [Span(f"{mark} ", tone), Span(label, Tone.PLAIN if step.status is Status.DONE else tone)]
         if has_times and step.seconds is not None and step.seconds >= 1:
             line.append(Span(f" {format_elapsed(step.seconds)}", Tone.DIM))

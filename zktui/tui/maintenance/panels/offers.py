@@ -40,28 +40,60 @@ class Offers(Struct, frozen=True):
 def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
     """Return the commands that the engine would accept now, or those for an ended run."""
     if run.status.has_ended:
-        is_resumable = run.outcome is not None and run.outcome.is_resumable
-        return Offers(
-            frozenset(["close", "report"] + ["uncordon"] * can_uncordon_leftovers + ["reopen"] * is_resumable)
-        )
+        return _find_final_offers(run, can_uncordon_leftovers=can_uncordon_leftovers)
     if run.aborting:
         return Offers(frozenset({"back", "note"}))
-    node, is_paused = run.node, run.status is RunStatus.PAUSED
-    is_halted, is_held = is_paused or run.pausing, node is not None and node.is_held
+
     offered = [gate.action for gate in run.blocked_gates if gate.action is not None]
     uncordon = next((action for action in offered if action.kind is ActionKind.UNCORDON), None)
     remediation = next((action for action in offered if action.kind not in ACTION_KEYS), None)
-    gate, work = _find_overridable_gate(run), node.active_work if node is not None else None
-    available = {
-        "resume" if is_halted else "pause": True,
-        "uncordon": (is_held or uncordon is not None) and not is_paused,
-        "override": gate is not None or (bool(run.awaiting_node) and not is_paused),
-        "remediate": remediation is not None,
-        "skip": node is not None and node.step not in UNSKIPPABLE_STEPS and not is_held and not run.has_running_command,
-    }
-    actions = frozenset({"back", "note", "abort", *(name for name, is_available in available.items() if is_available)})
-    choices = (WorkChoice.CONTINUE,) if run.check_wait is not None else work.choices if work is not None else ()
-    return Offers(actions, gate, uncordon, remediation, () if is_halted else choices, _is_routine_wait(run))
+    gate = _find_overridable_gate(run)
+
+    is_paused = run.status is RunStatus.PAUSED
+    is_halted = is_paused or run.pausing
+    is_held = run.node is not None and run.node.is_held
+    actions = {"back", "note", "abort"}
+    actions.add("resume" if is_halted else "pause")
+    if (is_held or uncordon is not None) and not is_paused:
+        actions.add("uncordon")
+    if gate is not None or (run.awaiting_node and not is_paused):
+        actions.add("override")
+    if remediation is not None:
+        actions.add("remediate")
+    if _can_skip_node(run):
+        actions.add("skip")
+
+    return Offers(
+        actions=frozenset(actions),
+        gate=gate,
+        uncordon=uncordon,
+        remediation=remediation,
+        choices=() if is_halted else _list_choices(run),
+        is_routine=_is_routine_wait(run),
+    )
+
+
+def _find_final_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
+    actions = {"close", "report"}
+    if can_uncordon_leftovers:
+        actions.add("uncordon")
+    if run.outcome is not None and run.outcome.is_resumable:
+        actions.add("reopen")
+    return Offers(frozenset(actions))
+
+
+def _can_skip_node(run: Run) -> bool:
+    node = run.node
+    if node is None or node.is_held or run.has_running_command:
+        return False
+    return node.step not in UNSKIPPABLE_STEPS
+
+
+def _list_choices(run: Run) -> tuple[WorkChoice, ...]:
+    if run.check_wait is not None:
+        return (WorkChoice.CONTINUE,)
+    work = run.node.active_work if run.node is not None else None
+    return work.choices if work is not None else ()
 
 
 def _is_routine_wait(run: Run) -> bool:
@@ -76,9 +108,13 @@ def _is_routine_wait(run: Run) -> bool:
 def _find_overridable_gate(run: Run) -> Gate | None:
     """Prefer a gate that offers an override, then a blocked gate, then a waiting one. A final gate never qualifies."""
     pod = find_gated_pod(run)
-    if pod is None or pod.step is not PodStep.GATE or not (pod.member or pod.unknown_server is not None):
+    if pod is None or pod.step is not PodStep.GATE:
         return None
+    if not pod.member and pod.unknown_server is None:
+        return None
+
     closed = [gate for gate in run.gates if not gate.is_open and not gate.final]
     offered = [gate for gate in closed if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE]
     blocked = [gate for gate in closed if gate.status is GateStatus.BLOCKED]
-    return next(iter((*offered, *blocked, *closed)), None)
+    candidates = offered or blocked or closed
+    return candidates[0] if candidates else None

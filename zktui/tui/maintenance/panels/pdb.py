@@ -27,6 +27,7 @@ def compute_column_minima(samples: Sequence[BudgetSample], start: float, end: fl
     """
     if columns <= 0 or not samples:
         return []
+
     column_seconds = max(end - start, MIN_CHART_SECONDS) / columns
     minima: list[int | None] = []
     current: int | None = None
@@ -35,6 +36,7 @@ def compute_column_minima(samples: Sequence[BudgetSample], start: float, end: fl
         column_start = start + column * column_seconds
         if column_start > end:
             break
+
         minimum = current
         while index < len(samples) and samples[index].at < column_start + column_seconds:
             current = samples[index].allowed
@@ -62,21 +64,40 @@ def build_chart_rows(
     minima = compute_column_minima(samples, start, end, columns)
     if not minima:
         return []
-    top = max(1, *(value for value in minima if value is not None)) if any(v is not None for v in minima) else 1
+    return [
+        *_build_level_rows(minima, levels),
+        _build_marks_row(marks, start, end, columns),
+        _build_time_axis_row(start_timestamp, start_timestamp + end - start, width=len(minima)),
+    ]
+
+
+def _build_level_rows(minima: Sequence[int | None], levels: int) -> list[PageRow]:
+    """Build the chart's lines with their axis labels, from the top down."""
+    known = [value for value in minima if value is not None]
+    top = max([1, *known])
     heights = [None if value is None else _scale_to_level(value, top, levels) for value in minima]
-    tallest = _scale_to_level(top, top, levels)
-    lines: list[PageRow] = []
-    for level in range(tallest, -1, -1):
-        label = str(top if level == tallest else level if top == tallest or level == 0 else "")
+    top_level = _scale_to_level(top, top, levels)
+    is_to_scale = top == top_level
+
+    rows: list[PageRow] = []
+    for level in range(top_level, -1, -1):
+        if level == top_level:
+            axis = f" {top:>2} ┤"
+        elif level == 0 or is_to_scale:
+            axis = f" {level:>2} ┤"
+        else:
+            axis = "    │"
         tone = Tone.SAFE if level else Tone.WAITING
-        lines.append(
-            build_row([Span(f" {label:>2} {'┤' if label else '│'}", Tone.DIM), Span(_draw_level(heights, level), tone)])
-        )
-    lines.append(_build_marks_row(marks, start, end, columns))
-    left, right = format_time(start_timestamp, seconds=False), format_time(start_timestamp + end - start, seconds=False)
-    gap = max(1, min(len(minima), columns) - len(left) - len(right))
-    times = f"{left}{' ' * gap}{right}" if len(minima) >= len(left) + len(right) + 1 else left
-    return [*lines, build_row([Span(f"{'':{AXIS_WIDTH - 1}}{times}", Tone.DIM)])]
+        rows.append(build_row([Span(axis, Tone.DIM), Span(_draw_level(heights, level), tone)]))
+    return rows
+
+
+def _build_time_axis_row(start_timestamp: float, end_timestamp: float, width: int) -> PageRow:
+    left = format_time(start_timestamp, seconds=False)
+    right = format_time(end_timestamp, seconds=False)
+    gap = width - len(left) - len(right)
+    times = left + " " * gap + right if gap > 0 else left
+    return build_row([Span(" " * (AXIS_WIDTH - 1) + times, Tone.DIM)])
 
 
 def _scale_to_level(value: int, top: int, levels: int) -> int:
@@ -98,6 +119,7 @@ def _draw_cell(heights: Sequence[int | None], column: int, level: int) -> str:
     following = heights[column + 1] if column + 1 < len(heights) else current
     if current is None or following is None:
         return " "
+
     if current == following:
         return "─" if current == level else " "
     if level == current:
@@ -120,23 +142,33 @@ def _build_marks_row(marks: Sequence[tuple[float, str]], start: float, end: floa
 def list_chart_marks(view: RunView) -> list[tuple[float, str]]:
     """Return the times at which members of the displayed ensemble were evicted (▼) and rejoined (▲)."""
     pods = [move.pod for move in view.moves if move.pod.ensemble == view.ensemble_key]
-    marks = ((at, sign) for pod in pods for at, sign in ((pod.evicted_at, "▼"), (pod.rejoined_at, "▲")))
-    return [(at, sign) for at, sign in marks if at is not None]
+    marks: list[tuple[float, str]] = []
+    for pod in pods:
+        if pod.evicted_at is not None:
+            marks.append((pod.evicted_at, "▼"))
+        if pod.rejoined_at is not None:
+            marks.append((pod.rejoined_at, "▲"))
+    return marks
 
 
 def format_title(view: RunView, width: int) -> str:
     """Return the title, with the PDB's name if it fits into `width` cells."""
     status = view.budget.status
-    title = f"PDB {status.budget.rpartition('/')[2]}" if status is not None else "PDB"
+    if status is None:
+        return "PDB"
+    _, _, name = status.budget.rpartition("/")
+    title = f"PDB {name}"
     return title if len(title) <= width else "PDB"
 
 
 def format_summary(view: RunView) -> list[Span]:
     """Format the allowed disruptions in a few cells, for when the pane is hidden."""
     status = view.budget.status
-    if status is None:
-        return [Span("No PDB" if view.budget.is_known else "PDB unknown", Tone.WAITING)] if view.ensembles else []
-    return [Span(f"PDB allows {status.allowed}", Tone.SAFE if status.allowed else Tone.WAITING)]
+    if status is not None:
+        return [Span(f"PDB allows {status.allowed}", Tone.SAFE if status.allowed else Tone.WAITING)]
+    if not view.ensembles:
+        return []
+    return [Span("No PDB" if view.budget.is_known else "PDB unknown", Tone.WAITING)]
 
 
 def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
@@ -144,16 +176,9 @@ def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
     status = view.budget.status
     if status is None:
         return [build_row(" ", [Span(_explain_missing_budget(view), Tone.WAITING if view.ensembles else Tone.DIM)])]
-    noun = "disruption" if status.allowed == 1 else "disruptions"
-    badge = build_badge(str(status.allowed), Severity.SAFE if status.allowed else Severity.WAITING)
-    caption = f" {noun} allowed" if badge.cell_length + len(f" {noun} allowed") <= width else " allowed"
-    margin = to_content(" " if badge.cell_length + len(caption) < width else "")
-    minimum = f", {'minimum' if width > 24 else 'min'} {status.desired}" if width > 20 else ""
-    healthy = f" {status.current}/{status.expected} healthy{minimum}"
-    rows = [
-        PageRow(margin + badge + to_content(Span(caption, Tone.STRONG))),
-        build_row(fit_spans([Span(healthy, Tone.DIM)], width, ShortNames())),
-    ]
+
+    rows = [_build_allowed_row(status, width), _build_healthy_row(status, width)]
+
     if (start := view.run.started_at) is not None:
         rows += build_chart_rows(
             view.budget.samples,
@@ -165,6 +190,24 @@ def build_rows(view: RunView, width: int, height: int) -> list[PageRow]:
             levels=max(1, min(MAX_CHART_LEVELS, height - 3)),
         )
     return rows[: max(1, height)]
+
+
+def _build_allowed_row(status: BudgetSample, width: int) -> PageRow:
+    badge = build_badge(str(status.allowed), Severity.SAFE if status.allowed else Severity.WAITING)
+    caption = " disruption allowed" if status.allowed == 1 else " disruptions allowed"
+    if badge.cell_length + len(caption) > width:
+        caption = " allowed"
+    margin = " " if badge.cell_length + len(caption) < width else ""
+    return PageRow(to_content(margin) + badge + to_content(Span(caption, Tone.STRONG)))
+
+
+def _build_healthy_row(status: BudgetSample, width: int) -> PageRow:
+    text = f" {status.current}/{status.expected} healthy"
+    if width > 24:
+        text += f", minimum {status.desired}"
+    elif width > 20:
+        text += f", min {status.desired}"
+    return build_row(fit_spans([Span(text, Tone.DIM)], width, ShortNames()))
 
 
 def _explain_missing_budget(view: RunView) -> str:

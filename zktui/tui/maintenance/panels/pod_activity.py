@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing
 from typing import cast
 
@@ -24,10 +24,11 @@ from zktui.util.text import format_time, parse_timestamp
 
 EVENTS = ApiResource("/api/v1", "events")
 READ_TIMEOUT = 5.0
-READ_LINES, LOG_LINES = 300, 40
-"""Most lines only log a probe or a poll, and are dropped."""
+READ_LINES = 300
+LOG_LINES = 40
+"""The number of lines that are kept. Most of those that are read only log a probe or a poll, and are dropped."""
 MAX_LINE_LENGTH = 1000
-"""A longer line is cut before it is parsed and laid out."""
+"""The length at which a line is cut before it is parsed and laid out."""
 LEVEL_TONES = {LogLevel.WARN: Tone.WAITING, LogLevel.ERROR: Tone.BLOCKED, LogLevel.FATAL: Tone.BLOCKED}
 
 
@@ -70,21 +71,28 @@ async def _read_events(objects: DynamicClient | None, pod: Pod, old: Feed) -> Fe
         async with asyncio.timeout(READ_TIMEOUT):
             reply = await objects.list(EVENTS, pod.namespace, fields=f"involvedObject.uid={pod.uid}")
     except TimeoutError:
-        return Feed(old.entries, "timed out")
+        return Feed(old.entries, error="timed out")
+
     if isinstance(reply, Success):
         # The Events from the start of a pod that is now terminating would look like new problems.
         since = pod.deleting_since or 0.0
-        entries = (e for e in map(_convert_event, reply.value) if e.timestamp is None or e.timestamp >= since)
+        entries = _select_since(map(_convert_event, reply.value), since)
         return Feed(tuple(sorted(entries, key=lambda entry: entry.timestamp or 0.0)))
     if isinstance(reply, Rejection):
-        return Feed(old.entries, reply.message, reply.is_forbidden)
-    return Feed(old.entries, reply.error)
+        return Feed(old.entries, error=reply.message, is_denied=reply.is_forbidden)
+    return Feed(old.entries, error=reply.error)
+
+
+def _select_since(entries: Iterable[Entry], since: float) -> list[Entry]:
+    return [entry for entry in entries if entry.timestamp is None or entry.timestamp >= since]
 
 
 def _convert_event(event: Document) -> Entry:
     paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
     count = get_int(event, "series", "count") or get_int(event, "count") or 1
-    text = " ".join(get_text(event, "message")[:MAX_LINE_LENGTH].split()) + (f" (x{count})" if count > 1 else "")
+    text = " ".join(get_text(event, "message")[:MAX_LINE_LENGTH].split())
+    if count > 1:
+        text += f" (x{count})"
     tone = Tone.WAITING if get_text(event, "type") == "Warning" else Tone.KEY
     return Entry(find_timestamp(event, *paths), get_text(event, "reason"), text, tone)
 
@@ -92,6 +100,7 @@ def _convert_event(event: Document) -> Entry:
 async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Feed:
     if old.is_denied or not pod.node or not pod.has_log:
         return old
+
     container = pod.get_log_container(container)
     lines: list[LogLine] = []
     stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=READ_LINES)))
@@ -100,9 +109,10 @@ async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Fee
             async for batch in stream:
                 lines += batch.lines
                 if batch.end_reason and not batch.complete and not lines:
-                    return Feed(old.entries, batch.end_reason, batch.denied)
+                    return Feed(old.entries, error=batch.end_reason, is_denied=batch.denied)
     except TimeoutError:
-        return Feed(old.entries, "timed out")
+        return Feed(old.entries, error="timed out")
+
     shown = [line for line in drop_polls(lines) if not is_frame(line.text)]
     return Feed(tuple(map(_convert_line, shown[-LOG_LINES:])))
 
@@ -120,13 +130,17 @@ def build_rows(activity: PodActivity | None, since: float, width: int, height: i
     feeds = {"Events": activity.events, "Log": activity.log}
     errors = [[Span(f" {name} unavailable: {feed.error}", Tone.STALE)] for name, feed in feeds.items() if feed.error]
     # An Event's time is cut to whole seconds.
-    events, log = ([e for e in f.entries if e.timestamp is None or e.timestamp >= int(since)] for f in feeds.values())
+    events = _select_since(activity.events.entries, int(since))
+    log = _select_since(activity.log.entries, int(since))
+
     room = max(0, height - len(errors))
     event_count = min(len(events), max(room - len(log), (room + 1) // 2))
     entries = [*_take_last(events, event_count), *_take_last(log, room - event_count)]
     entries.sort(key=lambda entry: entry.timestamp or 0.0)
+
     label_width = max((len(entry.label) for entry in entries), default=0)
-    lines = [*(_format_entry(entry, label_width) for entry in entries), *errors][:height]
+    entry_lines = [_format_entry(entry, label_width) for entry in entries]
+    lines = (entry_lines + errors)[:height]
     if not lines:
         return [build_row(" ", [Span("No events or log lines yet.", Tone.DIM)])]
     return [build_row(fit_spans(line, width, names)) for line in lines]
@@ -137,8 +151,9 @@ def _take_last(entries: Sequence[Entry], count: int) -> Sequence[Entry]:
 
 
 def _format_entry(entry: Entry, label_width: int) -> list[Span]:
+    time = format_time(entry.timestamp) if entry.timestamp is not None else ""
     return [
-        Span(f" {format_time(entry.timestamp) if entry.timestamp is not None else '':<8} ", Tone.DIM),
+        Span(f" {time:<8} ", Tone.DIM),
         Span(f"{entry.label:<{label_width}} ", entry.tone),
         Span(entry.text),
     ]

@@ -93,16 +93,17 @@ class RunView(Struct, frozen=True):
     @property
     def followed_move(self) -> Move | None:
         """The member whose events and log are of interest."""
-        has_ended = self.run.status.has_ended
-        moves = (m for m in self.moves if (m.is_missing if has_ended else m.status is not MoveStatus.REJOINED))
-        return next(moves, None)
+        if self.run.status.has_ended:
+            return next((move for move in self.moves if move.is_missing), None)
+        return next((move for move in self.moves if move.status is not MoveStatus.REJOINED), None)
 
     @property
     def shows_output(self) -> bool:
         """Whether the output of --exec is of more interest than any pod."""
         node = self.run.node
-        is_current = node is not None and node.name == self.output.node and self.run.status is not RunStatus.DONE
-        return is_current and node is not None and node.step is not NodeStep.REJOIN
+        if node is None or node.name != self.output.node:
+            return False
+        return self.run.status is not RunStatus.DONE and node.step is not NodeStep.REJOIN
 
     @property
     def progress(self) -> float:
@@ -110,50 +111,65 @@ class RunView(Struct, frozen=True):
 
     @property
     def start_timestamp(self) -> float:
-        return self.timestamp - (self.now - self.run.started_at) if self.run.started_at is not None else self.timestamp
+        if self.run.started_at is None:
+            return self.timestamp
+        return self.timestamp - (self.now - self.run.started_at)
 
     @property
     def elapsed(self) -> float:
-        started, ended = self.run.started_at, self.run.ended_at
-        return 0.0 if started is None else (self.now if ended is None else ended) - started
+        if self.run.started_at is None:
+            return 0.0
+        end = self.now if self.run.ended_at is None else self.run.ended_at
+        return end - self.run.started_at
 
 
 def identify_step(run: Run) -> tuple[bool, int, NodeStep | None]:
-    return run.status.has_ended, run.current, run.node.step if run.node is not None else None
+    """Return a value that changes whenever the run moves to another step or node, or ends."""
+    step = run.node.step if run.node is not None else None
+    return run.status.has_ended, run.current, step
 
 
 def find_timeout_start(events: Iterable[JournalEvent]) -> float | None:
     """Return the timestamp of the last event with which the engine restarts --hold-timeout, if there is one."""
     kinds = (JournalKind.HOLD, JournalKind.EXEC, JournalKind.RESUME, JournalKind.CHECK)
-    starts = (e for e in events if e.seq == 1 or e.kind in kinds or "choice" in e.data)
+    starts = (event for event in events if event.seq == 1 or event.kind in kinds or "choice" in event.data)
     return max((event.timestamp for event in starts), default=None)
 
 
 def build_run_view(inputs: RunInputs) -> RunView:
-    run, cluster, now = inputs.run, inputs.cluster, inputs.now
+    run = inputs.run
+    cluster = inputs.cluster
+    now = inputs.now
     watched = {
         view.key: discount_evicted_members(merge_member_reports(view, inputs.members, now), run, now)
         for view in cluster.ensembles
         if view.key in run.plan.ensembles
     }
     moves = list_moves(run, {key: view.members for key, view in watched.items()}, now)
-    ensembles = tuple(build_ensemble_state(k, watched.get(k), run, moves, cluster, now) for k in run.plan.ensembles)
+    ensembles = tuple(
+        build_ensemble_state(key, watched.get(key), run=run, moves=moves, cluster=cluster, now=now)
+        for key in run.plan.ensembles
+    )
+
     cordoned = _list_cordoned(run, cluster)
     cordoned_names = tuple(node.name for node in cordoned)
     worst = min(ensembles, key=rank_ensemble, default=None)
-    foreign = _list_foreign(run, cluster, cordoned_names)
-    facts = ClusterFacts(moves, cordoned_names, worst.advice if worst is not None else "", foreign)
+    facts = ClusterFacts(
+        moves=moves,
+        cordoned=cordoned_names,
+        quorum_advice=worst.advice if worst is not None else "",
+        foreign_cordons=_list_foreign(run, cluster, cordoned_names),
+    )
+
     leaders = {view.quorum.leader for view in watched.values()}
     key = _choose_ensemble(run)
-    notice = inputs.notice
-    is_notice_due = notice is not None and notice.step == identify_step(run) and now - notice.at < NOTICE_SECONDS
     return RunView(
         run=run,
         now=now,
         timestamp=inputs.timestamp,
         headline=build_run_headline(run, worst.quorum if worst is not None else None, now, facts),
         ensembles=ensembles,
-        nodes=build_node_states(run, moves, cordoned_names, leaders, now),
+        nodes=build_node_states(run, moves, cordoned=cordoned_names, leaders=leaders, now=now),
         moves=moves,
         cordoned=cordoned,
         budget=_build_budget_state(watched.get(key) if key is not None else None, inputs),
@@ -162,8 +178,15 @@ def build_run_view(inputs: RunInputs) -> RunView:
         probe=inputs.probe,
         output=inputs.output,
         time_left=_compute_time_left(inputs),
-        notice=notice.text if notice is not None and is_notice_due else "",
+        notice=_get_current_notice(inputs),
     )
+
+
+def _get_current_notice(inputs: RunInputs) -> str:
+    notice = inputs.notice
+    if notice is None or notice.step != identify_step(inputs.run):
+        return ""
+    return notice.text if inputs.now - notice.at < NOTICE_SECONDS else ""
 
 
 def rank_ensemble(state: EnsembleState) -> tuple[int, int]:
@@ -175,10 +198,14 @@ def rank_ensemble(state: EnsembleState) -> tuple[int, int]:
 
 
 def _choose_ensemble(run: Run) -> EnsembleKey | None:
-    members = [pod for pod in (run.node.pods if run.node else ()) if pod.member and pod.ensemble]
+    pods = run.node.pods if run.node is not None else ()
+    members = [pod for pod in pods if pod.member and pod.ensemble]
+    if not members:
+        return next(iter(run.plan.ensembles), None)
+
     # Of several members on one node, the one that is moving comes first, and then the next to move.
     members.sort(key=lambda pod: (not pod.step.is_possibly_down, not pod.gates))
-    return next(iter((*(pod.ensemble for pod in members), *run.plan.ensembles)), None)
+    return members[0].ensemble
 
 
 def _is_live(cluster: ClusterView, kind: SourceKind) -> bool:
@@ -188,7 +215,7 @@ def _is_live(cluster: ClusterView, kind: SourceKind) -> bool:
 def _list_cordoned(run: Run, cluster: ClusterView) -> tuple[Node, ...]:
     """Return the run's cordons. Once it has ended, its record is outdated, so the watched nodes decide if they can."""
     watched = {node.uid: node for node in cluster.nodes} if run.cordoned else {}
-    nodes = [watched.get(n.uid) or Node(n.name, n.uid) for n in run.nodes if n.cordoned_by_us]
+    nodes = [watched.get(node.uid) or Node(node.name, node.uid) for node in run.nodes if node.cordoned_by_us]
     if run.status.has_ended and _is_live(cluster, SourceKind.NODES):
         return tuple(node for node in nodes if may_have_run_cordon(node, run.id))
     return tuple(nodes)
@@ -200,22 +227,34 @@ def _list_foreign(run: Run, cluster: ClusterView, own: Collection[str]) -> tuple
         return ()
     if not _is_live(cluster, SourceKind.NODES):
         return tuple(node.name for node in run.plan.nodes if node.was_cordoned)
+
     uids = {node.uid for node in run.nodes}
-    return tuple(n.name for n in cluster.nodes if n.uid in uids and n.unschedulable and n.name not in own)
+    cordoned = [node.name for node in cluster.nodes if node.uid in uids and node.unschedulable]
+    return tuple(name for name in cordoned if name not in own)
 
 
 def _build_budget_state(view: EnsembleView | None, inputs: RunInputs) -> BudgetState:
     """Prefer the watched PDB. Without a working watch, use the run's last read."""
-    timeline, is_live = inputs.timeline, _is_live(inputs.cluster, SourceKind.BUDGETS)
+    timeline = inputs.timeline
+    is_live = _is_live(inputs.cluster, SourceKind.BUDGETS)
     if view is None or not is_live:
-        last = timeline[-1] if timeline else None
-        is_known = last is not None or not inputs.run.plan.ensembles
-        return BudgetState(last, _select_samples(timeline, last.budget) if last else (), is_known)
+        if not timeline:
+            return BudgetState(status=None, is_known=not inputs.run.plan.ensembles)
+        last = timeline[-1]
+        return BudgetState(last, _select_samples(timeline, last.budget))
+
     budget = min(view.budgets, key=lambda budget: budget.disruptions_allowed, default=None)
     if budget is None:
-        return BudgetState(None)
-    counts = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
-    status = BudgetSample(inputs.now, *counts, f"{budget.namespace}/{budget.name}")
+        return BudgetState(status=None)
+
+    status = BudgetSample(
+        at=inputs.now,
+        allowed=budget.disruptions_allowed,
+        current=budget.current_healthy,
+        desired=budget.desired_healthy,
+        expected=budget.expected_pods,
+        budget=f"{budget.namespace}/{budget.name}",
+    )
     samples = _select_samples(timeline, status.budget)
     return BudgetState(status, samples if inputs.run.status.has_ended else (*samples, status))
 
@@ -225,8 +264,12 @@ def _select_samples(timeline: Sequence[BudgetSample], name: str) -> tuple[Budget
 
 
 def _compute_time_left(inputs: RunInputs) -> float | None:
-    run, limit = inputs.run, inputs.run.plan.options.hold_timeout
+    run = inputs.run
+    limit = inputs.run.plan.options.hold_timeout
     work = run.node.active_work if run.node is not None else None
     if work is None or work.problem or not limit or run.status is not RunStatus.RUNNING:
         return None
-    return None if inputs.timeout_started is None else max(0.0, limit - (inputs.timestamp - inputs.timeout_started))
+    if inputs.timeout_started is None:
+        return None
+    elapsed = inputs.timestamp - inputs.timeout_started
+    return max(0.0, limit - elapsed)

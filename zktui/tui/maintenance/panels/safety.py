@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
+from zktui.maintenance.model.node_work import NodeWork, WaitKind, WorkOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
@@ -75,7 +75,9 @@ def count_done_nodes(run: Run) -> int:
 def find_gated_pod(run: Run) -> PodRun | None:
     """Return the pod that `run.gates` applies to, if any."""
     gates = run.gates
-    return next((pod for pod in run.node.pods if pod.gates is gates), None) if gates and run.node else None
+    if not gates or run.node is None:
+        return None
+    return next((pod for pod in run.node.pods if pod.gates is gates), None)
 
 
 class ClusterFacts(Struct, frozen=True):
@@ -98,6 +100,7 @@ def build_run_headline(
         return _build_final_headline(run, facts)
     if run.aborting:
         return Headline(Severity.WAITING, "■", "ABORTING", _describe_abort(run))
+
     health = quorum.health if quorum is not None else QuorumHealth.QUORUM
     if health is QuorumHealth.NO_QUORUM:
         return Headline(Severity.BLOCKED, "✖", "NO QUORUM", facts.quorum_advice or "Evictions paused.")
@@ -105,6 +108,7 @@ def build_run_headline(
         return Headline(Severity.WAITING, "‖", "PAUSED", end_sentence(run.reason) or "Press space to resume.")
     if run.pausing:
         return Headline(Severity.WAITING, "‖", "PAUSING", "Waiting for the last request to finish.")
+
     headline = _build_step_headline(run, facts.moves)
     is_degraded = health is QuorumHealth.UNKNOWN or any(move.is_missing for move in facts.moves)
     if is_degraded and headline.severity is Severity.SAFE:
@@ -120,36 +124,63 @@ def _describe_abort(run: Run) -> str:
 
 def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
     """Summarize an ended run. Skipped and unverified nodes are named, so that they do not appear maintained."""
-    counts = f"{count_done_nodes(run)}/{len(run.nodes)} {'node' if len(run.nodes) == 1 else 'nodes'}"
-    cordoned = _describe_nodes(facts.cordoned, "still cordoned")
-    unknown = [node.name for node in run.nodes if node.has_unknown_cordon and node.name in facts.foreign_cordons]
-    cordoned += _describe_nodes([n for n in facts.foreign_cordons if n not in unknown], "cordoned, but not by this run")
-    cordoned += _describe_nodes(unknown, "cordoned by an unknown owner")
+    noun = "node" if len(run.nodes) == 1 else "nodes"
+    counts = f"{count_done_nodes(run)}/{len(run.nodes)} {noun}"
+    cordoned = _describe_cordons(run, facts)
+
     cordons = cordoned or " No node is left cordoned."
     if run.status is RunStatus.FAILED:
-        return Headline(Severity.BLOCKED, "✖", "FAILED", f"{end_sentence(run.reason or run.message)}{cordons}")
+        reason = end_sentence(run.reason or run.message)
+        return Headline(Severity.BLOCKED, "✖", "FAILED", f"{reason}{cordons}")
     if run.status is RunStatus.ABORTED:
         return Headline(Severity.BLOCKED, "✖", "ABORTED", f"{counts} done.{cordons}")
     if run.outcome is not None and run.outcome.is_degraded:
         degraded = " ".join(condition.describe() for condition in run.outcome.ensembles if condition.is_degraded)
         return Headline(Severity.BLOCKED, "✖", "DEGRADED", f"{counts} done. {degraded}{cordoned}")
+
+    if problems := _describe_problems(run):
+        return Headline(Severity.WAITING, "!", "DONE", f"{counts}.{problems}{cordoned}")
+    if cordoned:
+        return Headline(Severity.SAFE, "✔", "DONE", f"{counts}.{cordoned}")
+    return Headline(Severity.SAFE, "✔", "DONE", f"{counts}, all uncordoned.")
+
+
+def _describe_cordons(run: Run, facts: ClusterFacts) -> str:
+    """Describe the nodes that remain cordoned. Each sentence has a leading space."""
+    unknown = [node.name for node in run.nodes if node.has_unknown_cordon and node.name in facts.foreign_cordons]
+    foreign = [name for name in facts.foreign_cordons if name not in unknown]
+    return (
+        _describe_nodes(facts.cordoned, "still cordoned")
+        + _describe_nodes(foreign, "cordoned, but not by this run")
+        + _describe_nodes(unknown, "cordoned by an unknown owner")
+    )
+
+
+def _describe_problems(run: Run) -> str:
+    """Describe what did not go as planned in a completed run. Each sentence has a leading space."""
     unverified = [node.name for node in run.nodes if is_unverified(node)]
     passed_over = (node for node in run.nodes if node.step is NodeStep.SKIPPED and not node.finished_by)
     skipped = [node.name for node in passed_over if node.name not in unverified]
-    problems = f" Maintenance not verified on {summarize_names(unverified, 2)}." if unverified else ""
-    problems += f" Skipped {summarize_names(skipped, 2)}." if skipped else ""
-    problems += f" {format_count(len(run.unplanned), 'unplanned event')}." if run.unplanned else ""
-    problems += " Not everything is back yet." if run.outcome is not None and run.outcome.not_back else ""
-    if problems or cordoned:
-        severity = Severity.WAITING if problems else Severity.SAFE
-        return Headline(severity, "!" if problems else "✔", "DONE", f"{counts}.{problems}{cordoned}")
-    return Headline(Severity.SAFE, "✔", "DONE", f"{counts}, all uncordoned.")
+
+    problems = ""
+    if unverified:
+        problems += f" Maintenance not verified on {summarize_names(unverified, 2)}."
+    if skipped:
+        problems += f" Skipped {summarize_names(skipped, 2)}."
+    if run.unplanned:
+        problems += f" {format_count(len(run.unplanned), 'unplanned event')}."
+    if run.outcome is not None and run.outcome.not_back:
+        problems += " Not everything is back yet."
+    return problems
 
 
 def _describe_nodes(names: Sequence[str], state: str) -> str:
     """Return a sentence with a leading space, or "" if there are no names."""
-    subject = format_count(len(names), "node") if names[2:] else join_names(names)
-    return f" {subject} {'are' if names[1:] else 'is'} {state}." if names else ""
+    if not names:
+        return ""
+    subject = format_count(len(names), "node") if len(names) > 2 else join_names(names)
+    verb = "are" if len(names) > 1 else "is"
+    return f" {subject} {verb} {state}."
 
 
 def _build_waiting_headline(message: str) -> Headline:
@@ -157,40 +188,57 @@ def _build_waiting_headline(message: str) -> Headline:
 
 
 def _build_step_headline(run: Run, moves: Sequence[Move]) -> Headline:
-    node, gated = run.node, find_gated_pod(run)
+    node = run.node
+    gated = find_gated_pod(run)
     if node is None:
         return _build_waiting_headline("All nodes are done. Checking the quorum one last time.")
     if run.check_wait is not None:
         return _build_waiting_headline(f"Waiting for {run.check_wait.subject}.")
     if gated is not None and run.blocked_gates:
         return Headline(Severity.BLOCKED, "■", "BLOCKED", _describe_block(run, gated))
-    if (work := node.active_work) is not None:
-        message = describe_wait(node.name, work)
-        if work.problem:
-            return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
-        if work.wait_kind is WaitKind.NOT_REBOOTING:
-            return Headline(Severity.BLOCKED, "!", "NO REBOOT", message)
-        return Headline(Severity.SAFE, "▸", "RUNNING", message) if work.is_running else _build_waiting_headline(message)
+
+    if node.active_work is not None:
+        return _build_work_headline(node, node.active_work)
     if node.is_held:
         return _build_hold_headline(run, node)
     if run.awaiting_node:
         return _build_waiting_headline(end_sentence(run.awaiting_node))
     if node.step is NodeStep.DRAINED and node.note:
         return _build_waiting_headline(end_sentence(run.message))
-    moving = [move for move in moves if move.node == node.name and move.status is not MoveStatus.REJOINED]
-    refused = next((pod for pod in node.remaining_ordinary_pods if pod.is_retried), None)
-    if refused is not None and gated is None and all(move.is_deleted for move in moving):
-        return _build_waiting_headline(f"Waiting to evict {refused.pod.qualified_name}.")
-    if moving and node.step is not NodeStep.UNCORDON:
-        return _build_waiting_headline(_describe_move(moving[0]))
-    if gated is not None and any(not gate.is_open for gate in run.gates):
-        return _build_waiting_headline(f"Waiting to evict {run.plan.name_pod(gated.pod)}.")
+    if message := _describe_pod_wait(run, node, gated, moves):
+        return _build_waiting_headline(message)
+
     activities = {
         NodeStep.CORDON: f"Cordoning {node.name}…",
         NodeStep.DRAIN: f"Draining {node.name}…",
         NodeStep.UNCORDON: f"Uncordoning {node.name}…",
     }
     return Headline(Severity.SAFE, "▸", "RUNNING", activities.get(node.step, f"Checking {node.name}…"))
+
+
+def _build_work_headline(node: NodeRun, work: NodeWork) -> Headline:
+    message = describe_wait(node.name, work)
+    if work.problem:
+        return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
+    if work.wait_kind is WaitKind.NOT_REBOOTING:
+        return Headline(Severity.BLOCKED, "!", "NO REBOOT", message)
+    if work.is_running:
+        return Headline(Severity.SAFE, "▸", "RUNNING", message)
+    return _build_waiting_headline(message)
+
+
+def _describe_pod_wait(run: Run, node: NodeRun, gated: PodRun | None, moves: Sequence[Move]) -> str | None:
+    """Say which of the node's pods the run is waiting for, if any."""
+    moving = [move for move in moves if move.node == node.name and move.status is not MoveStatus.REJOINED]
+    refused = next((pod for pod in node.remaining_ordinary_pods if pod.is_retried), None)
+
+    if refused is not None and gated is None and all(move.is_deleted for move in moving):
+        return f"Waiting to evict {refused.pod.qualified_name}."
+    if moving and node.step is not NodeStep.UNCORDON:
+        return _describe_move(moving[0])
+    if gated is not None and any(not gate.is_open for gate in run.gates):
+        return f"Waiting to evict {run.plan.name_pod(gated.pod)}."
+    return None
 
 
 def _describe_block(run: Run, pod: PodRun) -> str:

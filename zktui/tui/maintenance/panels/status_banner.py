@@ -48,7 +48,7 @@ class StatusBanner(Horizontal):
 
     def __init__(self) -> None:
         super().__init__(id="status-banner")
-        self.headline = Headline(Severity.IDLE, "…", "", "")
+        self.headline = Headline(Severity.IDLE, sign="…", label="", message="")
 
     def compose(self) -> ComposeResult:
         yield Static(id="safety")

@@ -27,5 +27,6 @@ def describe_wait(name: str, work: NodeWork) -> str:
 
 def capitalize_action(action: Action) -> str:
     """Return the action's text with a capital letter, unless it starts with a name."""
-    is_verb = action.text.partition(" ")[0].isalpha() and not action.text.startswith(f"{action.target} ")
+    first_word, _, _ = action.text.partition(" ")
+    is_verb = first_word.isalpha() and not action.text.startswith(f"{action.target} ")
     return action.text[:1].upper() + action.text[1:] if is_verb else action.text

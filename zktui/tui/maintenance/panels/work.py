@@ -28,15 +28,21 @@ _COMPLETIONS = {None: "command succeeded", Until.REBOOTED: "rebooted", Until.REP
 
 def build_rows(view: RunView, node: NodeRun, work: NodeWork, *, compact: bool) -> list[PageRow]:
     """Build the rows for the work in progress, with what the user has to decide at the top."""
-    offered = [(key, label) for choice, (key, label) in CHOICE_KEYS.items() if choice in view.offers.choices]
-    hints = [span for key, label in offered for span in (Span(f"{key} ", Tone.KEY), Span(f"{label}   ", Tone.STRONG))]
     rows = _build_last_line_rows(view.output, node, work)
-    rows += [build_row(" ", hints)] if hints and not view.offers.is_routine else []
+
+    hints: list[Span] = []
+    for choice, (key, label) in CHOICE_KEYS.items():
+        if choice in view.offers.choices:
+            hints += [Span(f"{key} ", Tone.KEY), Span(f"{label}   ", Tone.STRONG)]
+    if hints and not view.offers.is_routine:
+        rows.append(build_row(" ", hints))
+
     timeout = _format_timeout(view, work)
     if view.run.plan.options.exec is not None:
         rows.append(build_field("Command", *_format_command_state(work), node_health.SEPARATOR, timeout))
     else:
         rows.append(build_field("Waiting", timeout))
+
     is_back = node.health is not None and node.health.has_rebooted and bool(node.health.ready) and not work.is_running
     return [*rows, *node_health.build_rows(node, view.now, compact=compact, awaits_heartbeat=is_back)]
 
@@ -47,16 +53,21 @@ def _build_last_line_rows(output: ExecOutput, node: NodeRun, work: NodeWork) -> 
     if work.wait_kind not in (WaitKind.STILL_UP, WaitKind.NOT_REBOOTING) or not is_current:
         return []
     line = next((line for line in reversed(output.lines) if line.strip()), "")
+    if not line:
+        return []
+
     text = line if len(line) <= MAX_LAST_LINE_LENGTH else f"{line[:MAX_LAST_LINE_LENGTH]}…"
     tone = Tone.BLOCKED if work.wait_kind is WaitKind.NOT_REBOOTING else Tone.WAITING
-    return [build_row([Span(f" {'Last line':<10}", Tone.STRONG)], [Span(text, tone)])] if line else []
+    return [build_row([Span(" Last line ", Tone.STRONG)], [Span(text, tone)])]
 
 
 def build_check_rows(view: RunView, wait: CheckWait) -> list[PageRow]:
     """Build the rows for a node check that is awaited. The key works from the start, but a routine wait omits it."""
     rows = [build_row(" ", [Span(f"{wait.detail}.", Tone.WAITING)])]
     if wait.is_overdue and WorkChoice.CONTINUE in view.offers.choices:
-        rows.append(build_key_row(CHOICE_KEYS[WorkChoice.CONTINUE][0], f"Continue without waiting for {wait.check}"))
+        key, _ = CHOICE_KEYS[WorkChoice.CONTINUE]
+        rows.append(build_key_row(key, f"Continue without waiting for {wait.check}"))
+
     limit = view.run.plan.options.hold_timeout
     if wait.is_overdue and limit and view.run.status is RunStatus.RUNNING:
         left = format_elapsed(max(0.0, wait.since + limit - view.now))
@@ -77,7 +88,8 @@ def _format_command_state(work: NodeWork) -> list[Span]:
             text = "failed to start" if result.exit_code is None else f"exit code {result.exit_code}"
             state = Span(text, Tone.BLOCKED if work.problem else Tone.WAITING)
         case ExecStatus.UNKNOWN:
-            state = Span(f"outcome unknown: {result.reason or 'interrupted'}", Tone.WAITING)
+            reason = result.reason or "interrupted"
+            state = Span(f"outcome unknown: {reason}", Tone.WAITING)
     return [state, Span(f" (attempt {work.attempts})" if work.attempts > 1 else "", Tone.DIM)]
 
 
@@ -85,6 +97,7 @@ def _format_timeout(view: RunView, work: NodeWork) -> Span:
     limit = view.run.plan.options.hold_timeout
     if work.problem or not limit:
         return Span("no timeout", Tone.DIM)
+
     flag = f"--hold-timeout {format_age(limit)}"
     if view.time_left is None:
         return Span(f"{flag} restarts on resume" if view.run.status is RunStatus.PAUSED else flag, Tone.DIM)
@@ -114,10 +127,13 @@ def format_output_title(output: ExecOutput) -> str:
 
 def build_output_rows(output: ExecOutput) -> list[PageRow]:
     """Build the rows for the end of the command's output."""
-    lengths = accumulate(len(line) for line in reversed(output.lines[-MAX_OUTPUT_LINES:]))
-    lines = output.lines[len(output.lines) - sum(length <= MAX_OUTPUT_CHARACTERS for length in lengths) :]
-    if not lines:
+    running_totals = accumulate(len(line) for line in reversed(output.lines[-MAX_OUTPUT_LINES:]))
+    shown_count = sum(total <= MAX_OUTPUT_CHARACTERS for total in running_totals)
+    if not shown_count:
         return [build_row(" ", [Span("No output yet." if output.node else "No command has run yet.", Tone.DIM)])]
-    hidden = output.total - len(lines)
-    notice = [build_row(" ", [Span(f"({format_count(hidden, 'earlier line')} not shown)", Tone.DIM)])] if hidden else []
-    return [*notice, *(build_row(" ", line) for line in lines)]
+
+    rows: list[PageRow] = []
+    if hidden := output.total - shown_count:
+        rows.append(build_row(" ", [Span(f"({format_count(hidden, 'earlier line')} not shown)", Tone.DIM)]))
+    rows += [build_row(" ", line) for line in output.lines[-shown_count:]]
+    return rows
