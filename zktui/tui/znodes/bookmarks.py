@@ -26,7 +26,8 @@ class NavigationHistory:
         self._cached_bookmarks: list[str] | None = None
 
     def set_ensemble(self, ensemble: str) -> None:
-        self._ensemble, self._cached_bookmarks = ensemble, None
+        self._ensemble = ensemble
+        self._cached_bookmarks = None
         self._history.clear()
 
     @property
@@ -40,8 +41,8 @@ class NavigationHistory:
 
     def push(self, path: str) -> None:
         """Record the path that the user is leaving."""
-        if self._history[-1:] != [path]:
-            self._history = [*self._history[1 - MAX_HISTORY :], path]
+        if not self._history or self._history[-1] != path:
+            self._history = [*self._history, path][-MAX_HISTORY:]
 
     def pop(self) -> str | None:
         return self._history.pop() if self._history else None

@@ -54,14 +54,19 @@ class PlanDialog:
         return (self._get_confirmation_path(plan),)
 
     def confirm(self, plan: EditPlan) -> bool:
-        question, path = self._question, self._get_confirmation_path(plan)
+        question = self._question
+        path = self._get_confirmation_path(plan)
         protection = plan.protected.get(path)
         if question.optional and not protection and not plan.has_warnings:
             return True
+
         title = f"{format_title(plan.edit)}?"
         rows = build_document_rows(build_plan_document(plan, _MAX_SHOWN), full_names=True, margin=0)
-        rows += _iter_diff_rows(plan) if plan.edit.undoes is not None else ()
-        confirmation = path if question.must_type_path or protection or plan.lockouts else ""
+        if plan.edit.undoes is not None:
+            rows += _iter_diff_rows(plan)
+
+        needs_typed_path = question.must_type_path or protection or plan.lockouts
+        confirmation = path if needs_typed_path else ""
         return self._task.ask(
             lambda: ConfirmScreen(
                 title, rows, question.verb, "cancel", confirmation=confirmation, danger=bool(confirmation)
@@ -69,13 +74,16 @@ class PlanDialog:
         )
 
     def _get_confirmation_path(self, plan: EditPlan) -> str:
-        return self._question.path or next(iter(plan.protected or plan.lockouts.listed), "")
+        if self._question.path:
+            return self._question.path
+        return next(iter(plan.protected or plan.lockouts.listed), "")
 
 
 def _iter_diff_rows(plan: EditPlan) -> Iterator[PageRow]:
     """Yield a diff from the current to the restored data, for the first znodes that are overwritten."""
     writes = (op for op in plan.operations if isinstance(op, UpdateZnode) and op.writes_data)
     for write in islice(writes, _MAX_SHOWN):
-        yield from (build_row(), build_row("", [Span(f"Data of {write.path}", Tone.STRONG)]))
+        yield build_row()
+        yield build_row("", [Span(f"Data of {write.path}", Tone.STRONG)])
         for line in build_value_diff(write.current.data, write.data, _MAX_DIFF_LINES):
             yield build_row("  ", line)

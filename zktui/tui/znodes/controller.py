@@ -85,15 +85,18 @@ class BrowserController:
         """Browse this ensemble. `reset` discards all state, for a different ensemble or a different route."""
         if reset:
             self.stop()
-            self._started, self._selected = False, ""
+            self._started = False
+            self._selected = ""
             for cache in (self._values, self._deleted_at, self._relist_after, self._stale, self._denied):
                 cache.clear()
             self._tree.clear()
             self._reader.set_ensemble(None)
             self._watcher.set_ensemble(None)
+
         self._reader.set_ensemble(view)
         self._owners.set_ensemble(view)
         self._watcher.set_ensemble(view)
+
         serving = view is not None and any(member.role.is_serving for member in view.members)
         # A custom route was tested when it was chosen, and its member may serve reads without a quorum.
         if (serving or self._router.route != SessionRoute()) and not self._started:
@@ -148,21 +151,22 @@ class BrowserController:
         """
         self._tree.expire_marks()
         self._prune_deleted(time.monotonic() - DELETED_DISPLAY_SECONDS)
+
         rows = self._tree.get_visible_rows()
         paths = {row.path for row in rows if not row.deleted} | {self._tree.cursor}
         paths |= {get_parent_path(row.path) for row in rows}
         self._watcher.ensure_watched([branch.path for branch in self._tree.model.iter_branches()])
         self._recheck_count += 1
-        if self._recheck_count % WATCHED_RECHECK_EVERY:
+
+        polls_watched = self._recheck_count % WATCHED_RECHECK_EVERY == 0
+        if not polls_watched:
             unwatched = self._stale | self._denied
             paths = {path for path in paths if path in unwatched or not self._watcher.is_watched(path)}
         self.check_stats(paths)
+
         znode = self._values.get(self._selected)
-        if (
-            not self._recheck_count % OWNER_RECHECK_EVERY
-            and znode is not None
-            and self._selected not in self._deleted_at
-        ):
+        is_owner_due = self._recheck_count % OWNER_RECHECK_EVERY == 0
+        if is_owner_due and znode is not None and self._selected not in self._deleted_at:
             self._start_task(self._load_details(znode))  # a lock's waiters can change while its znode does not
 
     def _on_watch_events(self, paths: set[str]) -> None:
@@ -176,10 +180,11 @@ class BrowserController:
         self._prune_deleted(time.monotonic())
         cursor_branches = {self._tree.cursor, get_parent_path(self._tree.cursor)}
         for branch in list(self._tree.model.iter_branches()):
-            if branch.state is not BranchState.TOO_MANY and (
-                len(branch.names) <= MAX_AUTO_LIST or branch.path in cursor_branches
-            ):
+            if branch.state is BranchState.TOO_MANY:
+                continue
+            if len(branch.names) <= MAX_AUTO_LIST or branch.path in cursor_branches:
                 self.list_children(branch.path, unlimited=branch.state is BranchState.LISTED)
+
         paths = [row.path for row in self._tree.get_visible_rows() if not row.is_note]
         self.check_stats(paths)
         self.select(self._tree.cursor)
@@ -187,17 +192,23 @@ class BrowserController:
     async def complete_path(self, text: str) -> list[str]:
         """Return the paths that start with `text`, each with a trailing slash."""
         parent, _, prefix = text.rpartition("/")
-        branch = self._tree.model.find_branch(parent or "/")
-        if branch is not None and branch.state is BranchState.LISTED:
-            names: Iterable[str] = (name for name in branch.names if name not in branch.deleted)
-        else:
-            try:
-                if (await self._reader.stat(parent or "/")).stat.num_children > MAX_AUTO_LIST:
-                    return []
-                names = (await self._reader.get_children(parent or "/")).names
-            except BrowserError:
-                return []
+        names = await self._list_completions(parent or "/")
         return [f"{parent}/{name}/" for name in names if name.startswith(prefix)]
+
+    async def _list_completions(self, parent: str) -> Iterable[str]:
+        """Return the names of the znode's children, or none if they are too many or cannot be read."""
+        branch = self._tree.model.find_branch(parent)
+        if branch is not None and branch.state is BranchState.LISTED:
+            return (name for name in branch.names if name not in branch.deleted)
+
+        try:
+            znode = await self._reader.stat(parent)
+            if znode.stat.num_children > MAX_AUTO_LIST:
+                return ()
+            children = await self._reader.get_children(parent)
+        except BrowserError:
+            return ()
+        return children.names
 
     def go_to(self, path: str, on_missing: Callable[[str], None]) -> None:
         """Expand the path to a znode and move the cursor to it. If that fails, `on_missing` receives the reason."""
@@ -219,25 +230,11 @@ class BrowserController:
         if not branch.names and branch.state is not BranchState.FAILED:
             branch.update(BranchState.LOADING)
             self._tree.sync_with_model()
+
         try:
             async with self._read_slots:
                 started_at = time.monotonic()
-                stat = (await self._reader.stat(path)).stat
-                if stat.num_children > MAX_AUTO_LIST and not unlimited and branch.state is not BranchState.LISTED:
-                    branch.update(BranchState.TOO_MANY, stat=stat)
-                else:
-                    children = await self._reader.get_children(path)
-                    stat = children.stat
-                    if branch.state is BranchState.LISTED and len(children.names) <= MAX_AUTO_LIST:
-                        added = set(children.names).difference(branch.names)
-                        self._tree.mark_changed(join_path(path, name) for name in added)
-                    branch.update(
-                        BranchState.LISTED,
-                        names=children.names,
-                        stat=stat,
-                        keep_visible=self._find_visible_children(path),
-                    )
-                    self._record_deletions(branch)
+                stat = await self._fill_branch(path, branch, unlimited=unlimited)
                 now = time.monotonic()
                 self._relist_after[path] = now + RELIST_BACKOFF_FACTOR * (now - started_at)
         except BrowserError as error:
@@ -248,6 +245,23 @@ class BrowserController:
         else:
             self._tree.set_stat(path, stat)
         self._tree.sync_with_model()
+
+    async def _fill_branch(self, path: str, branch: Branch, *, unlimited: bool) -> Stat:
+        """Read the znode's children into its branch, unless they are too many, and return its newest stat."""
+        stat = (await self._reader.stat(path)).stat
+        if stat.num_children > MAX_AUTO_LIST and not unlimited and branch.state is not BranchState.LISTED:
+            branch.update(BranchState.TOO_MANY, stat=stat)
+            return stat
+
+        children = await self._reader.get_children(path)
+        if branch.state is BranchState.LISTED and len(children.names) <= MAX_AUTO_LIST:
+            added = set(children.names).difference(branch.names)
+            self._tree.mark_changed(join_path(path, name) for name in added)
+
+        visible = self._find_visible_children(path)
+        branch.update(BranchState.LISTED, names=children.names, stat=children.stat, keep_visible=visible)
+        self._record_deletions(branch)
+        return children.stat
 
     async def _read_data(self, path: str) -> None:
         # This takes no read slot, because the selected znode has priority over background reads.
@@ -280,15 +294,18 @@ class BrowserController:
             if error.not_found and path != "/":
                 self._mark_deleted(path)
             return
+
         self._denied.discard(path)
         self._mark_present(path)
         self._tree.set_stat(path, stat)
+
         branch = self._tree.model.find_branch(path)
         if branch is not None and _needs_relist(branch, stat):
             if time.monotonic() >= self._relist_after.get(path, 0.0):
                 await self._list_children(path)
             else:
                 self._stale.add(path)
+
         cached = self._values.get(path)
         if path == self._selected and (cached is None or cached.stat.mzxid != stat.mzxid):
             await self._read_data(path)
@@ -303,10 +320,13 @@ class BrowserController:
             if reason is not None:
                 on_missing(reason)
                 return
+
             if branch.get_position(name) is None:
                 branch.set_filter("")
-            if depth < len(names) or branch.get_child(name) is not None:
+            is_ancestor = depth < len(names)
+            if is_ancestor or branch.get_child(name) is not None:
                 branch = branch.expand(name)
+
         self._tree.sync_with_model()
         self._tree.go_to(path)
 
@@ -331,11 +351,14 @@ class BrowserController:
     def _find_visible_children(self, path: str) -> set[str]:
         """Return the names of the znode's children that are visible, and so must not disappear from the tree."""
         visible_paths = (row.path for row in self._tree.get_visible_rows() if not row.is_note)
-        prefix = "" if path == "/" else path
-        # The cursor may be deeper in the tree, below one of these children.
-        relative_cursor = self._tree.cursor[len(prefix) + 1 :] if self._tree.cursor.startswith(f"{prefix}/") else ""
         names = {get_basename(visible) for visible in visible_paths if get_parent_path(visible) == path}
-        return names | {relative_cursor.partition("/")[0]}
+
+        # The cursor may be deeper in the tree, below one of these children.
+        prefix = "/" if path == "/" else f"{path}/"
+        cursor = self._tree.cursor
+        relative_cursor = cursor.removeprefix(prefix) if cursor.startswith(prefix) else ""
+        cursor_child, _, _ = relative_cursor.partition("/")
+        return names | {cursor_child}
 
     def _mark_deleted(self, path: str) -> None:
         """Mark a znode as deleted. Its row remains in the tree."""
@@ -347,7 +370,8 @@ class BrowserController:
 
     def _record_deletions(self, branch: Branch) -> None:
         """Record the branch's deleted children, and notify `on_data` if the selected znode is at or below one."""
-        for path in {join_path(branch.path, name) for name in branch.deleted} - self._deleted_at.keys():
+        deleted = {join_path(branch.path, name) for name in branch.deleted}
+        for path in deleted - self._deleted_at.keys():
             self._deleted_at[path] = time.monotonic()
             if f"{self._selected}/".startswith(f"{path}/"):
                 self._on_data(self._selected, BrowserError(f"{self._selected} was deleted", not_found=True))
@@ -368,6 +392,7 @@ class BrowserController:
             if deleted_at <= cutoff and not cursor.startswith(f"{path}/"):
                 del self._deleted_at[path]
                 expired.setdefault(get_parent_path(path), []).append(get_basename(path))
+
         for path, names in expired.items():
             parent = self._tree.model.find_branch(path)
             if parent is not None:
@@ -380,7 +405,8 @@ class BrowserController:
         self._values[znode.path] = znode
         total = sum(len(cached.data or b"") for cached in self._values.values())
         while total > VALUE_CACHE_BYTES and len(self._values) > 1:
-            total -= len(self._values.popitem(last=False)[1].data or b"")
+            _, oldest = self._values.popitem(last=False)
+            total -= len(oldest.data or b"")
 
 
 def _needs_relist(branch: Branch, stat: Stat) -> bool:

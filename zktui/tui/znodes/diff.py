@@ -99,7 +99,7 @@ def build_text_diff(old: str, new: str, max_lines: int = MAX_DIFF_LINES) -> list
 
 
 def _split_lines(text: str) -> list[str]:
-    """Also break a long line after its separators, so that the diff shows only the part that has changed."""
+    """Split a text into lines. A long line is also broken after its separators, so that a diff shows less of it."""
     if not text:
         return []
     lines: list[str] = []

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
-from typing import TypeVar
+from typing import Literal, TypeVar
 
 from textual.app import App
 
@@ -56,19 +56,25 @@ class ZnodeEditor:
         znode = await self._app.push_screen_wait(build_create_form(parent))
         if znode is None:
             return ""
-        question = EditQuestion("create", optional=True)
-        execution = await self._execute(
-            single_znode.build_create_edit(znode), question, held if znode.mode.is_ephemeral else None
-        )
-        outcome = execution and execution.outcome
-        path = outcome.last_result.path if outcome is not None and outcome.last_result is not None else ""
-        self._report_result(execution, EPHEMERAL_NOTE if znode.mode.is_ephemeral else "")
-        return path
+
+        is_ephemeral = znode.mode.is_ephemeral
+        edit = single_znode.build_create_edit(znode)
+        execution = await self._execute(edit, EditQuestion("create", optional=True), held if is_ephemeral else None)
+        self._report_result(execution, note=EPHEMERAL_NOTE if is_ephemeral else "")
+
+        outcome = execution.outcome if execution is not None else None
+        if outcome is None or outcome.last_result is None:
+            return ""
+        return outcome.last_result.path
 
     async def set_acl(self, path: str) -> bool:
         znode = await self._read("Reading", lambda client, _: fetch_znode(client, path, value=False))
-        if znode is None or (answer := await self._app.push_screen_wait(build_acl_form(path, znode.acl or ()))) is None:
+        if znode is None:
             return False
+        answer = await self._app.push_screen_wait(build_acl_form(path, znode.acl or ()))
+        if answer is None:
+            return False
+
         acl, recursive = answer
         edit = single_znode.build_acl_edit(path, acl, recursive=recursive, expected_stat=znode.stat)
         execution = await self._execute(edit, EditQuestion("change the ACL", path, must_type_path=True))
@@ -85,7 +91,7 @@ class ZnodeEditor:
         while (data := await self._ask_for_value(draft)) is not None:
             edit = single_znode.build_set_edit(path, data, expected_stat=draft.stat)
             execution = await self._execute(edit, EditQuestion("write", path, optional=True))
-            outcome = execution and execution.outcome
+            outcome = execution.outcome if execution is not None else None
             if outcome is not None and outcome.error is None:
                 return self._report_result(execution)
 
@@ -143,12 +149,15 @@ class ZnodeEditor:
         """Undo the last change of this ensemble that is not undone."""
         if (access := self._access) is None:
             return False
+
+        # The list tells a failed read, which returns None, from one that found no change.
         backups = await self._read(
             "Reading", lambda client, _: [find_last_change(access.state_dir, client.ensemble_id)]
         )
         if backups is None:
             return False
-        if (backup := backups[0]) is None:
+        (backup,) = backups
+        if backup is None:
             self._notify("Nothing to undo on this ensemble.", "information")
             return False
         return self._report_result(await self._execute(build_undo_edit(backup), EditQuestion("undo")))
@@ -177,7 +186,9 @@ class ZnodeEditor:
         self, edit: Edit, question: EditQuestion, held: list[ZnodeClient] | None = None
     ) -> EditResult | None:
         """Execute the edit and return its result, or None after showing why it was rejected."""
-        access = self._access and self._access._replace(keep_session=None if held is None else held.append)
+        access = self._access
+        if access is not None:
+            access = access._replace(keep_session=None if held is None else held.append)
 
         def run(task: ProgressTask) -> EditResult:
             try:
@@ -186,13 +197,13 @@ class ZnodeEditor:
                 flag = shlex.join(["--unprotect", next(iter(error.reasons))])
                 raise ChangeRefusedError(str(error), f"To override this, run zktui znode with {flag}") from None
             except ChangeRefusedError as error:  # its hint may name flags, which the browser does not have
-                raise ChangeRefusedError(
-                    str(error), f"With zktui znode: {error.hint}" if "--" in error.hint else error.hint
-                ) from None
+                hint = f"With zktui znode: {error.hint}" if "--" in error.hint else error.hint
+                raise ChangeRefusedError(str(error), hint) from None
 
         return await self._run("Planning", run)
 
     async def _run(self, label: str, work: Callable[[ProgressTask], T]) -> T | None:
+        # The screen returns an error as a string, so the tuple keeps a result from being taken for one.
         result = await self._app.push_screen_wait(ProgressScreen(label, lambda task: (work(task),)))
         if isinstance(result, str):
             self._notify(result)
@@ -211,9 +222,8 @@ class ZnodeEditor:
     def _save_unwritten(self, path: str, text: str) -> str:
         """Save an edit that could not be written, and return a sentence that says where."""
         assert self._access is not None
-        file = (
-            self._access.state_dir / "znodes" / f"unwritten-{re.sub(r'[^A-Za-z0-9.-]+', '_', path).strip('_')[-200:]}"
-        )
+        safe_name = re.sub(r"[^A-Za-z0-9.-]+", "_", path).strip("_")[-200:]
+        file = self._access.state_dir / "znodes" / f"unwritten-{safe_name}"
         try:
             file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             file.touch(mode=0o600)
@@ -222,7 +232,7 @@ class ZnodeEditor:
             return f"Cannot save your edit to {file}: {error.strerror}."
         return f"Your edit is saved in {file}."
 
-    def _notify(self, message: str, severity: str = "warning") -> None:
+    def _notify(self, message: str, severity: Literal["information", "warning"] = "warning") -> None:
         timeout = 4 if severity == "information" else 12
         message = "\n".join(map(sanitize, message.split("\n")))  # an ACL may contain control characters
-        self._app.notify(message, severity="information" if timeout == 4 else "warning", markup=False, timeout=timeout)
+        self._app.notify(message, severity=severity, markup=False, timeout=timeout)

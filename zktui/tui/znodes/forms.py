@@ -16,44 +16,55 @@ CREATE_MODES = {mode.name.lower().replace("_", " "): mode for mode in CreateMode
 
 
 def build_route_form(route: SessionRoute, members: Sequence[str]) -> FormScreen[SessionRoute]:
-    login, tls, port = route.credentials.login, route.credentials.tls or TlsFiles(), route.credentials.port
+    login = route.credentials.login
+    tls = route.credentials.tls or TlsFiles()
+    port = route.credentials.port
+
+    member_hint = f"{members[0]} or another member (default: any)" if members else "default: any"
+    user = f"{login.scheme}:{login.user}" if login else ""
+    password = login.password if login else ""
+    tls_choice = ""
+    if route.credentials.tls:
+        tls_choice = tls.ca or "yes"
+
     fields = (
-        FormField(
-            "member",
-            "member",
-            f"{members[0]} or another member (default: any)" if members else "default: any",
-            route.member,
-        ),
-        FormField(
-            "user", "user", "digest:USER or sasl:USER (default: none)", f"{login.scheme}:{login.user}" if login else ""
-        ),
-        FormField("password", "password", f"${PASSWORD_ENV_VAR}", login.password if login else "", secret=True),
-        FormField("address", "address", "HOST:PORT,…/chroot (default: port-forward)", route.address),
-        FormField("port", "port", "default: the ensemble's client port", str(port or "")),
-        FormField(
-            "tls", "TLS", "yes, no or a CA file (default: no)", (tls.ca or "yes") if route.credentials.tls else ""
-        ),
-        FormField("cert", "certificate", "PEM file (default: none)", tls.cert),
-        FormField("key", "private key", "PEM file (default: the certificate file)", tls.key),
-        FormField("key-password", "key password", "none", tls.password, secret=True),
+        FormField("member", "member", member_hint, value=route.member),
+        FormField("user", "user", "digest:USER or sasl:USER (default: none)", value=user),
+        FormField("password", "password", f"${PASSWORD_ENV_VAR}", value=password, secret=True),
+        FormField("address", "address", "HOST:PORT,…/chroot (default: port-forward)", value=route.address),
+        FormField("port", "port", "default: the ensemble's client port", value=str(port or "")),
+        FormField("tls", "TLS", "yes, no or a CA file (default: no)", value=tls_choice),
+        FormField("cert", "certificate", "PEM file (default: none)", value=tls.cert),
+        FormField("key", "private key", "PEM file (default: the certificate file)", value=tls.key),
+        FormField("key-password", "key password", "none", value=tls.password, secret=True),
     )
     return FormScreen("Connect", fields, "connect", _parse_route)
 
 
 def _parse_route(values: FormValues) -> SessionRoute | str:
-    login, tls, port = None, None, values["port"]
+    login = None
     if values["user"]:
         scheme, _, user = values["user"].partition(":")
         if scheme not in ("digest", "sasl") or not user or ":" in user:
             return "The user must be digest:USER or sasl:USER."
         login = Login(scheme, user, values["password"] or os.environ.get(PASSWORD_ENV_VAR, ""))
-    if port and not (port.isdecimal() and len(port) < 6 and 0 < int(port) < 65536):
+
+    port = values["port"]
+    is_valid_port = port.isdecimal() and len(port) < 6 and 0 < int(port) < 65536
+    if port and not is_valid_port:
         return "The port must be a number from 1 to 65535."
-    if values["tls"] not in ("", "no") or values["cert"]:
-        ca = "" if values["tls"] in ("yes", "no") else values["tls"]
-        ca, cert, key = map(os.path.expanduser, (ca, values["cert"], values["key"]))
-        tls = TlsFiles(ca, cert, key, values["key-password"])
-    return SessionRoute(values["member"], values["address"], ClientCredentials(login, tls, int(port) if port else None))
+
+    credentials = ClientCredentials(login, _parse_tls_files(values), int(port) if port else None)
+    return SessionRoute(values["member"], values["address"], credentials)
+
+
+def _parse_tls_files(values: FormValues) -> TlsFiles | None:
+    """Return the form's TLS files, or None for a plain connection. A certificate turns TLS on."""
+    if values["tls"] in ("", "no") and not values["cert"]:
+        return None
+    ca = "" if values["tls"] in ("yes", "no") else values["tls"]
+    ca, cert, key = map(os.path.expanduser, (ca, values["cert"], values["key"]))
+    return TlsFiles(ca, cert, key, values["key-password"])
 
 
 def build_create_form(parent: str) -> FormScreen[CreateZnode]:
@@ -68,27 +79,42 @@ def build_create_form(parent: str) -> FormScreen[CreateZnode]:
 
 
 def _parse_new_znode(values: FormValues) -> CreateZnode | str:
-    mode, acl, ttl = CREATE_MODES.get(values["mode"] or "persistent"), _parse_acl(values["acl"]), values["ttl"]
+    mode = CREATE_MODES.get(values["mode"] or "persistent")
+    acl = _parse_acl(values["acl"])
+    ttl = values["ttl"]
+
     if error := find_path_error(values["path"], sequential=mode is not None and mode.is_sequential):
         return error
     if mode is None:
         return f"The mode must be one of: {', '.join(CREATE_MODES)}"
-    has_ttl = mode.has_ttl
-    if has_ttl != bool(ttl) or (has_ttl and not (ttl.isdecimal() and len(ttl) < 10 and int(ttl))):
+    is_positive_number = ttl.isdecimal() and len(ttl) < 10 and int(ttl) > 0
+    is_ttl_valid = is_positive_number if mode.has_ttl else not ttl
+    if not is_ttl_valid:
         return "The ttl modes need a TTL in seconds. Other modes must not have one."
     if isinstance(acl, str):
         return acl
-    return CreateZnode(values["path"], values["value"].encode() or None, acl or OPEN_ACL, mode, int(ttl or 0) * 1000)
+
+    return CreateZnode(
+        path=values["path"],
+        data=values["value"].encode() or None,
+        acl=acl or OPEN_ACL,
+        mode=mode,
+        ttl=int(ttl or 0) * 1000,
+    )
 
 
 def build_acl_form(path: str, current: Sequence[AclEntry]) -> FormScreen[tuple[tuple[AclEntry, ...], bool]]:
     """Return a form whose result is the ACL entries, and whether they apply to the whole subtree."""
 
     def parse(values: FormValues) -> tuple[tuple[AclEntry, ...], bool] | str:
-        acl = _parse_acl(values["acl"]) or "An ACL needs at least one entry."
+        acl = _parse_acl(values["acl"])
         if values["recursive"] not in ("", "no", "yes"):
             return "Recursive must be yes or no."
-        return acl if isinstance(acl, str) else (acl, values["recursive"] == "yes")
+        if not acl:
+            return "An ACL needs at least one entry."
+        if isinstance(acl, str):
+            return acl
+        return acl, values["recursive"] == "yes"
 
     fields = (
         FormField("acl", "ACL", "SCHEME:ID:PERMS; …", "; ".join(map(format_entry, current))),

@@ -137,7 +137,8 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
 
     async def on_unmount(self) -> None:
         await self._controller.close()
-        if "_tools" in vars(self):
+        has_created_tools = "_tools" in vars(self)
+        if has_created_tools:
             await self._tools.close()
 
     def focus(self, scroll_visible: bool = True) -> Self:
@@ -164,17 +165,22 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         """
         key = view.key if view else None
         switched = key != self._key
-        self._key, self._view = key, view
+        self._key = key
+        self._view = view
+
         if switched:
-            self._filtered_branch, self._has_data = None, False
+            self._filtered_branch = None
+            self._has_data = False
             self._router.route = SessionRoute()
             self._history.set_ensemble(f"{key.namespace}/{key.name}" if key else "")
             self._value_pane.show_message(_WAITING_MESSAGE if view else "No ensemble to browse.")
         self._controller.set_ensemble(view, reset=switched)
+
         serving = view is not None and any(member.role.is_serving for member in view.members)
         if serving != self._serving:
             self._serving = serving
             self._update_loading_notice()
+
         if switched or stale_since != self._stale_since:
             self._stale_since = stale_since
             self._tree.set_class(bool(stale_since), "-stale")
@@ -219,15 +225,19 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     def _update_title(self) -> None:
         if not self.is_mounted:
             return
-        route, member = self._router.route, self._controller.connected_member
+        route = self._router.route
+        member = self._controller.connected_member
         spans: list[Span] = []
         if self._stale_since and self._has_data:
             spans.append(Span(f" · ⚠ stale: read before {self._stale_since.removeprefix('before ')}", Tone.BLOCKED))
+
         if route == SessionRoute():
             spans.append(Span(f" · via {member}" if member and not self._stale_since else "", Tone.DIM))
         else:
             user = f" as {route.credentials.login.user}" if route.credentials.login else ""
-            spans.insert(0, Span(f" · via {member or route.address or route.member or 'any'}{user}", Tone.WAITING))
+            server = member or route.address or route.member or "any"
+            spans.insert(0, Span(f" · via {server}{user}", Tone.WAITING))
+
         available = self._tree_pane.size.width - 14 - sum(measure_width(span.text) for span in spans)
         cursor = elide_middle(sanitize(self._tree.cursor), max(20, available))
         self._tree_pane.set_title_spans(Span("3 ", Tone.KEY), Span("Znodes", Tone.STRONG), Span(f"  {cursor}"), *spans)
@@ -266,14 +276,10 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             return not is_busy and self._session.make_znode_connector is not None
         if self._prompt.is_open:
             return False
+
         match action:
-            case "tool" if self._session.settings.served and parameters[0] in LOCAL_TOOLS:
-                return False
             case "tool":
-                available = self._view is not None and (
-                    self._session.make_znode_connector is not None or parameters[0] in VALUE_TOOLS
-                )
-                return available and not (self._session.settings.read_only and parameters[0] in WRITE_TOOLS)
+                return self._can_use_tool(str(parameters[0]))
             case "back":
                 return self._history.can_go_back
             case "clear_filter":
@@ -286,6 +292,16 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
                 return not self._value_pane.showing_stat
             case _:
                 return True
+
+    def _can_use_tool(self, name: str) -> bool:
+        settings = self._session.settings
+        if self._view is None:
+            return False
+        if settings.served and name in LOCAL_TOOLS:
+            return False
+        if settings.read_only and name in WRITE_TOOLS:
+            return False
+        return self._session.make_znode_connector is not None or name in VALUE_TOOLS
 
     def action_filter(self) -> None:
         row = self._tree.model.get_row(self._tree.cursor_row)
@@ -305,9 +321,9 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         start = self._tree.cursor.rstrip("/") + "/"
         self._prompt.ask(
             "go",
-            "go to",
-            "/path/of/a/znode",
-            start,
+            label="go to",
+            placeholder="/path/of/a/znode",
+            text=start,
             is_path=True,
             suggestions=self._history.suggestions,
             completer=self._controller.complete_path,
@@ -326,11 +342,10 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
 
     def action_bookmark(self) -> None:
         path = self._tree.cursor
-        bookmarked = self._history.toggle_bookmark(path)
-        self.notify(
-            f"Bookmarked {path!a}. Press g, then ↑ to return." if bookmarked else f"Removed bookmark {path!a}.",
-            markup=False,
-        )
+        if self._history.toggle_bookmark(path):
+            self.notify(f"Bookmarked {path!a}. Press g, then ↑ to return.", markup=False)
+        else:
+            self.notify(f"Removed bookmark {path!a}.", markup=False)
 
     def action_cycle_format(self) -> None:
         self._value_pane.cycle_format()
@@ -355,9 +370,13 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
 
     def action_search(self) -> None:
         """Search the subtree. A filter without a match becomes a search for its text below the filtered znode."""
-        branch, path, query = self._filtered_branch, self._tree.cursor, ""
+        branch = self._filtered_branch
+        path = self._tree.cursor
+        query = ""
+
         if branch is not None and branch.filter and not len(branch):
-            path, query = branch.path, branch.filter
+            path = branch.path
+            query = branch.filter
             self._apply_filter("")
         if self._view is not None:
             self._tools.start("find", self._view, path, query)
@@ -370,7 +389,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     def _tools(self) -> ZnodeTools:
         from zktui.tui.znodes.tools import ZnodeTools  # noqa: PLC0415  # keeps the first paint fast
 
-        return ZnodeTools(self._session, self._router, self._prompt, self._value_pane, self._show_tool_result)
+        return ZnodeTools(self._session, self._router, self._prompt, self._value_pane, on_done=self._show_tool_result)
 
     def _show_tool_result(self, path: str, rerouted: bool) -> None:
         """Reload the tree and go to `path` after a tool has changed or found something."""

@@ -57,7 +57,9 @@ class PipeScreen(CancelOnRemoveMixin, Screen[None]):
 
     def __init__(self, path: str, command: str, data: bytes) -> None:
         super().__init__()
-        self._heading, self._command, self._data = f"{path} | {command}", command, data
+        self._heading = f"{path} | {command}"
+        self._command = command
+        self._data = data
         self._output = b""
         self._view = DataView()
         self._pane = Pane(self._view)

@@ -64,7 +64,9 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
     def __init__(self, label: str, work: Callable[[ProgressTask], T]) -> None:
         """`label` is shown with the progress until the work starts a phase."""
         super().__init__()
-        self._label, self._work, self._total = label, work, 0
+        self._label = label
+        self._work = work
+        self._total = 0
         self._progress = Progress()
         self._threads = DaemonThreadPool("znode-change", 1)
 
@@ -79,8 +81,11 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
         self.run_worker(self._run, name=self._label)
 
     def start_phase(self, label: str, rate: float, total: int = 0) -> Progress:
-        self._label, self._total, self._progress = label, total, Progress(rate, self._progress.stop)
-        return self._progress
+        progress = Progress(rate, self._progress.stop)
+        self._label = label
+        self._total = total
+        self._progress = progress
+        return progress
 
     def ask(self, build_dialog: Callable[[], ModalScreen[bool]]) -> bool:
         request = DialogRequested(build_dialog)
@@ -112,7 +117,9 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
         except (InvalidExportError, StorageError) as error:
             self.dismiss(str(error))
         except OSError as error:
-            self.dismiss(f"{error.filename or 'A file'}: {error.strerror or error}.")
+            file = error.filename or "A file"
+            reason = error.strerror or error
+            self.dismiss(f"{file}: {reason}.")
         except BrowserError as error:
             self.dismiss(f"{error.reason}.")
         except Exception as error:  # noqa: BLE001  # the screen must close after any error

@@ -48,27 +48,27 @@ def _build_subtree_cell(subtree: SubtreeUsage, root: str) -> TableCell:
 
 
 def _build_count_cell(number: int, tone: Tone = Tone.PLAIN) -> TableCell:
-    return build_cell(f"{number:,}", tone, number)
+    return build_cell(f"{number:,}", tone, sort_value=number)
 
 
 def _build_size_cell(byte_count: int, tone: Tone = Tone.PLAIN) -> TableCell:
-    return build_cell(format_size(byte_count), tone, byte_count)
+    return build_cell(format_size(byte_count), tone, sort_value=byte_count)
 
 
 MATCH_TABLE = TableLayout[ZnodeState, TableCell](
-    (Column("ZNODE", 30, 120), lambda znode, _: build_cell(znode.path)),
-    (Column("WHERE", 20, 90), lambda _, match: match),
+    (Column("ZNODE", min_width=30, max_width=120), lambda znode, _: build_cell(znode.path)),
+    (Column("WHERE", min_width=20, max_width=90), lambda _, match: match),
     (
-        Column("SIZE", 8, 12, "right", drop_priority=1),
+        Column("SIZE", min_width=8, max_width=12, align="right", drop_priority=1),
         lambda znode, _: _build_size_cell(znode.stat.data_length, Tone.DIM),
     ),
 )
 USAGE_TABLE = TableLayout[SubtreeUsage, str](
-    (Column("ZNODE", 30, 120), _build_subtree_cell),
-    (Column("SIZE", 9, 12, "right"), lambda subtree, _: _build_size_cell(subtree.size)),
-    (Column("ZNODES", 7, 12, "right"), lambda subtree, _: _build_count_cell(subtree.znodes)),
+    (Column("ZNODE", min_width=30, max_width=120), _build_subtree_cell),
+    (Column("SIZE", min_width=9, max_width=12, align="right"), lambda subtree, _: _build_size_cell(subtree.size)),
+    (Column("ZNODES", min_width=7, max_width=12, align="right"), lambda subtree, _: _build_count_cell(subtree.znodes)),
     (
-        Column("EPHEMERAL", 9, 12, "right", drop_priority=1),
+        Column("EPHEMERAL", min_width=9, max_width=12, align="right", drop_priority=1),
         lambda subtree, _: _build_count_cell(subtree.ephemerals, Tone.DIM),
     ),
 )
@@ -136,7 +136,8 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
     ) -> None:
         """`heading` names the search below `root`. `open_client` opens the session and may block."""
         super().__init__()
-        self._heading, self._root = heading, root
+        self._heading = heading
+        self._root = root
         self._build_rows = build_rows
         self._open_client = open_client
         self._grid = Grid(columns, empty_message="Reading …")
@@ -145,7 +146,8 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
         self._progress = Progress()
         self._threads = DaemonThreadPool("znode-walk", 1)
         self._started_at = time.monotonic()
-        self._end_message, self._end_tone = "", Tone.DIM
+        self._end_message = ""
+        self._end_tone = Tone.DIM
 
     def compose(self) -> ComposeResult:
         yield self._pane
@@ -177,7 +179,8 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
             self._end_message = "stopped"
             self._grid.set_empty_message("")
         except BrowserError as error:
-            self._end_message, self._end_tone = f"⚠ {error.reason}", Tone.BLOCKED
+            self._end_message = f"⚠ {error.reason}"
+            self._end_tone = Tone.BLOCKED
             self._grid.set_empty_message("")
         finally:
             if client is not None:
@@ -204,10 +207,12 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
         state = self._end_message or f"{self._progress.znode_count / elapsed:,.0f} per second"
         if self._end_message and not self._progress.stop.is_set():
             self._progress.stop.set()
+
         denied_count = self._progress.denied_count
         gaps = f" · {format_count(denied_count, 'znode')} not readable" if denied_count else ""
         if too_large_count := self._progress.too_large_count:
             gaps += f" · {format_count(too_large_count, 'value')} too large"
+
         tone = self._end_tone if self._end_message else Tone.WAITING
         self._pane.set_title_spans(
             Span(self._heading, Tone.STRONG),

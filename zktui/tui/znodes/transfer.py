@@ -44,7 +44,9 @@ from zktui.znodes.transfer.diff import Difference, parse_side, suggest_file_pref
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
 from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
-CREATES, OVERWRITES, DELETES = "creates", "overwrites", "deletes"
+CREATES = "creates"
+OVERWRITES = "overwrites"
+DELETES = "deletes"
 
 
 class SubtreeEditor(ZnodeEditor):
@@ -57,7 +59,8 @@ class SubtreeEditor(ZnodeEditor):
 
     async def export(self, path: str, name: str, login_hint: str) -> bool:
         def write(client: ZnodeClient, progress: Progress) -> ExportStream:
-            if (file := _expand_path(name)).exists():
+            file = _expand_path(name)
+            if file.exists():
                 raise ChangeRefusedError(f"{name} already exists.", "Choose another name.")
             stream = ExportStream(client, path, progress)
             save_export(file, stream)
@@ -84,23 +87,28 @@ class SubtreeEditor(ZnodeEditor):
         def read_comparison(client: ZnodeClient, progress: Progress) -> Comparison:
             with ExitStack() as stack:
                 theirs: Iterable[ZnodeRecord]
-                if (side := parse_side(other)) is None:
-                    theirs = stack.enter_context(load_export(str(_expand_path(other.removeprefix("file:")).absolute())))
+                side = parse_side(other)
+                if side is None:
+                    file = _expand_path(other.removeprefix("file:")).absolute()
+                    theirs = stack.enter_context(load_export(str(file)))
                 else:
-                    other_client = stack.enter_context(closing(open_other(side[0]))) if side[0] else client
-                    theirs = suggest_file_prefix(other, read_subtree(_sync_client(other_client), side[1], progress))
-                return gather_differences(
-                    path, client.chroot, read_subtree(_sync_client(client), path, progress), theirs
-                )
+                    other_name, other_path = side
+                    other_client = stack.enter_context(closing(open_other(other_name))) if other_name else client
+                    theirs = suggest_file_prefix(other, read_subtree(_sync_client(other_client), other_path, progress))
+
+                ours = read_subtree(_sync_client(client), path, progress)
+                return gather_differences(path, client.chroot, ours, theirs)
 
         comparison = await self._read("Comparing", read_comparison)
-        selected = comparison and await self._app.push_screen_wait(
-            ComparisonScreen(comparison, other, read_only=read_only)
-        )
+        if comparison is None:
+            return False
+        selected = await self._app.push_screen_wait(ComparisonScreen(comparison, other, read_only=read_only))
         if not selected:
             return False
+
         replaces = any(difference.left is not None for difference in selected)
-        execution = await self._execute(build_diff_edit(path, selected), EditQuestion("apply", path, replaces))
+        question = EditQuestion("apply", path, must_type_path=replaces)
+        execution = await self._execute(build_diff_edit(path, selected), question)
         return self._report_result(execution)
 
 
@@ -118,7 +126,8 @@ class ComparisonScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[list[Dif
 
     def __init__(self, comparison: Comparison, other: str, *, read_only: bool) -> None:
         super().__init__()
-        self._comparison, self._other = comparison, other.removeprefix("file:")
+        self._comparison = comparison
+        self._other = other.removeprefix("file:")
         self._by_path = {difference.path: difference for difference in comparison.differences}
         self._obstacles = find_obstacles(comparison)
         self._grid = Grid(COMPARISON_TABLE.columns, empty_message="No differences.", markable=not read_only)
@@ -126,16 +135,18 @@ class ComparisonScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[list[Dif
         self._threads = DaemonThreadPool("znode-diff", 1)
 
     def compose(self) -> ComposeResult:
-        comparison, list_pane, diff_pane = self._comparison, GridPane(self._grid), Pane(self._page)
-        summary = f"{len(comparison.differences):,} differ" + (
-            f", {comparison.same_count:,} same" if comparison.is_complete else " (list truncated)"
-        )
+        comparison = self._comparison
+        list_pane = GridPane(self._grid)
+        diff_pane = Pane(self._page)
+        summary = f"{len(comparison.differences):,} differ"
+        summary += f", {comparison.same_count:,} same" if comparison.is_complete else " (list truncated)"
         list_pane.set_title_spans(Span(summary, Tone.STRONG), f" · {comparison.root} and {self._other}")
         diff_pane.set_title_spans("- current  + other", " · space selects" if self._grid.markable else "")
         yield from (list_pane, diff_pane, KeyBar())
 
     def on_mount(self) -> None:
-        root, differences = self._comparison.root, self._comparison.differences
+        root = self._comparison.root
+        differences = self._comparison.differences
         self._grid.set_rows(
             [COMPARISON_TABLE.build_row(diff.path, diff, root, self._obstacles.get(diff.path)) for diff in differences]
         )
@@ -160,18 +171,20 @@ class ComparisonScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[list[Dif
 
     def action_apply(self) -> None:
         marks = self._grid.marks
-        if (
-            problem := find_selection_error(self._comparison, marks)
-            if marks
-            else "Nothing selected. Press space or a to select."
-        ):
+        if not marks:
+            self.notify("Nothing selected. Press space or a to select.", severity="warning", markup=False)
+        elif problem := find_selection_error(self._comparison, marks):
             self.notify(problem, severity="warning", markup=False)
         else:
             self.dismiss([difference for difference in self._comparison.differences if difference.path in marks])
 
 
 def _get_effect(difference: Difference) -> str:
-    return CREATES if difference.left is None else DELETES if difference.right is None else OVERWRITES
+    if difference.left is None:
+        return CREATES
+    if difference.right is None:
+        return DELETES
+    return OVERWRITES
 
 
 def _build_record_diff(left: ZnodeRecord | None, right: ZnodeRecord | None) -> list[Span]:
@@ -190,8 +203,11 @@ def _build_record_diff(left: ZnodeRecord | None, right: ZnodeRecord | None) -> l
 def _summarize_record(record: ZnodeRecord | None) -> str:
     if record is None:
         return "(does not exist)"
+    if record.read_error:
+        return record.read_error
     size = "null" if record.data is None else format_size(len(record.data))
-    return record.read_error or f"({size}; {' '.join(map(format_entry, record.acl or ()))})"
+    acl = " ".join(map(format_entry, record.acl or ()))
+    return f"({size}; {acl})"
 
 
 def _sync_client(client: ZnodeClient) -> ZnodeClient:
@@ -208,8 +224,11 @@ def _expand_path(name: str) -> Path:
 
 
 def _build_difference_cell(difference: Difference) -> TableCell:
-    one_sided = {CREATES: "only in other", DELETES: "only in current"}
-    return build_cell(one_sided.get(_get_effect(difference), f"conflict: {', '.join(difference.kinds)}"))
+    if difference.left is None:
+        return build_cell("only in other")
+    if difference.right is None:
+        return build_cell("only in current")
+    return build_cell(f"conflict: {', '.join(difference.kinds)}")
 
 
 def _build_effect_cell(difference: Difference, obstacle: str | None) -> TableCell:
@@ -220,7 +239,13 @@ def _build_effect_cell(difference: Difference, obstacle: str | None) -> TableCel
 
 
 COMPARISON_TABLE = TableLayout[Difference, str, str | None](
-    (Column("ZNODE", 24, 100), lambda difference, root, _: build_cell(to_absolute(difference.path, root))),
-    (Column("DIFFERENCE", 10, 30), lambda difference, _, __: _build_difference_cell(difference)),
-    (Column("IF APPLIED", 11, 30), lambda difference, _, obstacle: _build_effect_cell(difference, obstacle)),
+    (
+        Column("ZNODE", min_width=24, max_width=100),
+        lambda difference, root, _: build_cell(to_absolute(difference.path, root)),
+    ),
+    (Column("DIFFERENCE", min_width=10, max_width=30), lambda difference, _, __: _build_difference_cell(difference)),
+    (
+        Column("IF APPLIED", min_width=11, max_width=30),
+        lambda difference, _, obstacle: _build_effect_cell(difference, obstacle),
+    ),
 )

@@ -98,7 +98,9 @@ class ZnodeTree(VirtualLineView):
         self._stats.clear()
         self._marked_until.clear()
         self._requested.clear()
-        self._path, self._is_note, self._row = "/", False, 0
+        self._path = "/"
+        self._is_note = False
+        self._row = 0
         self.sync_with_model()
 
     def stat(self, path: str) -> Stat | None:
@@ -110,6 +112,7 @@ class ZnodeTree(VirtualLineView):
         self._stats[path] = stat
         if stat == previous:
             return
+
         if len(self._stats) > MAX_CACHED_STATS:
             oldest = next(iter(self._stats))
             del self._stats[oldest]
@@ -155,7 +158,9 @@ class ZnodeTree(VirtualLineView):
         row = self.model.find_row_index(branch.path)
         if row is None:
             return
-        if get_parent_path(self._path) != branch.path or self._is_note or self.model.find_row_index(self._path) is None:
+
+        is_on_child = get_parent_path(self._path) == branch.path and not self._is_note
+        if not is_on_child or self.model.find_row_index(self._path) is None:
             self._move_cursor(row + 1 if len(branch) else row)
         self.jump_to_row(row)
         self.reveal(self._row)
@@ -168,10 +173,13 @@ class ZnodeTree(VirtualLineView):
     # -- cursor
 
     def _move_cursor(self, row: int) -> None:
-        tree_row = self.model.get_row(max(0, min(row, len(self.model) - 1)))
+        row = max(0, min(row, len(self.model) - 1))
+        tree_row = self.model.get_row(row)
         moved = (tree_row.path, tree_row.is_note) != (self._path, self._is_note)
-        self._path, self._is_note = tree_row.path, tree_row.is_note
-        self._row = max(0, min(row, len(self.model) - 1))
+        self._path = tree_row.path
+        self._is_note = tree_row.is_note
+        self._row = row
+
         self.reveal(self._row)
         self.refresh()
         if moved:
@@ -210,16 +218,17 @@ class ZnodeTree(VirtualLineView):
         if tree_row.is_note and tree_row.branch is not None:
             text, tone = self._describe_branch(tree_row.branch)
             return [Segment(f"{indent}{text}", tones[tone])]
+
         stat = self._stats.get(tree_row.path)
-        mark = "▾" if tree_row.branch is not None else "·" if stat is None else "▸" if stat.num_children else " "
         details = self._build_details(tree_row, stat)
-        changed = tree_row.path in self._marked_until and not tree_row.deleted
-        prefix = f"{indent[1:]}{' ' if tree_row.deleted else mark} "
+        prefix = f"{indent[1:]}{_choose_branch_mark(tree_row, stat)} "  # the first cell is for the change mark
         name = sanitize(get_basename(tree_row.path))
         space = self.scrollable_content_region.width - 1 - measure_width(prefix)
         while len(details) > 1 and space - _measure_details(details) < min(MIN_NAME_WIDTH, measure_width(name)):
             details.pop()
         name = elide_middle(name, max(MIN_NAME_WIDTH // 2, space - _measure_details(details)))
+
+        changed = tree_row.path in self._marked_until and not tree_row.deleted
         style = tones[Tone.DIM] + DELETED_STYLE if tree_row.deleted else tones[Tone.PLAIN]
         return [
             Segment(CHANGE_MARK if changed else " ", tones[Tone.WAITING]),
@@ -235,18 +244,19 @@ class ZnodeTree(VirtualLineView):
             return [("  deleted", Tone.WAITING)]
         if stat is None:
             return []
+
         details: list[tuple[str, Tone]] = []
         if stat.num_children:
             branch = tree_row.branch
-            listed = (
-                len(branch.names) - len(branch.deleted)
-                if branch and branch.state is BranchState.LISTED
-                else stat.num_children
-            )
+            listed = stat.num_children
+            if branch and branch.state is BranchState.LISTED:
+                listed = len(branch.names) - len(branch.deleted)
             listed_note = f", {listed:,} listed" if listed != stat.num_children else ""
             details.append((f" ({stat.num_children:,}{listed_note})", Tone.DIM))
+
         if stat.ephemeral_owner:
-            details.append((f"  {format_owner(stat).partition(' 0x')[0]}", Tone.WAITING))
+            kind, _, _ = format_owner(stat).partition(" 0x")
+            details.append((f"  {kind}", Tone.WAITING))
         if stat.data_length:
             details.append((f"  {format_size(stat.data_length)}", Tone.DIM))
         return details
@@ -291,23 +301,32 @@ class ZnodeTree(VirtualLineView):
 
     def action_expand_or_descend(self) -> None:
         tree_row = self.model.get_row(self._row)
-        if tree_row.branch is not None and not tree_row.is_note:
+        if tree_row.is_note:
+            return
+        if tree_row.branch is not None:
             self._move_cursor(self._row + 1)
-        elif not tree_row.is_note:
+        else:
             self._expand(tree_row.path)
 
     def action_collapse_or_ascend(self) -> None:
         tree_row = self.model.get_row(self._row)
-        if tree_row.branch is not None and not tree_row.is_note and tree_row.path != "/":
+        if tree_row.is_note:
+            self.go_to(tree_row.path)
+            return
+        if tree_row.path == "/":
+            return
+
+        if tree_row.branch is not None:
             self._collapse(tree_row.path)
-        elif tree_row.path != "/" or tree_row.is_note:
-            self.go_to(tree_row.path if tree_row.is_note else get_parent_path(tree_row.path))
+        else:
+            self.go_to(get_parent_path(tree_row.path))
 
     def _expand(self, path: str) -> None:
         stat = self._stats.get(path)
         if stat is not None and not stat.num_children and path != "/":
             self.post_message(self.StatsNeeded([path]))
             return
+
         parent = self.model.find_branch(get_parent_path(path))
         if path != "/" and parent is not None:
             parent.expand(get_basename(path))
@@ -324,11 +343,23 @@ class ZnodeTree(VirtualLineView):
         row = self.scroll_offset.y + event.y
         if row >= len(self.model):
             return
+
         same_row = row == self._row
         self._move_cursor(row)
         depth = self.model.get_row(row).depth
-        if event.chain > 1 or (same_row and event.x <= 2 + INDENT * depth):
+        is_before_name = event.x <= 2 + INDENT * depth
+        if event.chain > 1 or (same_row and is_before_name):
             self.action_toggle_branch()
+
+
+def _choose_branch_mark(tree_row: TreeRow, stat: Stat | None) -> str:
+    if tree_row.deleted:
+        return " "
+    if tree_row.branch is not None:
+        return "▾"
+    if stat is None:
+        return "·"
+    return "▸" if stat.num_children else " "
 
 
 def _measure_details(details: Sequence[tuple[str, Tone]]) -> int:

@@ -68,7 +68,7 @@ class DataView(VirtualLineView):
         super().__init__(id=id)
         self._rows: Sequence[str | tuple[str, str]] = ()
         self._format = DisplayFormat.TEXT
-        self._notice: tuple[str, Tone] | None = None
+        self._notice: Span | None = None
         self._marked: frozenset[int] = frozenset()
         """The indexes of the rows that are new since the document's previous version."""
 
@@ -84,7 +84,7 @@ class DataView(VirtualLineView):
     @property
     def notice(self) -> str:
         """The message shown in place of a document, or "" if a document is shown."""
-        return self._notice[0] if self._notice else ""
+        return self._notice.text if self._notice else ""
 
     def show_rows(
         self, rows: Sequence[str | tuple[str, str]], value_format: DisplayFormat, *, is_update: bool = False
@@ -95,17 +95,21 @@ class DataView(VirtualLineView):
         elif rows != self._rows and len(rows) <= MAX_MARKED_ROWS and not isinstance(rows, HexRows):
             previous = set(self._rows)
             self._marked = frozenset(number for number, row in enumerate(rows) if row not in previous)
-        self._rows, self._format, self._notice = rows, value_format, None
+        self._rows = rows
+        self._format = value_format
+        self._notice = None
         self._update_layout(is_update)
 
     def show_notice(self, message: str, tone: Tone = Tone.DIM) -> None:
         """Show a message in place of a document. The message may contain control characters."""
-        self._rows, self._notice, self._marked = (), (message, tone), frozenset()
+        self._rows = ()
+        self._notice = Span(message, tone)
+        self._marked = frozenset()
         self._update_layout(is_update=False)
 
     def _update_layout(self, is_update: bool) -> None:
         sample = (self._rows[row] for row in range(min(len(self._rows), WIDTH_SAMPLE_ROWS)))
-        cells = max((len(r) if isinstance(r, str) else STAT_LABEL_WIDTH + len(r[1]) for r in sample), default=0)
+        cells = max(map(_measure_row, sample), default=0)
         self.set_content_size(cells + 2, len(self._rows) or 1)
         if not is_update:
             self.scroll_to(0, 0, animate=False)
@@ -118,9 +122,10 @@ class DataView(VirtualLineView):
         tones = self.get_tone_styles()
         gutter = Segment(" ", tones[Tone.PLAIN])
         if self._notice is not None:
-            return [gutter, Segment(sanitize(self._notice[0]), tones[self._notice[1]])]
+            return [gutter, Segment(sanitize(self._notice.text), tones[self._notice.tone])]
         if not self._rows:
             return []
+
         line = self._rows[row]
         if row in self._marked:
             gutter = Segment(CHANGE_MARK, tones[Tone.WAITING])
@@ -131,12 +136,14 @@ class DataView(VirtualLineView):
                 Segment(fit_to_width(name, STAT_LABEL_WIDTH), tones[Tone.DIM]),
                 Segment(sanitize(value), tones[Tone.PLAIN]),
             ]
+
         if self._format is DisplayFormat.JSON:
             is_wrapped_string = row > 0 and len(self._rows[row - 1]) == WRAP_WIDTH
             spans = [Span(line, Tone.JSON_STRING)] if is_wrapped_string else _highlight_json(line)
             return [gutter, *(Segment(sanitize(span.text), tones[span.tone]) for span in spans)]
         if self._format is DisplayFormat.HEX:
-            offset, rest = line[:6], line[6:]
+            offset = line[:6]
+            rest = line[6:]
             return [gutter, Segment(offset, tones[Tone.DIM]), Segment(rest, tones[Tone.PLAIN])]
         return [gutter, Segment(sanitize(line, 8), tones[Tone.PLAIN])]
 
@@ -151,6 +158,13 @@ class DataView(VirtualLineView):
 
     def action_pan(self, delta: int) -> None:
         self.scroll_to(x=self.scroll_offset.x + delta, animate=False)
+
+
+def _measure_row(row: str | tuple[str, str]) -> int:
+    if isinstance(row, str):
+        return len(row)
+    _, value = row
+    return STAT_LABEL_WIDTH + len(value)
 
 
 def _highlight_json(line: str) -> Iterator[Span]:
@@ -221,7 +235,10 @@ class ValuePane(Pane):
 
     def show_message(self, message: str, tone: Tone = Tone.DIM) -> None:
         """Show a message in place of a znode."""
-        self.path, self._znode, self._loading_since, self._deleted = "", None, 0.0, False
+        self.path = ""
+        self._znode = None
+        self._loading_since = 0.0
+        self._deleted = False
         self.data_view.show_notice(message, tone)
         self._update_title()
 
@@ -231,8 +248,11 @@ class ValuePane(Pane):
         `serving` is whether any member is known to be serving.
         """
         if path != self.path or not self._loading_since:
-            self.path, self._znode, self._deleted = path, None, False
+            self.path = path
+            self._znode = None
+            self._deleted = False
             self._loading_since = time.monotonic()
+
         waited = time.monotonic() - self._loading_since
         if not serving:
             self.data_view.show_notice("⚠ No member is up. Waiting to read this znode.", Tone.BLOCKED)
@@ -245,16 +265,23 @@ class ValuePane(Pane):
     def show(self, path: str, result: Znode | BrowserError, last: Znode | None, login_hint: str) -> None:
         """Show the znode, or the reason why it cannot be read. For a deleted znode, show its `last` value."""
         is_update = self.path == path and self._znode is not None
-        if not is_update or (isinstance(result, BrowserError) and result.not_found):
+        is_deleted = isinstance(result, BrowserError) and result.not_found
+        if not is_update or is_deleted:
             self.show_details(self.path, ())
-        self.path, self._loading_since = path, 0.0
-        self._deleted = isinstance(result, BrowserError) and result.not_found
-        self._znode = last if self._deleted else result if isinstance(result, Znode) else None
+
+        self.path = path
+        self._loading_since = 0.0
+        self._deleted = is_deleted
+        if isinstance(result, Znode):
+            self._znode = result
+        else:
+            self._znode = last if is_deleted else None
+
         if self._znode is not None:
             self._paint(is_update=is_update)
         elif isinstance(result, BrowserError):
-            suffix = " Its last value is unknown." if self._deleted else ""
-            self.data_view.show_notice(f"⚠ {result.reason}{'.' if suffix else ''}{suffix}", Tone.BLOCKED)
+            suffix = ". Its last value is unknown." if is_deleted else ""
+            self.data_view.show_notice(f"⚠ {result.reason}{suffix}", Tone.BLOCKED)
             if result.denied:
                 self.show_details(path, (f"{login_hint} {UNREADABLE_NOT_WATCHED_MESSAGE}",))
         self._update_title()
@@ -288,21 +315,21 @@ class ValuePane(Pane):
         elif not self._znode.data:
             self.data_view.show_notice("No data: 0 bytes.")
         else:
-            columns = 16 if self.data_view.scrollable_content_region.width >= HEX_WIDTH else 8
-            render = partial(render_value, self._znode.data, self._format, columns)
-            if len(self._znode.data) <= MAX_INLINE_BYTES and is_plain_text(self._znode.data):
-                self._show_document(render(), is_update=is_update)
-            else:
-                self.run_worker(
-                    partial(self._lay_out_in_thread, render, is_update=is_update),
-                    name=LAYOUT_WORKER,
-                    group=LAYOUT_WORKER,
-                    exclusive=True,
-                )
+            self._show_data(self._znode.data, is_update=is_update)
+
+    def _show_data(self, data: bytes, *, is_update: bool) -> None:
+        hex_columns = 16 if self.data_view.scrollable_content_region.width >= HEX_WIDTH else 8
+        render = partial(render_value, data, self._format, hex_columns)
+        if len(data) <= MAX_INLINE_BYTES and is_plain_text(data):
+            self._show_document(render(), is_update=is_update)
+        else:
+            lay_out = partial(self._lay_out_in_thread, render, is_update=is_update)
+            self.run_worker(lay_out, name=LAYOUT_WORKER, group=LAYOUT_WORKER, exclusive=True)
 
     async def _lay_out_in_thread(self, render: Callable[[], RenderedValue], *, is_update: bool) -> None:
         """Decode and lay out a large value in a thread, so that the UI remains responsive."""
-        znode, self.preparing = self._znode, True
+        znode = self._znode
+        self.preparing = True
         try:
             rendered = await self._threads.run(render)
         finally:
@@ -322,6 +349,7 @@ class ValuePane(Pane):
         spans = [Span(f" · {label}") for label in labels]
         if self._deleted:
             spans.insert(0, Span(" · deleted (last known value)", Tone.BLOCKED) if self._znode else Span(" · deleted"))
+
         available = self.size.width - 4 - sum(measure_width(sanitize(span.text)) for span in spans)
         self.set_title_spans(Span(elide_middle(sanitize(self.path), max(20, available))), *spans)
 
@@ -345,7 +373,8 @@ class ValuePane(Pane):
             self.notify(f"No data to {verb}.", severity="warning", markup=False)
             return None
         if znode.truncated:
-            total, read = format_size(znode.stat.data_length), format_size(len(znode.data))
+            total = format_size(znode.stat.data_length)
+            read = format_size(len(znode.data))
             message = f"The value is too large to {verb}: {total}, of which {read} were read."
             self.notify(message, severity="warning", markup=False)
             return None
@@ -370,12 +399,16 @@ class ValuePane(Pane):
         if data is None:
             return
         try:
-            text, suffix = data.decode(), ""
+            text = data.decode()
+            suffix = ""
         except UnicodeDecodeError:
-            text, suffix = data.hex(), " as hex (binary data)"
+            text = data.hex()
+            suffix = " as hex (binary data)"
+
         get_app(self).copy_to_clipboard(text)
         message = f"Copied the value of {self.path!a}: {format_size(len(data))}{suffix}"
-        if len(text.encode()) * 4 // 3 > MAX_CLIPBOARD_BYTES:
+        base64_size = len(text.encode()) * 4 // 3
+        if base64_size > MAX_CLIPBOARD_BYTES:
             self.notify(f"{message}. Some terminals limit the clipboard to 56 KB.", severity="warning", markup=False)
         else:
             self.notify(message, markup=False, timeout=2)
@@ -383,5 +416,6 @@ class ValuePane(Pane):
 
 def _write_private_file(name: str, data: bytes) -> None:
     """Write a new file that only its owner can read, because znodes may hold passwords."""
-    with os.fdopen(os.open(Path(name).expanduser(), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+    descriptor = os.open(Path(name).expanduser(), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with os.fdopen(descriptor, "wb") as file:
         file.write(data)

@@ -69,9 +69,9 @@ class BranchWatcher:
         """Start watching, in the background, the top-level branches that contain these paths."""
         if self._client is not None and not self._client.is_alive:
             self._disconnect()
-        missing = (
-            {branch for path in paths if (branch := _get_top_branch(path)) != "/"} - self._watched - self._unwatchable
-        )
+
+        branches = {_get_top_branch(path) for path in paths} - {"/"}
+        missing = branches - self._watched - self._unwatchable
         idle = self._task is None or self._task.done()
         if missing and idle and self._view is not None and time.monotonic() >= self._retry_at:
             self._task = spawn_task(self._add_watches(missing), "watch znodes", self._on_error)
@@ -86,25 +86,31 @@ class BranchWatcher:
         self._threads.close()
 
     def _disconnect(self) -> None:
-        client, self._client = self._client, None
-        self._watched, self._unwatchable = set(), set()
+        client = self._client
+        self._client = None
+        self._watched = set()
+        self._unwatchable = set()
         if client is not None:
             with suppress(RuntimeError):  # the thread pool is closed, and the session with it
                 self._threads.submit(client.close)
 
     async def _add_watches(self, branches: set[str]) -> None:
         self._loop = asyncio.get_running_loop()
-        view, route = self._view, self._router.route
+        view = self._view
+        route = self._router.route
         if view is None:
             return
+
         try:
             if self._client is None:
                 opener = self._router.make_opener(view.ensemble, rank_pods(view))
                 client = await self._threads.run(partial(self._connect, opener))
-                if self._view is None or self._view.key != view.key or route != self._router.route:
+                is_outdated = self._view is None or self._view.key != view.key or route != self._router.route
+                if is_outdated:
                     self._threads.submit(client.close)
                     return
                 self._client = client
+
             client = self._client
             for branch in sorted(branches):
                 await self._threads.run(partial(client.watch, branch, partial(self._on_event, client)))
@@ -140,9 +146,11 @@ class BranchWatcher:
             self._retry_at = time.monotonic() + RETRY_DELAY / 10
             self._disconnect()
             return
+
         now = time.monotonic()
         if now - self._window_start > 1.0:
-            self._window_start, self._event_count = now, 0
+            self._window_start = now
+            self._event_count = 0
         self._event_count += 1
         if self._event_count > MAX_EVENTS_PER_SECOND:  # a single watch cannot be removed
             busy_branch = _get_top_branch(path)
@@ -150,6 +158,7 @@ class BranchWatcher:
             self._unwatchable.add(busy_branch)
             self._retry_at = now + RETRY_DELAY
             return
+
         self._changed.add(path)
         if event_type in (WatchEventType.CREATED, WatchEventType.DELETED):
             self._changed.add(get_parent_path(path))
@@ -159,7 +168,8 @@ class BranchWatcher:
 
     def _flush(self) -> None:
         self._flush_scheduled = False
-        changed, self._changed = self._changed, set()
+        changed = self._changed
+        self._changed = set()
         self._on_change(changed)
 
 
