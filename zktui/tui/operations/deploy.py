@@ -49,9 +49,9 @@ class DeployOperation:
         result = await self._service.execute_deploy(
             plan,
             confirmation,
-            lambda applied: on_progress(ProgressEvent(clock.timestamp(), applied.summary)),
-            on_progress,
-            lambda: self._stopped,
+            on_applied=lambda applied: on_progress(ProgressEvent(clock.timestamp(), applied.summary)),
+            on_progress=on_progress,
+            should_stop=lambda: self._stopped,
             waivers=Waivers(acknowledged=build_deploy_preview(plan).stop_codes),
         )
         return build_deploy_result(plan, result)
@@ -77,6 +77,11 @@ def parse_deploy_form(namespace: str, values: FormValues) -> DeploySpec | str:
     if values["size"] and parse_quantity(values["size"]) is None:
         return f"Invalid volume size {values['size']!r}. Use a quantity such as 10Gi."
     spec = DeploySpec(
-        namespace, values["name"] or DEFAULT_NAME, int(members), values["class"], values["size"], values["image"]
+        namespace=namespace,
+        name=values["name"] or DEFAULT_NAME,
+        members=int(members),
+        storage_class=values["class"],
+        volume_size=values["size"],
+        image=values["image"],
     )
     return find_spec_error(spec) or spec

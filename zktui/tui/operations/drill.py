@@ -49,8 +49,8 @@ class ProcessDrillOperation(_DrillOperation):
         self._review: ProcessReview | None = None
 
     async def prepare(self) -> OperationPreview:
-        self._review = review = await self._drills.review_process(self._ensemble, self._member)
-        return build_process_preview(review, self._read_only_reason)
+        self._review = await self._drills.review_process(self._ensemble, self._member)
+        return build_process_preview(self._review, self._read_only_reason)
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         review = self._review
@@ -74,15 +74,14 @@ class StorageDrillOperation(_DrillOperation):
 
     async def prepare(self) -> OperationPreview:
         outage = not self._orphan
-        self._review = review = await self._drills.review_storage(
-            self._ensemble, orphan=self._orphan, accept_outage=outage
-        )
-        return build_storage_preview(review, self._read_only_reason)
+        self._review = await self._drills.review_storage(self._ensemble, orphan=self._orphan, accept_outage=outage)
+        return build_storage_preview(self._review, self._read_only_reason)
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         review = self._review
         assert review is not None, "the operation must be prepared before it starts"
-        outage, codes = not self._orphan, build_storage_preview(review).stop_codes
+        outage = not self._orphan
+        codes = build_storage_preview(review).stop_codes
         outcome = await self._drills.run_storage_drill(
             review, confirmation, _adapt_progress(on_progress), accept_outage=outage, acknowledged=codes
         )

@@ -51,8 +51,10 @@ class OperationRun:
     waiting_for: str = ""
 
     def record(self, event: ProgressEvent) -> None:
-        self.waiting_for = event.text if event.kind is ProgressKind.WAIT else ""
-        if event.kind is not ProgressKind.WAIT:
+        if event.kind is ProgressKind.WAIT:
+            self.waiting_for = event.text
+        else:
+            self.waiting_for = ""
             self.lines.append(event)
 
 
@@ -87,16 +89,17 @@ class OperationRunner:
         """Start the operation and return its run, or None if another operation is running."""
         if self.active_run is not None:
             return None
-        self.latest = run = OperationRun(operation)
+        run = OperationRun(operation)
+        self.latest = run
 
         async def execute() -> None:
             try:
                 run.result = await operation.execute(confirmation, run.record)
             except RunStartError as error:
-                run.result = OperationResult(False, f"{error.message} {error.hint}".strip())
+                run.result = OperationResult(succeeded=False, text=f"{error.message} {error.hint}".strip())
             except Exception as error:  # noqa: BLE001  # A crashed run must not appear to run forever.
                 text = f"{CRASH_MESSAGE} ({type(error).__name__}). {CRASH_HINT} {self._report_error(error)}"
-                run.result = OperationResult(False, text, is_unknown=True)
+                run.result = OperationResult(succeeded=False, text=text, is_unknown=True)
             self._on_finished(run)
 
         self._task = spawn_task(execute(), f"work: {operation.title}")

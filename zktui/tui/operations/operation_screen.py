@@ -71,17 +71,17 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         self._key = key
         self._banner = Banner()
         self._runner = runner
-        self._run: OperationRun | None = (
-            runner.active_run if operation is None or runner.active_run is not None else None
-        )
+
+        self._run: OperationRun | None = runner.active_run
         shown = self._run.operation if self._run is not None else operation
         assert shown is not None, "the screen needs an operation or a run in progress"
         self._operation = shown
+
         self._first_seen = FirstSeenTracker()
         self._preview: OperationPreview | None = None
         self._page = Page()
         self._pane = Pane(self._page)
-        self._painted_state = (-1, "", False)
+        self._painted_state: tuple[int, str, bool] | None = None
         self._verbose = False
 
     def compose(self) -> ComposeResult:
@@ -100,7 +100,8 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
     def action_reload(self) -> None:
         """Reload the preview, and discard the result of a finished run."""
         if self._runner.active_run is None:
-            self._run = self._preview = None
+            self._run = None
+            self._preview = None
             self.run_worker(self._prepare, name="operation: prepare", exclusive=True)
 
     async def _prepare(self) -> None:
@@ -121,7 +122,13 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         read_only = self._session.settings.read_only
         self._first_seen.update(view)
         self._banner.paint(
-            view, ensemble, self._session.context, None, self._first_seen, read_only=read_only, tabbed=False
+            view,
+            ensemble,
+            self._session.context,
+            activity=None,
+            first_seen=self._first_seen,
+            read_only=read_only,
+            tabbed=False,
         )
 
     def _paint(self) -> None:
@@ -131,7 +138,10 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
             self._painted_state = _identify_progress(run)
             self._page.show(_build_progress_rows(run, verbose=self._verbose))
             # The result comes first, and the progress lines follow it.
-            (self._page.scroll_end if run.result is None else self._page.scroll_home)(animate=False)
+            if run.result is None:
+                self._page.scroll_end(animate=False)
+            else:
+                self._page.scroll_home(animate=False)
             self._pane.set_title_spans(f"{self._operation.title} ", _build_status_span(run.result))
         elif self._preview is None:
             self._page.show([build_row(" ", [Span("Running checks (dry run)…", Tone.DIM)])])
@@ -144,10 +154,13 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        if action == "start" and (self._run is not None or (self._preview is not None and self._preview.is_view_only)):
-            return False
         if action == "start":
+            is_view_only = self._preview is not None and self._preview.is_view_only
+            if self._run is not None or is_view_only:
+                return False
+            # With None, the footer still shows the disabled key.
             return True if self._preview is not None and self._preview.can_start else None
+
         if action == "stop":
             return self._run is not None and self._run.result is None and self._operation.can_stop
         if action == "reload":
@@ -183,7 +196,8 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
 
     def _confirm(self, preview: OperationPreview) -> None:
         rows = build_document_rows(_build_confirmation(preview), full_names=True, margin=0)
-        confirmation, title = preview.confirmation, f"{self._operation.title}?"
+        confirmation = preview.confirmation
+        title = f"{self._operation.title}?"
         dialog = ConfirmScreen(
             title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.obstacles or confirmation)
         )

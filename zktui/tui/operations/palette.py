@@ -27,9 +27,8 @@ def iter_operation_commands(
     from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415
 
     def open_operation(operation: Operation | None) -> None:
-        app.push_screen(
-            OperationScreen(session, painter, runner, operation, ensemble.key if ensemble is not None else None)
-        )
+        key = ensemble.key if ensemble is not None else None
+        app.push_screen(OperationScreen(session, painter, runner, operation, key=key))
 
     if runner.active_run is not None:
         yield ViewCommand(
@@ -37,6 +36,7 @@ def iter_operation_commands(
         )
     if session.objects is not None and not session.settings.all_namespaces:
         yield _build_deploy_command(app, session, open_operation)
+
     # Rollouts and drills support only ensembles that consist of a single StatefulSet.
     sts_view = ensemble if ensemble is not None and ensemble.ensemble.is_statefulset else None
     if sts_view is not None and session.objects is not None:
@@ -82,13 +82,12 @@ def _iter_rollout_commands(
         if session.rollouts is not None:
             open_operation(HistoryOperation(session.rollouts, ensemble))
 
-    def make_opener(action: UpdateAction) -> Callable[[], object]:
-        if action is UpdateAction.SET_RESOURCES:
-            return lambda: app.push_screen(
-                ResourcesFormScreen(),
-                lambda resources: open_update(action, resources) if resources is not None else None,
-            )
-        return lambda: open_update(action)
+    def on_resources_entered(resources: ResourceRequirements | None) -> None:
+        if resources is not None:
+            open_update(UpdateAction.SET_RESOURCES, resources)
+
+    def open_resources_form() -> object:
+        return app.push_screen(ResourcesFormScreen(), on_resources_entered)
 
     def format_command(*args: str) -> str:
         return command_hints.format_zktui(*args, ensemble.name, namespace=ensemble.namespace)
@@ -97,10 +96,13 @@ def _iter_rollout_commands(
         HISTORY_TITLE, f"{format_command('rollout', 'status')}, {format_command('rollout', 'history')}", open_history
     )
     for action in UpdateAction:
-        command = format_command(
-            *((action.value,) if action is UpdateAction.SET_RESOURCES else ("rollout", action.value))
-        )
-        yield SystemCommand(ACTION_TITLES[action], f"{command} (shows a preview first)", make_opener(action))
+        if action is UpdateAction.SET_RESOURCES:
+            command = format_command(action.value)
+            callback = open_resources_form
+        else:
+            command = format_command("rollout", action.value)
+            callback = partial(open_update, action)
+        yield SystemCommand(ACTION_TITLES[action], f"{command} (shows a preview first)", callback)
 
 
 def _iter_finish_commands(
@@ -134,6 +136,7 @@ def _iter_drill_commands(
             command,
             lambda create=create_operation: open_operation(create()),
         )
+
     for orphan, scope in ((True, "pods keep running"), (False, "with outage")):
         create_operation = partial(StorageDrillOperation, drills, view.ensemble, orphan=orphan)
         title = f"Drill: delete and recreate the StatefulSet ({scope})"

@@ -51,16 +51,16 @@ class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements |
             Span("esc ", Tone.KEY),
             Span("back"),
         ]
-        self.query_one("#status", Static).update(
-            to_content(Span(f"✗ {error}", Tone.BLOCKED)) if error else to_content(*keys)
-        )
+        spans = [Span(f"✗ {error}", Tone.BLOCKED)] if error else keys
+        self.query_one("#status", Static).update(to_content(*spans))
 
     def on_input_changed(self) -> None:
         self._show_status("")
 
     def on_input_submitted(self) -> None:
         """Validate and submit the form. An empty field leaves those resources unchanged."""
-        requests, limits = (self.query_one(name, Input).value.strip() for name in ("#requests", "#limits"))
+        requests = self.query_one("#requests", Input).value.strip()
+        limits = self.query_one("#limits", Input).value.strip()
         try:
             resources = ResourceRequirements(parse_resources(requests), parse_resources(limits))
         except InvalidQuantityError as error:
