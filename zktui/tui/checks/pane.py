@@ -96,9 +96,13 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._paint()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        (self._page if self.has_class("-zoomed") else self._grid).focus(scroll_visible)
+        self._focus_target.focus(scroll_visible)
         self._paint()
         return self
+
+    @property
+    def _focus_target(self) -> Page | Grid:
+        return self._page if self.has_class("-zoomed") else self._grid
 
     def on_resize(self, event: events.Resize) -> None:
         self.set_class(event.size.width < SIDE_BY_SIDE_MIN_WIDTH, "-narrow")
@@ -124,24 +128,29 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     def _paint(self) -> None:
         if not self.is_mounted:
             return
-        now, results = self._clock.now(), self.results
+        now = self._clock.now()
+        results = self.results
         self._grid.set_rows(rows.build_list_rows(results, now, show_passed=self._show_passed or not results))
-        wide = not self.has_class("-narrow")
-        checks = rows.list_all_checks(results)
-        counts = rows.format_result_counts(checks, with_labels=wide)
-        self._list_pane.set_title_spans(Span("4 ", Tone.KEY), "Checks", *([Span("  "), *counts] if counts else []))
+
+        title = [Span("4 ", Tone.KEY), "Checks"]
+        is_wide = not self.has_class("-narrow")
+        if counts := rows.format_result_counts(rows.list_all_checks(results), with_labels=is_wide):
+            title += [Span("  "), *counts]
+        self._list_pane.set_title_spans(*title)
+
         self._status_bar.show(self._build_status_line(now))
         self._paint_detail(now)
 
     def _build_status_line(self, now: float) -> StatusLine:
         """Describe the run in progress, or else the age of the oldest result."""
-        active_run, results = self._active_run, self.results
+        active_run = self._active_run
+        results = self.results
         if active_run is not None:
             scope = f"chapter {int(active_run.chapters[0])}" if len(active_run.chapters) == 1 else "all chapters"
-            ensemble_suffix = "" if self._view and active_run.key == self._view.key else f" of {active_run.key.name}"
-            return _to_status_line(
-                f"Checking {scope}{ensemble_suffix}… {format_age(now - active_run.started_at)}", Tone.WAITING
-            )
+            if self._view is None or active_run.key != self._view.key:
+                scope += f" of {active_run.key.name}"
+            return _to_status_line(f"Checking {scope}… {format_age(now - active_run.started_at)}", Tone.WAITING)
+
         reason = rows.all_unknown_reason(results)
         if reason:
             return _to_status_line(f"? All results unknown: {reason}", Tone.BLOCKED)
@@ -152,8 +161,11 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         return _to_status_line(f"Checked {rows.format_ago(oldest_age)}{hidden}", Tone.DIM)
 
     def _paint_detail(self, now: float) -> None:
-        chapter, check, skipped = self._selected_chapter, self.selected_check, self._selected_skipped
+        chapter = self._selected_chapter
+        check = self.selected_check
+        skipped = self._selected_skipped
         outcome = self.results.get(chapter) if chapter is not None else None
+
         if chapter is None or self._view is None:
             document = ()
         elif check is not None:
@@ -164,6 +176,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             document = build_chapter_document(self._view.key, chapter, None, ())
         else:
             document = build_chapter_document(self._view.key, chapter, outcome.checks, outcome.skipped)
+
         # Evidence and advice can contain commands, whose names must not be shortened.
         self._page.show(build_document_rows(document, full_names=True))
         age = [Span(f"  checked {rows.format_ago(now - outcome.at)}", Tone.DIM)] if outcome is not None else []
@@ -178,7 +191,11 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     @property
     def _selected_skipped(self) -> SkippedCheck | None:
         uid = self._grid.cursor_uid
-        return next((item for outcome in self.results.values() for item in outcome.skipped if item.code == uid), None)
+        for outcome in self.results.values():
+            for skipped in outcome.skipped:
+                if skipped.code == uid:
+                    return skipped
+        return None
 
     @property
     def _selected_chapter(self) -> Chapter | None:
@@ -186,7 +203,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         selected = self.selected_check or self._selected_skipped
         if selected is not None:
             return selected.chapter
-        return next((c for c in Chapter if rows.get_heading_uid(c) == self._grid.cursor_uid), None)
+        return next((chapter for chapter in Chapter if rows.get_heading_uid(chapter) == self._grid.cursor_uid), None)
 
     @on(Grid.CursorMoved)
     def _show_selected_row(self, event: Grid.CursorMoved) -> None:
@@ -214,6 +231,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     def _start_worker(self, chapters: Collection[Chapter]) -> None:
         if self._active_run is not None or self._view is None:
             return
+
         self._active_run = ActiveCheckRun(self._view.key, tuple(chapters), self._clock.now())
         self.run_worker(partial(self._inspect, self._view, self._active_run), name="checks", exclusive=True)
         if len(chapters) == 1:
@@ -230,7 +248,9 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             self._results[active_run.key] = rows.merge_report(previous, report, active_run.chapters, self._clock.now())
         finally:
             self._active_run = None
-        if not active_run.chapters and len(previous) < len(Chapter):
+
+        is_first_full_run = not active_run.chapters and len(previous) < len(Chapter)
+        if is_first_full_run:
             self._open_on_problems()
         self._paint()
         self.refresh_bindings()
@@ -246,7 +266,10 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
 
     def _select_chapter(self, chapter: Chapter) -> None:
         """Move the cursor to the chapter's heading, unless it is already in that chapter."""
-        if self._selected_chapter is not chapter and self._grid.move_to(uid := rows.get_heading_uid(chapter)):
+        if self._selected_chapter is chapter:
+            return
+        uid = rows.get_heading_uid(chapter)
+        if self._grid.move_to(uid):
             # Put the heading at the top, so that its checks appear below it.
             line = [row.uid for row in self._grid.rows].index(uid)
             self.call_after_refresh(self._grid.scroll_to, y=line, animate=False, force=True)
@@ -276,15 +299,17 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
 
     def action_copy(self) -> None:
         check = self.selected_check
-        text = rows.format_for_clipboard(check) if check is not None else ""
-        if check is not None and text:
+        if check is None:
+            return
+        if text := rows.format_for_clipboard(check):
             get_app(self).copy_to_clipboard(text)
-            self.notify(f"Copied the {'fix' if check.fix_commands else 'tutorial command'}", markup=False, timeout=2)
+            subject = "fix" if check.fix_commands else "tutorial command"
+            self.notify(f"Copied the {subject}", markup=False, timeout=2)
 
     def action_toggle_zoom(self) -> None:
         """Toggle whether the details fill the whole pane."""
         self.toggle_class("-zoomed")
-        (self._page if self.has_class("-zoomed") else self._grid).focus()
+        self._focus_target.focus()
 
     def action_back(self) -> None:
         if self.has_class("-zoomed"):

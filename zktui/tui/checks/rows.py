@@ -27,14 +27,14 @@ class _Entry(NamedTuple):
 
 
 def _build_age_cell(entry: _Entry) -> TableCell:
-    return build_cell("") if entry.age is None else build_cell(format_age(entry.age), Tone.DIM, entry.age)
+    return build_cell("") if entry.age is None else build_cell(format_age(entry.age), Tone.DIM, sort_value=entry.age)
 
 
 TABLE = TableLayout[_Entry](
-    (Column("RESULT", 9), lambda entry: TableCell((entry.result,))),
-    (Column("CHECK", 24, 64), lambda entry: entry.title),
-    (Column("AGE", 4, 6, "right"), _build_age_cell),
-    (Column("CODE", 10, 30, drop_priority=1), lambda entry: build_cell(entry.code, Tone.DIM)),
+    (Column("RESULT", min_width=9), lambda entry: TableCell((entry.result,))),
+    (Column("CHECK", min_width=24, max_width=64), lambda entry: entry.title),
+    (Column("AGE", min_width=4, max_width=6, align="right"), _build_age_cell),
+    (Column("CODE", min_width=10, max_width=30, drop_priority=1), lambda entry: build_cell(entry.code, Tone.DIM)),
 )
 JUST_NOW_SECONDS = 1.5
 
@@ -49,7 +49,7 @@ class ChapterOutcome(Struct, frozen=True):
     @property
     def result(self) -> CheckResult | None:
         """The worst result, or None if the chapter has no checks."""
-        return max((c.result for c in self.checks), key=lambda r: r.severity, default=None)
+        return max((check.result for check in self.checks), key=lambda result: result.severity, default=None)
 
 
 ChapterResults = Mapping[Chapter, ChapterOutcome]
@@ -68,7 +68,11 @@ def merge_report(
 
 
 def list_all_checks(results: ChapterResults) -> tuple[Check, ...]:
-    return tuple(check for chapter in Chapter if chapter in results for check in results[chapter].checks)
+    checks: list[Check] = []
+    for chapter in Chapter:
+        if chapter in results:
+            checks += results[chapter].checks
+    return tuple(checks)
 
 
 def all_unknown_reason(results: ChapterResults) -> str:
@@ -76,7 +80,7 @@ def all_unknown_reason(results: ChapterResults) -> str:
     checks = list_all_checks(results)
     if not checks or any(check.result is not CheckResult.UNKNOWN for check in checks):
         return ""
-    return next((evidence.text for check in checks for evidence in check.evidence), "no reason given")
+    return next((check.evidence[0].text for check in checks if check.evidence), "no reason given")
 
 
 def format_ago(seconds: float) -> str:
@@ -98,7 +102,9 @@ def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = 
     rows: list[TableRow] = []
     for chapter in Chapter:
         outcome = results.get(chapter)
-        visible = [c for c in outcome.checks if show_passed or c.result is not CheckResult.PASS] if outcome else []
+        checks = outcome.checks if outcome is not None else ()
+        visible = [check for check in checks if show_passed or check.result is not CheckResult.PASS]
+
         if show_passed or visible:
             rows.append(_build_heading_row(chapter, outcome, now))
             rows += [_build_check_row(check) for check in visible]
@@ -109,12 +115,15 @@ def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = 
 
 def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: float) -> TableRow:
     if outcome is None:
-        result, age = Span("· not run", Tone.DIM), None
+        result = Span("· not run", Tone.DIM)
+        age = None
     elif outcome.result is None:
-        result, age = Span("– skipped" if outcome.skipped else "– none", Tone.DIM), None
+        result = Span("– skipped" if outcome.skipped else "– none", Tone.DIM)
+        age = None
     else:
-        result, age = format_result(outcome.result), now - outcome.at
-    title = build_cell(chapter.heading, Tone.STRONG, float(chapter))
+        result = format_result(outcome.result)
+        age = now - outcome.at
+    title = build_cell(chapter.heading, Tone.STRONG, sort_value=float(chapter))
     return TABLE.build_row(get_heading_uid(chapter), _Entry(result, title, chapter.cli_name, age))
 
 
@@ -139,7 +148,8 @@ def format_result_counts(checks: Iterable[Check], *, with_labels: bool) -> list[
     for result, mark in RESULT_MARKS.items():
         count = results.count(result)
         if count:
-            separator, label = "  " if spans else "", f" {result.value}" if with_labels else ""
+            separator = "  " if spans else ""
+            label = f" {result.value}" if with_labels else ""
             spans.append(Span(f"{separator}{mark.text} {count}{label}", STYLE_TONES[mark.style]))
     return spans
 
@@ -151,5 +161,7 @@ def format_for_clipboard(check: Check) -> str:
     """
     if check.guard_commands is not None:
         return " && ".join(map(sanitize, check.fix_steps))
-    commands = take_next_commands(check.fix_commands) or ([check.manual_command] if check.manual_command else [])
+    commands = take_next_commands(check.fix_commands)
+    if not commands and check.manual_command:
+        commands = [check.manual_command]
     return "\n".join(sanitize(command) for command in commands)

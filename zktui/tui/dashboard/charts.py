@@ -27,7 +27,7 @@ class Metric(Struct, frozen=True):
     title: str
     get_value: Callable[[MemberLoad], float | None]
     is_time: bool = False
-    """Whether it is a mean in milliseconds, which needs the server's counters."""
+    """Whether the metric is a mean in milliseconds, which needs the server's counters."""
 
 
 WRITE_LATENCY = Metric("Write latency ms", lambda load: load.writes.mean, is_time=True)

@@ -36,7 +36,7 @@ class ClientsPane(ListPane):
         self._session = session
         self._load_history = history
         self._meter: ClientMeter | None = None
-        """None unless its last reading is recent enough to begin the next interval."""
+        """The meter, if its last reading is recent enough to begin the next interval."""
         self._pods = ClientPods(session.cluster)
         self._reading = ClientReading(None, {}, {})
         self._read_timestamp = 0.0

@@ -35,8 +35,11 @@ def build_legend(
             entries.append(Content.assemble((label, f"bold {color}"), (f" {text}".rstrip(), Tone.DIM.value)))
         return _GAP.join(entries)
 
-    candidates = map(list_members, (3, 2, 1))
-    members = next((line for line in candidates if line.cell_length <= room), None) or list_members(0)
+    members = Content()
+    for fact_count in (3, 2, 1, 0):
+        members = list_members(fact_count)
+        if members.cell_length <= room:
+            break
     return members.pad_right(max(0, room - members.cell_length)) + _GAP + signs
 
 

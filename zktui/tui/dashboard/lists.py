@@ -112,4 +112,6 @@ class EventsPane(ListPane):
                 rows.append(build_row(time, f"{event.member}: {event.text}", shorten=True))
         gaps = [build_note(f"⚠ Cannot read {error}", Tone.BLOCKED) for error in incident.missing]
         notes = [build_note(note, Tone.WAITING) for note in incident.notes]
-        self.page.show([*gaps, *(rows or [build_note("None in the available logs.")]), *notes])
+        if not rows:
+            rows.append(build_note("None in the available logs."))
+        self.page.show([*gaps, *rows, *notes])

@@ -84,14 +84,14 @@ def _round_up(value: float) -> float:
 
 
 def _draw_time_axis(plot: Plot, last_column: int, window: float) -> None:
-    plot.xaxes(True, False)
+    plot.xaxes(lower=True, upper=False)
     plot.xlim(0, last_column)
     plot.xticks([0, last_column / 2, last_column], [_format_offset(window), _format_offset(window / 2), "now"])
 
 
 def _draw_value_axis(plot: Plot, top: float, lines: int) -> None:
     ticks = [0, top / 2, top] if lines >= 5 else [0, top]
-    plot.yaxes(True, False)
+    plot.yaxes(left=True, right=False)
     plot.ylim(0, top)
     plot.yticks(ticks, [_format_tick(tick).rjust(_LABEL_WIDTH) for tick in ticks])
 

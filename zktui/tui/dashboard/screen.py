@@ -107,7 +107,9 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
             return
 
         self._member_names |= {member.pod.name for member in history.ensemble.members}
-        legend = build_legend(view, history.ensemble, self._assign_colors(), get_short_names(self), self.size.width - 2)
+        legend = build_legend(
+            view, history.ensemble, colors=self._assign_colors(), names=get_short_names(self), width=self.size.width - 2
+        )
         self._legend.update(legend, layout=False)
         self._clients.update()
         if history.samples[-1] is not self._shown_sample:
@@ -151,7 +153,9 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
         self.refresh_bindings()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        return action != "turn_page" or (self.has_class("-paged") and not self.has_class("-zoomed"))
+        if action == "turn_page":
+            return self.has_class("-paged") and not self.has_class("-zoomed")
+        return True
 
     def action_turn_page(self, step: int) -> None:
         self._page_number = (self._page_number + step) % (len(self._charts) // CHARTS_PER_PAGE)
