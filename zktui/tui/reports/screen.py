@@ -62,10 +62,11 @@ def _format_nodes(nodes: Sequence[str], names: ShortNames, width: int) -> str:
     """List the nodes if they fit, and otherwise name the first and count the others."""
     if not nodes:
         return "–"
+
     (text,) = names.fit([", ".join(nodes[:width])], width, can_wrap=True)
     if measure_width(text) <= width:
         return text
-    others = f" +{len(nodes) - 1}" if nodes[1:] else ""
+    others = f" +{len(nodes) - 1}" if len(nodes) > 1 else ""
     return names.shorten(nodes[0], width - len(others)) + others
 
 
@@ -77,7 +78,8 @@ def _build_started_cell(run: PastRun, _nodes: str) -> TableCell:
 
 
 def _build_status_cell(run: PastRun, _nodes: str) -> TableCell:
-    return build_cell(f"{STATUS_MARKS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
+    mark = STATUS_MARKS.get(run.status, "! ")
+    return build_cell(f"{mark}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
 
 
 def _build_moved_cell(report: RunReport) -> TableCell:
@@ -98,24 +100,27 @@ def _build_below_majority_cell(report: RunReport) -> TableCell:
     outages = report.list_outages(BELOW_MAJORITY)
     if not outages:
         fully_observed = bool(report.quorums) and max_seconds == 0 and not report.list_outages(QUORUM_UNKNOWN)
-        return build_cell("no", Tone.SAFE, 0) if fully_observed else build_cell("unknown", Tone.WAITING, 0)
+        if fully_observed:
+            return build_cell("no", Tone.SAFE, sort_value=0)
+        return build_cell("unknown", Tone.WAITING, sort_value=0)
+
     duration = format_bound(min_seconds, upper=False)
     if not all(outage.has_ended for outage in outages):
-        return build_cell(f"{duration}, ongoing", Tone.BLOCKED, min_seconds)
+        return build_cell(f"{duration}, ongoing", Tone.BLOCKED, sort_value=min_seconds)
     if min_seconds >= SINGLE_POLL_SECONDS:
-        return build_cell(f"at least {duration}", Tone.WAITING, min_seconds)
+        return build_cell(f"at least {duration}", Tone.WAITING, sort_value=min_seconds)
     upper_bound = "yes" if max_seconds is None else f"up to {format_bound(max_seconds, upper=True)}"
-    return build_cell(upper_bound, Tone.WAITING, min_seconds)
+    return build_cell(upper_bound, Tone.WAITING, sort_value=min_seconds)
 
 
 def _build_gap_cell(report: RunReport) -> TableCell:
     probe = report.probe
     if probe is None or not probe.sessions:
         return build_cell("–", Tone.DIM)
-    return build_cell(
-        format_duration(probe.longest_gap) + (", ongoing" if list_open_gaps(probe) else ""),
-        sort_value=probe.longest_gap,
-    )
+    text = format_duration(probe.longest_gap)
+    if list_open_gaps(probe):
+        text += ", ongoing"
+    return build_cell(text, sort_value=probe.longest_gap)
 
 
 def _require_report(cell_builder: Callable[[RunReport], TableCell]) -> Callable[[PastRun, str], TableCell]:
@@ -124,14 +129,14 @@ def _require_report(cell_builder: Callable[[RunReport], TableCell]) -> Callable[
 
 
 RUNS_TABLE = TableLayout[PastRun, str](
-    (Column("STARTED", 16), _build_started_cell),
-    (Column("STATUS", 8, 12), _build_status_cell),
-    (Column("NODES", 8, MIN_NODES_WIDTH), lambda _, nodes: build_cell(nodes)),
-    (Column("MOVED", 5, align="right", drop_priority=1), _require_report(_build_moved_cell)),
-    (Column("DURATION", 8, align="right"), _require_report(_build_duration_cell)),
-    (Column("NO QUORUM", 11, 16), _require_report(_build_below_majority_cell)),
-    (Column("PROBE GAP", 10, 16, drop_priority=2, align="right"), _require_report(_build_gap_cell)),
-    (Column("USER", 8, 24, drop_priority=3), _require_report(_build_holder_cell)),
+    (Column("STARTED", min_width=16), _build_started_cell),
+    (Column("STATUS", min_width=8, max_width=12), _build_status_cell),
+    (Column("NODES", min_width=8, max_width=MIN_NODES_WIDTH), lambda _, nodes: build_cell(nodes)),
+    (Column("MOVED", min_width=5, align="right", drop_priority=1), _require_report(_build_moved_cell)),
+    (Column("DURATION", min_width=8, align="right"), _require_report(_build_duration_cell)),
+    (Column("NO QUORUM", min_width=11, max_width=16), _require_report(_build_below_majority_cell)),
+    (Column("PROBE GAP", min_width=10, max_width=16, drop_priority=2, align="right"), _require_report(_build_gap_cell)),
+    (Column("USER", min_width=8, max_width=24, drop_priority=3), _require_report(_build_holder_cell)),
 )
 
 
@@ -213,8 +218,13 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     async def _load(self) -> None:
         runs = await asyncio.to_thread(self._read_runs, self._state_dir)
         self._runs = {run.id: run for run in runs}
-        names = [list_report_names(run.report) for run in runs if run.report is not None]
-        self._node_names = sorted({node for nodes, _ in names for node in nodes})
+        node_names: set[str] = set()
+        for run in runs:
+            if run.report is not None:
+                nodes, _ = list_report_names(run.report)
+                node_names.update(nodes)
+        self._node_names = sorted(node_names)
+
         self._grid.set_empty_message(f"No runs yet. Reports are saved in {self._runs_dir_label}.")
         self._show_runs()
         if self._initial_run_id in self._runs:
@@ -237,10 +247,15 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     def _show_report(self) -> None:
         run = self._runs.get(self._grid.cursor_uid)
         if run is None:
-            self._page.show([build_row(" ", "This run has no journal on this machine.")] * self._only_report)
+            notice = build_row(" ", "This run has no journal on this machine.")
+            self._page.show([notice] if self._only_report else [])
             self._report_pane.set_title_spans("Report")
             return
-        self._page.add_names(self._node_names, list_report_names(run.report)[1] if run.report is not None else ())
+
+        members: Sequence[str] = ()
+        if run.report is not None:
+            _, members = list_report_names(run.report)
+        self._page.add_names(self._node_names, members)
         self._page.show(build_report_rows(run, verbose=self._verbose))
         self._page.scroll_home(animate=False)
         tone = STATUS_TONES.get(run.status, Tone.WAITING)

@@ -68,8 +68,9 @@ def find_targets(view: ClusterView, ensemble: EnsembleView) -> dict[str, str]:
     targets: dict[str, str] = {}
     if node := next((node for node in view.nodes if node.unschedulable), None):
         targets["cordoned_node"] = node.name
-    for pod in list_follower_pods(ensemble)[:1]:
-        targets |= {"follower": pod.name, "follower_node": pod.node}
+    if followers := list_follower_pods(ensemble):
+        targets["follower"] = followers[0].name
+        targets["follower_node"] = followers[0].node
     return targets
 
 
@@ -86,29 +87,37 @@ def _are_all_replaced(state: LessonState) -> bool:
 
 
 def _has_restarted_and_rejoined(state: LessonState) -> bool:
-    """Also require Ready pods, because the restart can be seen before a poll has noticed that the member is down."""
+    """Return whether a member has restarted, and all are up again.
+
+    The pods must also be Ready, because the restart can be seen before a poll has noticed that the member is down.
+    """
     is_back = is_healthy(state.current) and all(member.pod.ready for member in state.current.members)
     return is_back and _count_restarts(state.current) > _count_restarts(state.initial)
 
 
+def _has_member_down(state: LessonState) -> bool:
+    return any(not member.role.is_serving and member.role is not ServerMode.LOOKING for member in state.current.members)
+
+
 def _build_screen_step(screen_name: str, instruction: str, kubectl: str) -> LessonStep:
-    return LessonStep(instruction, kubectl, lambda state: state.screen_name == screen_name)
+    return LessonStep(instruction=instruction, kubectl=kubectl, is_done=lambda state: state.screen_name == screen_name)
 
 
 def _build_check_step(chapter: Chapter, kubectl: str) -> LessonStep:
+    first_word = chapter.title.split()[0]
     return LessonStep(
-        f"Press `:`, type `checks: {chapter.value} {chapter.title.split()[0]}` and press `enter` to run the checks.",
-        kubectl,
-        lambda state: chapter in state.checked,
+        instruction=f"Press `:`, type `checks: {chapter.value} {first_word}` and press `enter` to run the checks.",
+        kubectl=kubectl,
+        is_done=lambda state: chapter in state.checked,
     )
 
 
 def _build_repair_step(purpose: str) -> LessonStep:
     return LessonStep(
-        f"Press `!` to {purpose}. Wait until all members are up.",
-        _WATCH_COMMAND,
-        lambda state: is_healthy(state.current),
-        "repair",
+        instruction=f"Press `!` to {purpose}. Wait until all members are up.",
+        kubectl=_WATCH_COMMAND,
+        is_done=lambda state: is_healthy(state.current),
+        action="repair",
     )
 
 
@@ -149,10 +158,10 @@ LESSONS = (
         "Create the znode /hello to test this.",
         (
             LessonStep(
-                "Press `3` for the znodes, `home` to select /, and `C` to create a znode. "
+                instruction="Press `3` for the znodes, `home` to select /, and `C` to create a znode. "
                 "Type `hello`, press `tab`, type `world` and press `enter`.",
-                "exec zk-0 -- zkCli.sh create /hello world",
-                lambda state: state.znode == ("/hello", b"world"),
+                kubectl="exec zk-0 -- zkCli.sh create /hello world",
+                is_done=lambda state: state.znode == ("/hello", b"world"),
             ),
         ),
     ),
@@ -186,10 +195,10 @@ LESSONS = (
         "zktui waits for each member to rejoin before it restarts the next one.",
         (
             LessonStep(
-                "Press `:`, type `restart` and press `enter`. "
+                instruction="Press `:`, type `restart` and press `enter`. "
                 "In the preview, press `enter` to start and `y` to confirm. When the restart is done, press `esc`.",
-                "rollout restart statefulset/zk",
-                _are_all_replaced,
+                kubectl="rollout restart statefulset/zk",
+                is_done=_are_all_replaced,
             ),
         ),
     ),
@@ -199,10 +208,10 @@ LESSONS = (
         "Meanwhile, the other members keep the quorum.",
         (
             LessonStep(
-                "Press `1`, then `!` to kill a follower's process. Watch it rejoin.",
-                "exec {follower} -- pkill java",
-                _has_restarted_and_rejoined,
-                "kill",
+                instruction="Press `1`, then `!` to kill a follower's process. Watch it rejoin.",
+                kubectl="exec {follower} -- pkill java",
+                is_done=_has_restarted_and_rejoined,
+                action="kill",
             ),
         ),
     ),
@@ -218,10 +227,10 @@ LESSONS = (
         "zktui also checks the quorum before each eviction, and waits until the evicted member is in sync.",
         (
             LessonStep(
-                "Press `m`, then `enter` to review a drain. Press `enter` to start and `y` to confirm. "
+                instruction="Press `m`, then `enter` to review a drain. Press `enter` to start and `y` to confirm. "
                 "At DRAINED, press `u` to uncordon. At DONE, press `enter`.",
-                _DRAIN_COMMAND,
-                lambda state: state.maintained,
+                kubectl=_DRAIN_COMMAND,
+                is_done=lambda state: state.maintained,
             ),
         ),
     ),
@@ -231,10 +240,10 @@ LESSONS = (
         "The followers time out after syncLimit ticks (10s here) and elect a new leader.",
         (
             LessonStep(
-                "Press `1`, then `!` to freeze the leader. Watch ★ move to a new leader.",
-                _WATCH_COMMAND,
-                lambda state: state.current.quorum.leader not in ("", state.initial.quorum.leader),
-                "freeze-leader",
+                instruction="Press `1`, then `!` to freeze the leader. Watch ★ move to a new leader.",
+                kubectl=_WATCH_COMMAND,
+                is_done=lambda state: state.current.quorum.leader not in ("", state.initial.quorum.leader),
+                action="freeze-leader",
             ),
             _build_repair_step("resume the old leader"),
         ),
@@ -245,19 +254,17 @@ LESSONS = (
         "zktui polls the members and shows the real quorum in the banner.",
         (
             LessonStep(
-                "Press `!` to power off a follower's node.",
-                "get nodes,pdb",
-                lambda state: any(
-                    not m.role.is_serving and m.role is not ServerMode.LOOKING for m in state.current.members
-                ),
-                "stop-node",
+                instruction="Press `!` to power off a follower's node.",
+                kubectl="get nodes,pdb",
+                is_done=_has_member_down,
+                action="stop-node",
             ),
             LessonStep(
-                "Compare the PDB with the quorum in the banner. "
+                instruction="Compare the PDB with the quorum in the banner. "
                 "Then press `!` to start the node, and wait until all members are up.",
-                "get nodes,pdb",
-                lambda state: is_healthy(state.current),
-                "repair",
+                kubectl="get nodes,pdb",
+                is_done=lambda state: is_healthy(state.current),
+                action="repair",
             ),
         ),
     ),
@@ -267,16 +274,16 @@ LESSONS = (
         "Without a spare node, the next evicted member would stay Pending.",
         (
             LessonStep(
-                "Press `!` to drain a follower's node. Watch the member move.",
-                _DRAIN_COMMAND,
-                lambda state: state.cordoned and _get_pod_uids(state.current) != _get_pod_uids(state.initial),
-                "drain",
+                instruction="Press `!` to drain a follower's node. Watch the member move.",
+                kubectl=_DRAIN_COMMAND,
+                is_done=lambda state: state.cordoned and _get_pod_uids(state.current) != _get_pod_uids(state.initial),
+                action="drain",
             ),
             LessonStep(
-                "Press `n`, select the cordoned node (⊘) and press `enter`. "
+                instruction="Press `n`, select the cordoned node (⊘) and press `enter`. "
                 "Press `c` to uncordon, `y` to confirm and `esc` to return.",
-                "uncordon {cordoned_node}",
-                lambda state: not state.cordoned and is_healthy(state.current),
+                kubectl="uncordon {cordoned_node}",
+                is_done=lambda state: not state.cordoned and is_healthy(state.current),
             ),
         ),
     ),
@@ -286,16 +293,16 @@ LESSONS = (
         "The banner then shows the likely cause and the next action.",
         (
             LessonStep(
-                "Press `1`, then `!` to freeze enough followers to lose quorum.",
-                _WATCH_COMMAND,
-                lambda state: state.current.quorum.health is QuorumHealth.NO_QUORUM,
-                "freeze-majority",
+                instruction="Press `1`, then `!` to freeze enough followers to lose quorum.",
+                kubectl=_WATCH_COMMAND,
+                is_done=lambda state: state.current.quorum.health is QuorumHealth.NO_QUORUM,
+                action="freeze-majority",
             ),
             LessonStep(
-                "The banner's Next line names the member to bring back. "
+                instruction="The banner's Next line names the member to bring back. "
                 "Press `b`, select `thaw-member` for that member, and press `enter`. Press `esc` to return.",
-                _WATCH_COMMAND,
-                lambda state: state.current.quorum.health is QuorumHealth.QUORUM,
+                kubectl=_WATCH_COMMAND,
+                is_done=lambda state: state.current.quorum.health is QuorumHealth.QUORUM,
             ),
             _build_repair_step("clear all faults"),
         ),
@@ -306,11 +313,11 @@ LESSONS = (
         "This lesson sets both. Press x in the review to edit them.",
         (
             LessonStep(
-                "Press `!`, then `e` to select the nodes and `enter` to review. "
+                instruction="Press `!`, then `e` to select the nodes and `enter` to review. "
                 "Press `enter` to start and `y` to confirm. At DONE, press `enter`.",
-                "get nodes -o wide -w",
-                lambda state: state.rebooted_nodes >= max(1, len(state.current.members)),
-                "open-wizard",
+                kubectl="get nodes -o wide -w",
+                is_done=lambda state: state.rebooted_nodes >= max(1, len(state.current.members)),
+                action="open-wizard",
             ),
         ),
     ),

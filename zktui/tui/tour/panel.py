@@ -14,8 +14,9 @@ from textual.widgets import Static
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultChoice, FaultInjector, Success
+from zktui.core.kube.objects import Pod
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
-from zktui.maintenance.model.run import RunStatus
+from zktui.maintenance.model.run import Run, RunStatus
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
@@ -51,10 +52,13 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
     """
 
     def __init__(self, session: Session, injector: FaultInjector) -> None:
-        self._explanation, self._body = Static(id="explanation"), Static()
+        self._explanation = Static(id="explanation")
+        self._body = Static()
         super().__init__(self._explanation, self._body)
-        self._session, self._injector = session, injector
-        self._lesson_index = self._step_index = 0
+        self._session = session
+        self._injector = injector
+        self._lesson_index = 0
+        self._step_index = 0
         self._triggered = False
         self._started_at = session.clock.now()
         self._initial: EnsembleView | None = None
@@ -73,12 +77,14 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
     def _move_toasts_above(self) -> None:
         """Keep notifications from covering the instruction. They normally appear just above the key bar."""
         for rack in self.screen.query("ToastRack"):
-            rack.styles.margin = (0, 0, 1 + (self.outer_size.height if self.display else 0), 0)
+            panel_height = self.outer_size.height if self.display else 0
+            rack.styles.margin = (0, 0, 1 + panel_height, 0)
 
     @property
     def step(self) -> LessonStep | None:
         """The current step, or None once the lesson is complete."""
-        return next(iter(LESSONS[self._lesson_index].steps[self._step_index :]), None)
+        steps = LESSONS[self._lesson_index].steps
+        return steps[self._step_index] if self._step_index < len(steps) else None
 
     def update_progress(
         self,
@@ -92,18 +98,18 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
 
         `checked` has the time at which each chapter's checks last ran. See `LessonState` for the other arguments.
         """
-        self._current, self._initial = ensemble, self._initial or ensemble
-        step, engine = self.step, self._session.engine
-        if step is not None and not self._triggered:
-            self._update_targets(find_targets(view, ensemble))
-        if step is None or (step.action not in (None, "open-wizard") and not self._triggered):
+        self._current = ensemble
+        self._initial = self._initial or ensemble
+        step = self.step
+        if step is None:
             return
-        maintained = (
-            engine is not None
-            and engine.run.status is RunStatus.DONE
-            and (engine.run.ended_at or 0) >= self._started_at
-        )
-        nodes = engine.run.nodes if engine is not None and maintained else ()
+        if not self._triggered:
+            self._update_targets(find_targets(view, ensemble))
+            needs_trigger = step.action not in (None, "open-wizard")
+            if needs_trigger:
+                return
+
+        run = self._find_completed_run()
         state = LessonState(
             current=ensemble,
             initial=self._initial,
@@ -111,12 +117,21 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             checked=[chapter for chapter, at in checked.items() if at >= self._started_at],
             znode=znode,
             cordoned=any(node.unschedulable for node in view.nodes),
-            maintained=maintained,
-            rebooted_nodes=sum(1 for n in nodes if n.work and n.work.attempts and n.health and n.health.has_rebooted),
+            maintained=run is not None,
+            rebooted_nodes=_count_rebooted_nodes(run) if run is not None else 0,
         )
         if step.is_done(state):
-            self._step_index, self._triggered = self._step_index + 1, False
+            self._step_index += 1
+            self._triggered = False
             self._paint()
+
+    def _find_completed_run(self) -> Run | None:
+        """Return the maintenance run that completed during this lesson, if any."""
+        engine = self._session.engine
+        if engine is None or engine.run.status is not RunStatus.DONE:
+            return None
+        ended_at = engine.run.ended_at or 0
+        return engine.run if ended_at >= self._started_at else None
 
     def _update_targets(self, targets: Mapping[str, str]) -> None:
         command = self._kubectl_command
@@ -137,8 +152,12 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
                 self._trigger_action()
 
     def _change_lesson(self, offset: int) -> None:
-        self._lesson_index, self._step_index, self._triggered = (self._lesson_index + offset) % len(LESSONS), 0, False
-        self._initial, self._started_at, self.display = self._current, self._session.clock.now(), True
+        self._lesson_index = (self._lesson_index + offset) % len(LESSONS)
+        self._step_index = 0
+        self._triggered = False
+        self._initial = self._current
+        self._started_at = self._session.clock.now()
+        self.display = True
         self._paint()
         self.run_worker(partial(asyncio.to_thread, self._save_progress), name="save progress")
 
@@ -154,17 +173,24 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         return command_hints.format_kubectl(*step.kubectl.format_map(self._targets).split())
 
     def _trigger_action(self) -> None:
-        step, current = self.step, self._current
-        if step is None or step.action is None or current is None or self._triggered or not self.display:
+        step = self.step
+        current = self._current
+        if step is None or step.action is None or current is None:
             return
-        if step.action != "repair" and not (is_healthy(current) and current.quorum.failure_tolerance):
+        if self._triggered or not self.display:
+            return
+
+        can_lose_member = is_healthy(current) and current.quorum.failure_tolerance
+        if step.action != "repair" and not can_lose_member:
             message = "This step needs all members up. Wait, or press b and then enter to clear all faults."
             self.notify(message, severity="warning")
             return
+
         if step.action == "open-wizard":  # It changes nothing, so it can be repeated.
             self._open_reboot_wizard(current)
             return
-        self._triggered, self._initial = True, current
+        self._triggered = True
+        self._initial = current
         self.run_worker(partial(self._apply_action, step.action, current), name="apply action")
 
     def _open_reboot_wizard(self, ensemble: EnsembleView) -> None:
@@ -183,31 +209,53 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             "freeze-majority": [("freeze-member", pod.name) for pod in followers[: current.quorum.majority]],
             "repair": [("nothing", "")],
         }
+
         try:
             for name, target in faults.get(action, ()):
-                self.notify(await self._injector.apply(FaultChoice(name, target, "")), markup=False, timeout=3)
+                message = await self._injector.apply(FaultChoice(name, target, description=""))
+                self.notify(message, markup=False, timeout=3)
             if action == "drain":
-                cluster, pod = self._session.cluster, followers[0]
-                node = await cluster.get_node(pod.node)
-                cordoned = isinstance(node, Success) and isinstance(await cluster.cordon(node.value, True), Success)
-                if not cordoned or not isinstance(await cluster.evict(pod.key), Success):
-                    raise ZktuiError(f"Cannot drain {pod.node}: the cordon or the eviction failed.")
+                await self._drain_node_of(followers[0])
         except ZktuiError as error:
             self._triggered = False
             self.notify(f"{error} Press ! to retry.", severity="warning", markup=False)
 
+    async def _drain_node_of(self, pod: Pod) -> None:
+        """Cordon the pod's node, and evict the pod. Each request is sent only if the previous one has succeeded."""
+        cluster = self._session.cluster
+        reply = await cluster.get_node(pod.node)
+        if isinstance(reply, Success):
+            reply = await cluster.cordon(reply.value, unschedulable=True)
+        if isinstance(reply, Success):
+            reply = await cluster.evict(pod.key)
+        if not isinstance(reply, Success):
+            raise ZktuiError(f"Cannot drain {pod.node}: the cordon or the eviction failed.")
+
     def _paint(self) -> None:
-        lesson, step, is_last = LESSONS[self._lesson_index], self.step, self._lesson_index == len(LESSONS) - 1
+        lesson = LESSONS[self._lesson_index]
+        step = self.step
+        is_last = self._lesson_index == len(LESSONS) - 1
         self.set_title_spans(Span(f"Lesson {self._lesson_index + 1} of {len(LESSONS)}: {lesson.title}", Tone.KEY))
-        next_hint = LAST_LESSON_HINT if is_last else "Press `>` for the next lesson."
-        mark = (
-            Span(f"▸ {self._step_index + 1}/{len(lesson.steps)} ", Tone.WAITING)
-            if step
-            else Span("✓ Done. ", Tone.SAFE)
-        )
-        parts = enumerate((step.instruction if step else next_hint).split("`"))
-        instruction = to_content(mark, *(Span(text, Tone.KEY if n % 2 else Tone.STRONG) for n, text in parts))
+
+        if step is not None:
+            mark = Span(f"▸ {self._step_index + 1}/{len(lesson.steps)} ", Tone.WAITING)
+            text = step.instruction
+        else:
+            mark = Span("✓ Done. ", Tone.SAFE)
+            text = LAST_LESSON_HINT if is_last else "Press `>` for the next lesson."
+        instruction = to_content(mark, *_highlight_keys(text))
         command = to_content(Span(self._kubectl_command, Tone.DIM))
+
         self.set_class(step is not None and self._step_index > 0, "-later-step")
         self._explanation.update(to_content(lesson.explanation))
         self._body.update(Content("\n").join([instruction, command]))
+
+
+def _highlight_keys(text: str) -> list[Span]:
+    """Convert an instruction to spans. The parts in backticks are keys."""
+    return [Span(part, Tone.KEY if index % 2 else Tone.STRONG) for index, part in enumerate(text.split("`"))]
+
+
+def _count_rebooted_nodes(run: Run) -> int:
+    with_command = [node for node in run.nodes if node.work is not None and node.work.attempts]
+    return sum(node.health is not None and node.health.has_rebooted for node in with_command)
