@@ -86,6 +86,7 @@ class ZktuiApp(OrderedKeysApp):
         self._fault_injector = fault_injector
         self.session = session
         self._report_crash = report_crash
+
         self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
         self.short_names = ShortNames()
         """See `get_short_names`."""
@@ -93,29 +94,36 @@ class ZktuiApp(OrderedKeysApp):
         self.context_names = ShortNames((self.context_name, *session.context.contexts))
         """See `get_context_names`."""
         self.painter.subscribe(self._collect_names)
+
         self.operation_runner = OperationRunner(self._notify_operation_ended, self.report_error)
         self.leave_unattended = False
         """Whether the current run is to be left as it is when the program exits."""
         self.next_settings: Settings | None = None
         """The settings to reopen the app with, if it exits to switch to another context or namespace."""
+
         self._alarm = QuorumAlarm(self.bell)
         self._attention_bell = AttentionBell(self.bell)
         self._main: MainScreen | None = None
-        self.output_filter = self._diff_filter = TerminalDiffFilter()
+        self._diff_filter = TerminalDiffFilter()
+        self.output_filter = self._diff_filter
+
         for theme in THEMES:
             self.register_theme(theme)
-        self.theme = self._initial_theme = resolve_initial_theme(session, self.available_themes)
+        initial_theme = resolve_initial_theme(session, self.available_themes)
+        self.theme = initial_theme
+        self._initial_theme = initial_theme
+
         self.aliases = dict(session.config.keys)
-        self.guard_confirmation = (
-            session.context.context if session.config.resolve_context(session.context.context).confirm else ""
-        )
+        is_guarded = session.config.resolve_context(self.context_name).confirm
+        self.guard_confirmation = self.context_name if is_guarded else ""
         """The word that confirmation dialogs require in this context, or "". See `GuardedApp`."""
         timezone.set_zone(session.config.screen.time_zone)
         if session.config.screen.reduced_motion:
             self.animation_level = "none"
 
     def get_css_variables(self) -> dict[str, str]:
-        variables, theme = super().get_css_variables(), self.current_theme
+        variables = super().get_css_variables()
+        theme = self.current_theme
         if theme.ansi:  # the terminal's own 16 colors
             return variables | ANSI_VARIABLES
         return ensure_contrast(variables, dark=theme.dark)
@@ -199,13 +207,17 @@ class ZktuiApp(OrderedKeysApp):
             self._attention_bell.update(run)
 
     def intercept_error(self, error: Exception) -> bool:
-        if isinstance(error, WorkerFailed) and self._report_crash is not None:
-            worker = cast("Worker[object]", get_current_worker())
-            if isinstance(worker.node, ErrorBoundaryMixin) and isinstance(error.error, Exception):
-                worker.node.record_failure(worker.name, error.error)
-                return True
-        if self._report_crash is not None:
-            self._report_crash(error.error if isinstance(error, WorkerFailed) else error)
+        if self._report_crash is None:
+            return False
+        if not isinstance(error, WorkerFailed):
+            self._report_crash(error)
+            return False
+
+        worker = cast("Worker[object]", get_current_worker())
+        if isinstance(worker.node, ErrorBoundaryMixin) and isinstance(error.error, Exception):
+            worker.node.record_failure(worker.name, error.error)
+            return True
+        self._report_crash(error.error)
         return False
 
     async def run_action(
@@ -262,7 +274,8 @@ class ZktuiApp(OrderedKeysApp):
                 self.exit()
 
         engine = self.session.engine
-        if self.operation_runner.active_run is not None or (engine is not None and not engine.run.status.has_ended):
+        has_active_run = engine is not None and not engine.run.status.has_ended
+        if self.operation_runner.active_run is not None or has_active_run:
             message = "Cannot switch context during a run or an operation. Wait for it, or start a second zktui."
             self.notify(message, severity="warning")
         else:
@@ -285,11 +298,13 @@ class ZktuiApp(OrderedKeysApp):
         from zktui.tui.screens.help import HelpScreen  # noqa: PLC0415  # keeps the first paint fast
 
         alias_hints = [
-            KeyHint(key, f"Same as {target}", key, True, "YourKeys", False) for key, target in self.aliases.items()
+            KeyHint(
+                keys=key, description=f"Same as {target}", click_key=key, enabled=True, owner="YourKeys", show=False
+            )
+            for key, target in self.aliases.items()
         ]
-        self.push_screen(
-            HelpScreen([*build_key_hints(self.screen.active_bindings.values(), every_key=True), *alias_hints])
-        )
+        screen_hints = build_key_hints(self.screen.active_bindings.values(), every_key=True)
+        self.push_screen(HelpScreen([*screen_hints, *alias_hints]))
 
     async def action_quit(self) -> None:
         """Exit the app. If a run or an operation is in progress, first ask what to do with it."""
@@ -343,25 +358,38 @@ class ZktuiApp(OrderedKeysApp):
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Yield the palette's commands: the screen's key bindings, and the commands that have no key."""
-        commands: dict[str, SystemCommand] = {}
-        for hint in build_key_hints(screen.active_bindings.values()):
-            is_main = hint.owner == MainScreen.__name__
-            if hint.enabled and (hint.show or is_main) and hint.click_key != "colon":
-                kind = ViewCommand if is_main and hint.click_key not in CHANGING_KEYS else SystemCommand
-                press = partial(self.simulate_key, hint.click_key)
-                commands.setdefault(hint.description, kind(hint.description, f"Key: {hint.keys}", press))
-        yield from commands.values()
-        for title, action in () if screen.is_modal else MAIN_VIEWS.items():
-            if title not in commands and not (self.session.settings.served and action.startswith("app.contexts")):
-                yield ViewCommand(title, "", partial(self._run_on_main_screen, action))
-        if "Maintain" not in commands and not screen.is_modal:
-            yield SystemCommand("Maintain", "", partial(self._run_on_main_screen, "maintain"))
+        key_commands = self._build_key_commands(screen)
+        yield from key_commands.values()
+
+        if not screen.is_modal:
+            for title, action in MAIN_VIEWS.items():
+                is_disabled = self.session.settings.served and action.startswith("app.contexts")
+                if title not in key_commands and not is_disabled:
+                    yield ViewCommand(title, help="", callback=partial(self._run_on_main_screen, action))
+            if "Maintain" not in key_commands:
+                yield SystemCommand("Maintain", help="", callback=partial(self._run_on_main_screen, "maintain"))
+
         if isinstance(screen, MainScreen):
             yield from screen.get_palette_commands()
         yield ViewCommand("Theme", "Change the color theme", self.action_change_theme)
         yield SystemCommand(
             "Screenshot", "Save this screen as an SVG", lambda: self.set_timer(0.1, self._take_screenshot)
         )
+
+    def _build_key_commands(self, screen: Screen[object]) -> dict[str, SystemCommand]:
+        """Build a palette command for each of the screen's key bindings, by its description."""
+        commands: dict[str, SystemCommand] = {}
+        for hint in build_key_hints(screen.active_bindings.values()):
+            is_main = hint.owner == MainScreen.__name__
+            is_listed = hint.show or is_main
+            if not hint.enabled or not is_listed or hint.click_key == "colon":
+                continue
+
+            changes_nothing = is_main and hint.click_key not in CHANGING_KEYS
+            command_type = ViewCommand if changes_nothing else SystemCommand
+            press = partial(self.simulate_key, hint.click_key)
+            commands.setdefault(hint.description, command_type(hint.description, f"Key: {hint.keys}", press))
+        return commands
 
     async def _run_on_main_screen(self, action: str) -> None:
         """Close the other screens, as Escape would. A run or an operation continues."""
@@ -389,12 +417,15 @@ def resolve_initial_theme(session: Session, available: Collection[str]) -> str:
 
     Raise UsageError if the flag names an unknown theme.
     """
-    preferred, configured = session.settings.theme, session.config.screen.theme
+    preferred = session.settings.theme
+    configured = session.config.screen.theme
     if preferred and preferred not in available:
         raise UsageError(f"Unknown theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
+
     with suppress(OSError, ValueError):
         chosen, configured_then = (session.settings.state_dir / THEME_FILE).read_text("utf-8").split("\n")
-        preferred = preferred or (chosen if configured_then == configured else "")
+        if not preferred and configured_then == configured:
+            preferred = chosen
     return next(name for name in (preferred, configured, DARK_THEME.name) if name and name in available)
 
 

@@ -83,14 +83,21 @@ def _describe_position(run: Run) -> str:
         return position
     if node.active_work is not None:
         return f"{position}, {node.name}, {describe_work(node.active_work, run.plan.options)}"
-    return f"{position}, {node.name}, {'drained and on hold' if node.is_held else node.step.value}"
+    state = "drained and on hold" if node.is_held else node.step.value
+    return f"{position}, {node.name}, {state}"
 
 
 def _describe_leftovers(run: Run) -> list[str]:
     """Describe the cordoned nodes, running command and missing members that remain if the run is left unattended."""
-    lines = [f"Cordoned by this run: {summarize_names(run.cordoned, 2) if run.cordoned else 'none'}."]
+    cordoned = summarize_names(run.cordoned, 2) if run.cordoned else "none"
+    lines = [f"Cordoned by this run: {cordoned}."]
     if run.node is not None and run.has_running_command and not run.stopping_command:
         lines.append(f"The command for {run.node.name} keeps running after zktui exits.")
         lines.append("Only an abort stops it (SIGTERM), and remote work may continue.")
-    missing = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.is_possibly_down]
-    return [*lines, f"Not rejoined yet: {summarize_names(missing)}."] if missing else lines
+
+    missing: list[str] = []
+    for node in run.nodes:
+        missing += [pod.pod.name for pod in node.pods if pod.member and pod.step.is_possibly_down]
+    if missing:
+        lines.append(f"Not rejoined yet: {summarize_names(missing)}.")
+    return lines

@@ -43,7 +43,9 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
         super().__init__()
         self._asks_namespace = asks_namespace
         self._session = session
-        self._grid = Grid((Column("CONTEXT", 20, 90), Column("", 9)), name_column=0, names=names)
+        self._grid = Grid(
+            (Column("CONTEXT", min_width=20, max_width=90), Column("", min_width=9)), name_column=0, names=names
+        )
 
     def compose(self) -> ComposeResult:
         pane = GridPane(self._grid, id="dialog")
@@ -65,7 +67,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
 
     def action_choose(self) -> None:
         if context := self._grid.cursor_uid:
-            self.dismiss(self._build_settings(context, ""))
+            self.dismiss(self._build_settings(context, namespace=""))
 
     def action_namespace(self) -> None:
         def on_chosen(settings: Settings | None) -> None:

@@ -24,9 +24,9 @@ REFRESH_SECONDS = 1.0
 """The interval at which the menu is reloaded while a fault is active. Some, such as a reboot, end by themselves."""
 
 FAULTS_TABLE = TableLayout[FaultChoice](
-    (Column("ACTION", 13), lambda choice: build_cell(choice.name, Tone.STRONG)),
-    (Column("TARGET", 8, 16), lambda choice: build_cell(choice.target)),
-    (Column("DESCRIPTION", 20, 24, drop_priority=1), lambda choice: build_cell(choice.description)),
+    (Column("ACTION", min_width=13), lambda choice: build_cell(choice.name, Tone.STRONG)),
+    (Column("TARGET", min_width=8, max_width=16), lambda choice: build_cell(choice.target)),
+    (Column("DESCRIPTION", min_width=20, max_width=24, drop_priority=1), lambda choice: build_cell(choice.description)),
 )
 
 
@@ -62,7 +62,7 @@ class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._update_title("")
+        self._update_title(active_faults="")
         self._grid.focus()
         self._reload()
 
@@ -72,9 +72,10 @@ class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]
         self.run_worker(self._load_choices, name="list faults", group="list faults", exclusive=True)
 
     def _update_title(self, active_faults: str) -> None:
-        note = (
-            Span(f"· active: {active_faults}", Tone.BLOCKED) if active_faults else Span("· demo cluster only", Tone.DIM)
-        )
+        if active_faults:
+            note = Span(f"· active: {active_faults}", Tone.BLOCKED)
+        else:
+            note = Span("· demo cluster only", Tone.DIM)
         self._pane.set_title_spans("Inject a fault ", note)
 
     async def _load_choices(self) -> None:
@@ -84,6 +85,7 @@ class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]
             self._grid.set_empty_message(str(error))
             self._grid.set_rows(())
             return
+
         rows = [build_fault_row(choice) for choice in choices]
         self._choices = {row.uid: choice for row, choice in zip(rows, choices, strict=True)}
         self._grid.set_rows(rows)

@@ -52,6 +52,7 @@ def render_help(hints: Sequence[KeyHint]) -> Content:
             tone = Tone.KEY if hint.enabled else Tone.STALE
             lines.append(to_content("  ", fit_to_width(hint.description, DESCRIPTION_WIDTH), Span(hint.keys, tone)))
         lines.append(Content(""))
+
     lines.append(to_content(Span("Symbols", Tone.DIM)))
     lines += [to_content("  ", mark, "  ", meaning) for mark, meaning in MARK_LEGEND]
     return Content("\n").join(lines)
@@ -71,7 +72,8 @@ def merge_hints(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
 def format_heading(class_name: str) -> str:
     """Turn a class name into a heading, such as `EnsemblePane` into `Ensemble pane`."""
     heading = "".join(f" {char.lower()}" if char.isupper() else char for char in class_name).strip()
-    heading = heading.removesuffix(" screen") if heading != "main screen" else heading
+    if heading != "main screen":
+        heading = heading.removesuffix(" screen")
     return {"zktui app": "global", "grid": "table"}.get(heading, heading).capitalize()
 
 

@@ -156,7 +156,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._painter = painter
         self._selected_key: EnsembleKey | None = None
         self._empty_state: EmptyState | None = None
-        self._active_pane = self._pane_before_checks = "ensemble"
+        self._active_pane = "ensemble"
+        self._pane_before_checks = "ensemble"
         self._run_scanner = RunScanner(session)
         self._first_frame_drawn = False
         self._may_scan = False
@@ -165,6 +166,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._first_seen = FirstSeenTracker()
         self._load_monitor = LoadMonitor(session.members, session.clock)
         self._down_causes = DownCauses(session)
+
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
         self._tabs = PaneTabs(TABS, id="tabs")
@@ -175,6 +177,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._log_pane = LogPane(session, id="logs", title_key="2")
         self._znode_pane = ZnodePane(session, id="znodes")
         self._checks_pane = ChecksPane(session, id="checks")
+
         self._lessons: LessonPanel | None = None
         if session.settings.lessons and injector is not None:
             from zktui.tui.tour import panel  # noqa: PLC0415  # only needed for lessons
@@ -201,14 +204,19 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self.add_cleanup(self._painter.subscribe(self._paint))
         if self._empty_state is None:
             self._ensemble_pane.grid.focus()
-        for warning in self._ensemble_pane.warnings[:1]:
-            self.notify(warning, severity="warning", timeout=20, markup=False)
+        self._notify_config_problems()
+        self.call_after_refresh(self.guard_callback(self._finish_startup))
+
+    def _notify_config_problems(self) -> None:
+        if self._ensemble_pane.warnings:
+            self.notify(self._ensemble_pane.warnings[0], severity="warning", timeout=20, markup=False)
         if warnings := self._session.config.warnings:
-            more = f"\n{len(warnings) - 1} more. Run zktui status to list them." if warnings[1:] else ""
-            self.notify(f"{warnings[0]}{more}", severity="warning", timeout=20, markup=False)
+            message = warnings[0]
+            if len(warnings) > 1:
+                message += f"\n{len(warnings) - 1} more. Run zktui status to list them."
+            self.notify(message, severity="warning", timeout=20, markup=False)
         if reason := self._session.config.guard_error_reason(self._session.context.context):
             self.notify(reason, severity="error", timeout=20, markup=False)
-        self.call_after_refresh(self.guard_callback(self._finish_startup))
 
     async def on_unmount(self) -> None:
         await self._down_causes.close()
@@ -236,11 +244,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _resolve_ensemble(self, view: ClusterView) -> EnsembleView | None:
         """Return the selected ensemble, or one that was recreated under the same name, or else the first."""
-        selected = view.get_ensemble(self._selected_key)
-        if selected is None and self._selected_key is not None:
-            name = self._selected_key[:2]
-            selected = next((e for e in view.ensembles if e.key[:2] == name), None)
-        return selected or next(iter(view.ensembles), None)
+        key = self._selected_key
+        if selected := view.get_ensemble(key):
+            return selected
+        if key is not None:
+            for ensemble in view.ensembles:
+                if ensemble.key.namespace == key.namespace and ensemble.key.name == key.name:
+                    return ensemble
+        return next(iter(view.ensembles), None)
 
     # -- painting
 
@@ -249,6 +260,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if ensemble is not None and ensemble.key != self._selected_key:
             self._selected_key = ensemble.key
             self.refresh_bindings()
+
         session = self._session
         with self.catch_errors("paint the banner"):
             self._paint_banner(view, ensemble)
@@ -256,6 +268,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._load_monitor.update(view, self._selected_key)
         self._start_due_scan(view)
         self._show_empty_state(find_empty_state(view, session.context, session.settings))
+
         # Each pane has its own boundary, so that the others keep updating if one fails.
         with self._ensemble_pane.catch_errors("show"):
             history = self._load_monitor.get_history(self._selected_key)
@@ -263,15 +276,15 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         with self._nodes_pane.catch_errors("show"):
             self._nodes_pane.show(view, ensemble)
         self._fit_top_row(view)
+
         if not self._first_frame_drawn:
             return
         with self._log_pane.catch_errors("show"):
             stale_since = describe_logs_stale_since(view, self._first_seen)
             self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, self._first_seen))
         with self._znode_pane.catch_errors("show"):
-            self._znode_pane.show(
-                ensemble, describe_znodes_stale_since(view, ensemble, self._first_seen) if ensemble else ""
-            )
+            stale_since = describe_znodes_stale_since(view, ensemble, self._first_seen) if ensemble else ""
+            self._znode_pane.show(ensemble, stale_since)
         with self._checks_pane.catch_errors("show"):
             self._checks_pane.show(ensemble)
         self._update_lesson()
@@ -285,23 +298,28 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
                 screen_name = type(get_app(self).screen).__name__
                 checked = {chapter: result.at for chapter, result in self._checks_pane.results.items()}
                 self._lessons.update_progress(
-                    self._painter.view, ensemble, screen_name, checked, self._znode_pane.value
+                    self._painter.view, ensemble, screen_name=screen_name, checked=checked, znode=self._znode_pane.value
                 )
 
     def _paint_banner(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         session = self._session
         engine = session.engine
+        left_down: set[str] = set()
+        for run in self._run_scanner.unfinished:
+            left_down.update(run.members_down)
+        activity = RunActivity(
+            run=engine.run if engine is not None else None,
+            in_unfinished_run=left_down,
+            other_runs=self._run_scanner.active,
+        )
+
         self._first_seen.update(view)
         self._banner.paint(
             view,
             ensemble,
             session.context,
-            RunActivity(
-                engine.run if engine is not None else None,
-                frozenset(name for run in self._run_scanner.unfinished for name in run.members_down),
-                self._run_scanner.active,
-            ),
-            self._first_seen,
+            activity=activity,
+            first_seen=self._first_seen,
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
             unfinished_count=len(self._run_scanner.unfinished),
@@ -314,6 +332,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._empty_state = state
         self.set_class(state is not None, "-empty")
         self.refresh_bindings()
+
         if state is not None:
             self.set_focus(None)
             lines: list[Content] = [to_content(Span(state.headline, state.tone)), Content("")]
@@ -326,13 +345,19 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _fit_top_row(self, view: ClusterView) -> None:
         """Size the upper panes to their rows, up to a third of the screen. As a tab, the nodes get the spare lines."""
-        top, members = self._top_row, self._ensemble_pane
-        is_tabbed, is_zoomed = self.has_class("-tabbed"), self.has_class("-zoomed")
+        top = self._top_row
+        members = self._ensemble_pane
+        is_tabbed = self.has_class("-tabbed")
+        is_zoomed = self.has_class("-zoomed")
+
         if is_tabbed or is_zoomed:
             top.styles.clear_rule("height")
         else:
-            rows = max(members.lines_needed, len(view.nodes) + 3 + self._nodes_pane.full_name_height)
-            top.styles.height = max(9, min(rows, max(11, self.size.height // 3)))
+            node_lines = len(view.nodes) + 3 + self._nodes_pane.full_name_height
+            needed = max(members.lines_needed, node_lines)
+            limit = max(11, self.size.height // 3)
+            top.styles.height = max(9, min(needed, limit))
+
         if is_tabbed and not is_zoomed:
             members.styles.height = members.lines_needed
         else:
@@ -375,7 +400,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     # -- layout
 
     def _set_size_classes(self, size: Size) -> None:
-        self.set_class(size.width < MIN_SPLIT_SIZE[0] or size.height < MIN_SPLIT_SIZE[1], "-tabbed")
+        min_width, min_height = MIN_SPLIT_SIZE
+        self.set_class(size.width < min_width or size.height < min_height, "-tabbed")
         self.set_class(size.width >= WIDE_WIDTH, "-wide")
         self.set_class(size.height >= TALL_HEIGHT, "-tall")
 
@@ -402,11 +428,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self.set_class(self._active_pane == "checks", "-checking")
         if self._active_pane == "znodes":
             self.add_class("-browsing")  # stays, so that the panes do not move with each change of focus
+
         in_top_row = self._active_pane in ("ensemble", "nodes")
-        visibility = {"top": in_top_row, "logs": self._active_pane == "logs", "znodes": self._active_pane == "znodes"}
-        visibility |= {"ensemble": self._active_pane == "ensemble", "nodes": self._active_pane == "nodes"}
-        for name, visible in visibility.items():
-            self.query_one(f"#{name}").set_class(visible, "-shown")
+        self.query_one("#top").set_class(in_top_row, "-shown")
+        for name in ("logs", "znodes", "ensemble", "nodes"):
+            self.query_one(f"#{name}").set_class(name == self._active_pane, "-shown")
         self._tabs.set_active("ensemble" if in_top_row else self._active_pane)
 
     def on_pane_tabs_selected(self, event: PaneTabs.Selected) -> None:
@@ -423,12 +449,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return bool(self._run_scanner.active)
         if action == "ensembles":
             return len(self._painter.view.ensembles) > 1
+
         if action == "zoom" and self._active_pane == "checks":
             return False
         if action == "lesson":
             return self._lessons is not None
         if action == "budget":
             return self.ensemble is not None and bool(self.ensemble.budgets)
+
         if action == "details":
             return self.focused in (self._ensemble_pane.grid, self._nodes_pane.grid)
         if action == "member_logs":
@@ -459,10 +487,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def get_palette_commands(self) -> Iterable[SystemCommand]:
         """Yield this screen's palette commands that have no key binding."""
         if self._empty_state is not None:  # without an ensemble, offer to deploy one
-            yield from iter_operation_commands(
-                get_app(self), self._session, self._painter, self._operation_runner, None
-            )
+            yield from self._iter_operation_commands(ensemble=None)
             return
+
         key = self.ensemble.key if self.ensemble is not None else None
         flags = ("--ensemble", key.name) if key is not None else ()
         command = command_hints.format_zktui("check", *flags, namespace=key.namespace if key is not None else "")
@@ -476,8 +503,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             cordon = partial(self._open_details, node, asks_cordon=True)
             yield SystemCommand(f"Cordon {node.name}", "The selected node. Its pods keep running", cordon)
 
-        yield from iter_operation_commands(
-            get_app(self), self._session, self._painter, self._operation_runner, self.ensemble
+        yield from self._iter_operation_commands(self.ensemble)
+
+    def _iter_operation_commands(self, ensemble: EnsembleView | None) -> Iterable[SystemCommand]:
+        return iter_operation_commands(
+            get_app(self), self._session, self._painter, runner=self._operation_runner, ensemble=ensemble
         )
 
     def _make_check_command(self, *chapters: Chapter) -> Callable[[], None]:
@@ -566,7 +596,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def action_budget(self) -> None:
         """Show the details of the ensemble's PDBs. If there are several, closing one reveals the next."""
-        for budget in reversed(self.ensemble.budgets if self.ensemble is not None else ()):
+        ensemble = self.ensemble
+        if ensemble is None:
+            return
+        for budget in reversed(ensemble.budgets):
             self._open_details(budget)
 
     def _open_details(self, subject: Pod | Node | DisruptionBudget, *, asks_cordon: bool = False) -> None:
@@ -590,7 +623,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._lessons.run_command(command)
 
     def action_toggle_time_zone(self) -> None:
-        timestamp, configured = self._painter.view.timestamp, self._session.config.screen.time_zone
+        timestamp = self._painter.view.timestamp
+        configured = self._session.config.screen.time_zone
         if timezone.get_zone_abbreviation(timestamp) != timezone.UTC:
             timezone.set_zone(timezone.UTC)
         else:
@@ -602,7 +636,5 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
 def _is_polled(ensemble: EnsembleView) -> bool:
     """Return whether every running member has responded or has a known error."""
-    return not any(
-        m.pod.phase == "Running" and m.report.mode is ServerMode.UNKNOWN and not m.report.error
-        for m in ensemble.members
-    )
+    reports = (member.report for member in ensemble.members if member.pod.phase == "Running")
+    return all(report.mode is not ServerMode.UNKNOWN or report.error for report in reports)

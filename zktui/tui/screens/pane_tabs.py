@@ -39,11 +39,8 @@ class PaneTabs(Widget):
     def render(self) -> Content:
         spans: list[Span] = []
         for name, label in self._tabs:
-            is_active = name == self._active
-            spans += [
-                Span(f"▸{label} " if is_active else f" {label} ", Tone.KEY if is_active else Tone.DIM),
-                Span("  "),
-            ]
+            tab = Span(f"▸{label} ", Tone.KEY) if name == self._active else Span(f" {label} ", Tone.DIM)
+            spans += [tab, Span("  ")]
         return to_content(*spans)
 
     def on_click(self, event: events.Click) -> None:

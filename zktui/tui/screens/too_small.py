@@ -65,7 +65,8 @@ class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
         self.query_one(Static).update(self._build_text())
 
     def _build_text(self) -> Content:
-        size, minimum = get_app(self).size, MIN_TERMINAL_SIZE
+        size = get_app(self).size
+        minimum = MIN_TERMINAL_SIZE
         lines = [
             to_content(Span(f"Terminal too small: {size.width}x{size.height}.")),
             to_content(Span(f"zktui needs {minimum.width}x{minimum.height}. Enlarge it, or press q to quit.")),
@@ -83,16 +84,21 @@ def _build_status_lines(session: Session) -> list[Content]:
     view = session.store.rebuild_view()
     engine = session.engine
     run = engine.run if engine is not None and not engine.run.status.has_ended else None
+
     lines: list[Content] = []
     for ensemble in view.ensembles:
         quorum = ensemble.quorum
         sign, tone = get_health_mark(quorum)
         if run is not None and ensemble.key in run.plan.ensembles:
             indicator = build_safety_indicator(run, ensemble.key, quorum)
-            sign, tone = f"{indicator.sign} {indicator.label}", SEVERITY_TONES[indicator.severity]
+            sign = f"{indicator.sign} {indicator.label}"
+            tone = SEVERITY_TONES[indicator.severity]
         lines.append(to_content(Span(sign, tone), Span(f"  {ensemble.ensemble.name}: {quorum.describe()}")))
+
     if run is not None:
-        first_quorum = next((e.quorum for e in view.ensembles if e.key in run.plan.ensembles), None)
+        first_quorum = next(
+            (ensemble.quorum for ensemble in view.ensembles if ensemble.key in run.plan.ensembles), None
+        )
         headline = build_run_headline(run, first_quorum, session.clock.now())
         status = Span(f"{headline.sign} {headline.label}", SEVERITY_TONES[headline.severity])
         label = f"  maintenance, {run.node.name}" if run.node is not None else "  maintenance"
