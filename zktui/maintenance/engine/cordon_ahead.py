@@ -7,6 +7,7 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import CordonNode
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import build_cordon_annotations, get_cordon_run_id, get_unproven_run_id
 from zktui.maintenance.state.run_state import StepContext
@@ -79,7 +80,7 @@ def _mark_done(ctx: StepContext, name: str, text: str = "") -> None:
 
 
 def _send_cordon(ctx: StepContext, observed: Node) -> None:
-    if ctx.now < ctx.state.cordon.retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
+    if ctx.now < ctx.state.cordon.retry_at or not lease_renewal.announce_intent(ctx, IntentVerb.CORDON, observed.name):
         return
     ctx.set_message(f"Cordoning {observed.name} early")
     patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)

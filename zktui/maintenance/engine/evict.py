@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import Pod, PodKey
@@ -20,6 +20,7 @@ from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.run_state import StepContext, find_pod
 from zktui.util.structs import replace
 
@@ -58,15 +59,23 @@ def announce_first_eviction(ctx: StepContext) -> None:
         ordinary_pods.announce_evictions(ctx)
     elif waiting:
         servers = [pod for pod in waiting if not pod.member] or order_members(ctx, waiting)
-        lease_renewal.announce_intent(ctx, "evict", servers[0].pod.uid)
+        lease_renewal.announce_intent(ctx, IntentVerb.EVICT, servers[0].pod.uid)
 
 
 def is_eviction_imminent(ctx: StepContext) -> bool:
     """Return whether the Lease announces the eviction of a pod with open gates, which the next snapshot decides."""
-    node, intent = ctx.run.node, ctx.state.intent
-    if node is None or intent is None or intent[0] != "evict":
+    node = ctx.run.node
+    if node is None:
         return False
-    return any(pod.pod.uid == intent[1] and all(gate.is_open for gate in pod.gates) for pod in node.pods)
+    return any(_is_announced(ctx, pod) and _are_open(pod.gates) for pod in node.pods)
+
+
+def _is_announced(ctx: StepContext, pod: PodRun) -> bool:
+    return ctx.state.intent == Intent(IntentVerb.EVICT, pod.pod.uid)
+
+
+def _are_open(gates: Iterable[Gate]) -> bool:
+    return all(gate.is_open for gate in gates)
 
 
 def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
@@ -82,7 +91,7 @@ def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
         return STORAGE_MAX_AGE if any(pod.node == node.name for pod in pods) else None
     if not any(pod.member and pod.step.awaits_eviction for pod in node.pods):
         return None
-    is_member_announced = any(pod.member and ctx.state.intent == ("evict", pod.pod.uid) for pod in node.pods)
+    is_member_announced = any(pod.member and _is_announced(ctx, pod) for pod in node.pods)
     if is_member_announced or is_member_next(ctx):
         return 0.0 if uncached else STORAGE_MAX_AGE
     # Nothing is repeated while other pods leave. A resumed run has yet to learn which names to look up meanwhile.
@@ -220,7 +229,7 @@ def _put_back_members(ctx: StepContext, members: list[PodRun]) -> None:
     for pod in members:
         if pod.step is PodStep.GATE:
             ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
-        if ctx.state.intent == ("evict", pod.pod.uid):
+        if _is_announced(ctx, pod):
             ctx.update(intent=None)
 
 
@@ -303,7 +312,7 @@ def _check_node_and_budget(ctx: StepContext, pod: Pod) -> Gate | None:
 
 def _evict_once_announced(ctx: StepContext, pod: PodRun) -> None:
     """Announce the server's eviction in the Lease, or send it if the snapshot was read after that."""
-    if not lease_renewal.announce_intent(ctx, "evict", pod.pod.uid) or not _is_snapshot_uncached(ctx):
+    if not lease_renewal.announce_intent(ctx, IntentVerb.EVICT, pod.pod.uid) or not _is_snapshot_uncached(ctx):
         return
     if pod.member:
         members_first.record_reason(ctx, pod)

@@ -11,7 +11,7 @@ from zktui.maintenance.gates.exec_checks import check_exec
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
-from zktui.maintenance.state.lease_format import EXEC_INTENT
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
 from zktui.util.text import summarize_names
 
@@ -39,7 +39,7 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
             _drain_again(ctx, verdict.undrained)
         return blocker
     ctx.update_work(boot_id=node.info.boot_id)
-    if not lease_renewal.announce_intent(ctx, EXEC_INTENT, node.name):
+    if not lease_renewal.announce_intent(ctx, IntentVerb.EXEC, node.name):
         return ""
     attempt = work.attempts + 1
     ctx.update(intent=None)

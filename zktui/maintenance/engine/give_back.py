@@ -19,6 +19,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import Observation, Pods
 from zktui.maintenance.snapshot.paths import list_known_names
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, SnapshotScope
 from zktui.maintenance.state.effects import CordonNode
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import StepContext, find_node
 from zktui.maintenance.state.waits import Awaited, WaitKey
@@ -179,7 +180,7 @@ def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
     can_send = has_leases and ctx.now >= ctx.state.cordon.retry_at
     if not ctx.node.cordoned_by_us:
         finish_give_back(ctx)
-    elif observed is not None and can_send and lease_renewal.announce_intent(ctx, "uncordon", name):
+    elif observed is not None and can_send and lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name):
         change = CordonNode(observed, False, build_uncordon_annotations(observed))
         ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name} to give it back")
     return True

@@ -15,6 +15,7 @@ from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION, JournalKind
 from zktui.maintenance.state.effects import CreateLease, UpdateLease
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease import (
     LEASE_SECONDS,
     MAX_RENEWAL_AGE,
@@ -87,9 +88,9 @@ def store_progress(ctx: StepContext) -> bool:
     return _renew_if_due(ctx, RENEW_INTERVAL, 0.0)
 
 
-def announce_intent(ctx: StepContext, verb: str, target: str) -> bool:
+def announce_intent(ctx: StepContext, verb: IntentVerb, target: str) -> bool:
     """Return whether the Lease is held and announces this change, so that it can be sent. If not, start that write."""
-    ctx.update(intent=(verb, target))
+    ctx.update(intent=Intent(verb, target))
     return _renew_if_due(ctx, MAX_RENEWAL_AGE, 0.0)
 
 

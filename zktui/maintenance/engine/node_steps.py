@@ -35,6 +35,7 @@ from zktui.maintenance.model.options import ELECTIONS_CODE, NO_HOLD
 from zktui.maintenance.model.plan import Gate, GateName
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.node_annotations import (
     AnnotationPatch,
     build_cordon_annotations,
@@ -103,7 +104,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         return
     if observed.unschedulable:
         _on_already_cordoned(ctx, observed)
-    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, "cordon", node.name):
+    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, IntentVerb.CORDON, node.name):
         ctx.enter_node_step(NodeStep.CORDON)
         ctx.set_message(f"Cordoning {node.name}")
         patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
@@ -470,7 +471,7 @@ def _step_uncordon(ctx: StepContext) -> None:
         _remove_annotations(ctx, observation.value)
     elif ctx.now < ctx.state.cordon.retry_at:
         ctx.set_message(f"Retrying the uncordon of {node.name} shortly")
-    elif not lease_renewal.announce_intent(ctx, "uncordon", node.name):
+    elif not lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, node.name):
         ctx.set_message(f"Uncordoning {node.name}…")
     else:
         ctx.set_message(f"Uncordoning {node.name}…")
@@ -506,7 +507,9 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
         code = "cordon-kept" if observed.unschedulable else "already-schedulable"
         ctx.record(JournalKind.UNCORDON, f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
-    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
+    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(
+        ctx, IntentVerb.UNCORDON, observed.name
+    ):
         kept = (
             f"stays cordoned: {cause}" if ctx.node.has_unknown_cordon else "now has someone else's cordon, which stays"
         )

@@ -18,8 +18,6 @@ from zktui.maintenance.state.next_steps import format_protection_removal
 from zktui.maintenance.state.node_annotations import build_protection, build_protection_removal
 from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
 
-ANNOTATE_INTENT = "annotate"
-
 
 def is_temporary(options: Options) -> bool:
     return options.protects_nodes and not options.keep_node

@@ -25,6 +25,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Remediation, TaintNode
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
@@ -120,7 +121,7 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
     if not ctx.state.requests.remediations or not has_leases:
         return False
     change, *rest = ctx.state.requests.remediations
-    if lease_renewal.announce_intent(ctx, "act", describe_remediation(change)):
+    if lease_renewal.announce_intent(ctx, IntentVerb.REMEDIATE, describe_remediation(change)):
         ctx.update_requests(remediations=tuple(rest))
         if isinstance(change, TaintNode):
             # Keep this run's own taint from being reported as a foreign disruption.

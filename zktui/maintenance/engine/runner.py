@@ -70,6 +70,7 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 from zktui.maintenance.state.exec_process import ExecLauncher
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
@@ -391,7 +392,7 @@ class Engine:
         self._feed(SnapshotInput(snapshot, causes))
 
     def _is_member_announced(self) -> bool:
-        return any(self._state.intent == ("evict", member.pod.uid) for member in self._members)
+        return any(self._state.intent == Intent(IntentVerb.EVICT, member.pod.uid) for member in self._members)
 
     def _update_causes(self, snapshot: ClusterSnapshot) -> tuple[AbsenceCause, ...]:
         """Return the causes known so far. Lookups run in the background, so no snapshot waits for them."""

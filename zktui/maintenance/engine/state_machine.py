@@ -74,6 +74,7 @@ from zktui.maintenance.state.effects import (
     TimerInput,
     UpdateLease,
 )
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
@@ -336,7 +337,7 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
     ):
         return
     if has_leases and (change := protection.find_change(ctx)) is not None:
-        if lease_renewal.announce_intent(ctx, protection.ANNOTATE_INTENT, change[0].node.name):
+        if lease_renewal.announce_intent(ctx, IntentVerb.ANNOTATE, change[0].node.name):
             protection.send_change(ctx, *change)
         return
     if ctx.run.node is not None:
@@ -364,7 +365,7 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
             _uncordon_extra_node(ctx, has_leases=True)
         return
-    if state.intent is not None and state.intent[0] == protection.ANNOTATE_INTENT:
+    if state.intent is not None and state.intent.verb == IntentVerb.ANNOTATE:
         return  # its patch depends on the node's annotations, which the next snapshot shows
     if run.node is None:
         if not check_waits.wait_for_recovery(ctx):
@@ -417,7 +418,7 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
     if not node.unschedulable or not is_allowed:
         ctx.update_requests(extra_uncordon="")
         return False
-    if lease_renewal.announce_intent(ctx, "uncordon", name):
+    if lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name):
         change = CordonNode(node, False, build_uncordon_annotations(node))
         ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name}, as requested")
     return True

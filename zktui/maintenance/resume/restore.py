@@ -20,6 +20,7 @@ from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun,
 from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
 from zktui.maintenance.resume.restore_work import describe_next_work, restore_finished_work, restore_work
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.node_annotations import get_unproven_run_id, may_have_run_cordon
@@ -86,7 +87,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         unplanned=record.unplanned,
     )
     evicted = {uid for uid in record.evicted if inputs.eviction_status(uid) is not EvictionStatus.NOT_SENT}
-    cordon = record.intent[1] if record.intent is not None and record.intent[0] == "cordon" else ""
+    cordon = record.intent.target if record.intent is not None and record.intent.verb == IntentVerb.CORDON else ""
     unconfirmed = {cordon} if cordon else set[str]()
     unconfirmed |= {
         n.name for i, n in enumerate(record.nodes) if i == record.current and record.get_step(n) is NodeStep.CORDON
@@ -130,9 +131,11 @@ def _start_pod_waits(node: NodeRun | None, now: float) -> dict[WaitKey, float]:
 
 def _get_intended_eviction(record: LeaseRecord, inputs: ResumeInput) -> set[str]:
     """Return the UID of the pod whose eviction was about to be sent, unless the journal shows that it was not."""
-    if record.intent is None or record.intent[0] != "evict":
+    if record.intent is None or record.intent.verb != IntentVerb.EVICT:
         return set()
-    return {record.intent[1]} if inputs.eviction_status(record.intent[1]) is not EvictionStatus.NOT_SENT else set()
+    return (
+        {record.intent.target} if inputs.eviction_status(record.intent.target) is not EvictionStatus.NOT_SENT else set()
+    )
 
 
 def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: ResumeInput) -> NodeRun:
@@ -172,7 +175,9 @@ def may_be_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[N
     The cordon and the run's id are written in one request, so any other cordon is someone else's. If the nodes
     could not be read, a possible cordon counts as the run's, so that none goes unreported.
     """
-    possibly = node.cordoned_by_us or record.intent == ("cordon", node.name) or node.step is NodeStep.CORDON
+    possibly = (
+        node.cordoned_by_us or record.intent == Intent(IntentVerb.CORDON, node.name) or node.step is NodeStep.CORDON
+    )
     if nodes is None or not possibly:
         return possibly
     observed = next((n for n in nodes if n.name == node.name and n.uid == node.uid), None)
@@ -181,7 +186,7 @@ def may_be_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[N
 
 def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
     """Restore one pod. If its eviction may be in flight, it waits out `IN_DOUBT_TIMEOUT` unless a read resolves it."""
-    intended = record.intent == ("evict", pod.pod.uid)
+    intended = record.intent == Intent(IntentVerb.EVICT, pod.pod.uid)
     if pod.step is not PodStep.EVICT and not (intended and pod.step is PodStep.PENDING):
         return pod
     match inputs.eviction_status(pod.pod.uid):
@@ -269,7 +274,9 @@ def list_members_down(record: LeaseRecord) -> tuple[str, ...]:
 
 def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tuple[str, ...]:
     members = (p for n in nodes for p in n.pods if p.member)
-    names = (p.pod.name for p in members if p.step.is_possibly_down or record.intent == ("evict", p.pod.uid))
+    names = (
+        p.pod.name for p in members if p.step.is_possibly_down or record.intent == Intent(IntentVerb.EVICT, p.pod.uid)
+    )
     return tuple(dict.fromkeys(names))
 
 
@@ -305,7 +312,7 @@ def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
     if node.remaining_ordinary_pods:
         return "evict the pods that are still on it"
     for pod in node.pods:
-        if pod.step is PodStep.EVICT or record.intent == ("evict", pod.pod.uid):
+        if pod.step is PodStep.EVICT or record.intent == Intent(IntentVerb.EVICT, pod.pod.uid):
             return f"check whether {pod.pod.name} was evicted"
         if pod.step is PodStep.TERMINATING:
             return f"wait for {pod.pod.name} to terminate"

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
 from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, NodeStep
 from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
-from zktui.maintenance.state.lease_format import EXEC_INTENT
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.util.structs import replace
 
@@ -21,7 +21,7 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
     work, options = node.work, record.options
     if work is None or work.outcome is not None:
         return work
-    if record.intent == (EXEC_INTENT, node.name):
+    if record.intent == Intent(IntentVerb.EXEC, node.name):
         attempt = work.attempts + 1
         started = (e.data.get("attempt") for e in events if e.kind == JournalKind.EXEC and e.node == node.name)
         if not events or attempt in started:
@@ -51,7 +51,7 @@ def may_be_running(record: LeaseRecord, node: NodeRun) -> bool:
     is_open = (
         work is not None and work.outcome is None and work.result.status in (ExecStatus.RUNNING, ExecStatus.UNKNOWN)
     )
-    return is_open or record.intent == (EXEC_INTENT, node.name)
+    return is_open or record.intent == Intent(IntentVerb.EXEC, node.name)
 
 
 def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bool:

@@ -19,8 +19,6 @@ from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import JsonValue, NodeStep, PodStep, RunStatus
 
-EXEC_INTENT = "exec"
-"""The verb with which the record announces that the command is about to start."""
 WORK_OPTIONS = ("exec", "until", "hold_timeout", "no_wait_for")
 """The options that are stored in `work` and `checks`, and never in `options`."""
 

@@ -32,6 +32,7 @@ from zktui.maintenance.model.run import (
     RunStatus,
 )
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.lease_format import (
     WORK_OPTIONS,
     StoredChecks,
@@ -43,7 +44,7 @@ from zktui.maintenance.state.lease_format import (
     StoredWork,
     StoredWorkOptions,
 )
-from zktui.maintenance.state.run_state import Intent, MachineState
+from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 from zktui.util.structs import replace
 
@@ -349,7 +350,7 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
         stopped_step=stored.nodes[stored.current].stopped if stored.current < len(stored.nodes) else None,
         evicted=frozenset(stored.evicted),
         overrides=frozenset(stored.overrides),
-        intent=stored.intent if stored.intent is not UNSET else None,
+        intent=Intent(*stored.intent) if stored.intent is not UNSET else None,
         skipping=stored.skipping,
         note=stored.note,
         message=stored.message,

@@ -41,6 +41,7 @@ from zktui.maintenance.state.effects import (
     SetTimer,
     UpdateLease,
 )
+from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
 from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.structs import replace, takes_fields_of, takes_key_and_fields_of
@@ -54,9 +55,6 @@ FAST_POLL_DURATION = 60.0
 IDLE_POLL_INTERVAL = 2.0
 """Seconds between snapshots during a hold or a pause."""
 _ROUTINE_KINDS = (JournalKind.PLAN, JournalKind.BUDGET, JournalKind.SCHEDULED, JournalKind.VERIFIED)
-
-Intent = tuple[str, str]
-"""A change that is about to be sent, as (verb, target), such as ("evict", UID) or ("cordon", node)."""
 
 
 class QuorumObservation(Struct, frozen=True):
