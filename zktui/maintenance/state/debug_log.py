@@ -41,8 +41,10 @@ class GateLog:
         self._verdicts: dict[tuple[PodKey, str], str] = {}
 
     def update(self, pod: PodKey, gates: Iterable[Gate]) -> None:
-        for gate in gates if is_enabled() else ():
-            verdict = f"{gate.status}{', overridden' if gate.overridden else ''}"
+        if not is_enabled():
+            return
+        for gate in gates:
+            verdict = f"{gate.status}, overridden" if gate.overridden else f"{gate.status}"
             if self._verdicts.get((pod, gate.name)) != verdict:
                 self._verdicts[pod, gate.name] = verdict
                 engine_log.debug("gate %s for %s: %s", gate.name, pod.name, verdict)
@@ -61,12 +63,16 @@ class RunLog:
             return
         if not isinstance(event, TimerInput | SnapshotInput):
             engine_log.debug("input %s", _describe_input(event))
-        node = run.node
-        for pod in node.pods if node is not None else ():
-            self._gates.update(pod.pod, pod.gates)
-        if (state := f"{run.status}{f' node={node.name} step={node.step}' if node else ''}") != self._state:
+
+        state = f"{run.status}"
+        if run.node is not None:
+            state += f" node={run.node.name} step={run.node.step}"
+            for pod in run.node.pods:
+                self._gates.update(pod.pod, pod.gates)
+        if state != self._state:
             self._state = state
             engine_log.debug("run %s: %s", run.id, state)
+
         for effect in effects:
             if not isinstance(effect, SetTimer | ReadSnapshot):
                 engine_log.debug("effect %s", _describe_effect(effect))
@@ -85,8 +91,7 @@ def log_plan(plan: Plan) -> None:
 def _describe_input(event: Input) -> str:
     match event:
         case ReplyInput(change, reply):
-            outcome = f"rejected with {reply.code}" if isinstance(reply, Rejection) else "ok"
-            return f"reply to {_describe_effect(change)}: {'unknown' if isinstance(reply, NoResponse) else outcome}"
+            return f"reply to {_describe_effect(change)}: {_describe_reply(reply)}"
         case EvictionRepliesInput(replies):
             return "; ".join(_describe_input(ReplyInput(eviction, reply)) for eviction, reply in replies.items())
         case CommandInput(command):
@@ -95,6 +100,14 @@ def _describe_input(event: Input) -> str:
             return f"exec {result.status}: exit code {result.exit_code}"
         case _:
             return type(event).__name__
+
+
+def _describe_reply(reply: object) -> str:
+    if isinstance(reply, NoResponse):
+        return "unknown"
+    if isinstance(reply, Rejection):
+        return f"rejected with {reply.code}"
+    return "ok"
 
 
 def _describe_effect(effect: Effect) -> str:

@@ -35,7 +35,10 @@ def _get_command_path(folder: Path, run_id: str) -> Path:
 def _to_file_name(name: str) -> str:
     """Return a name from the cluster in a form that is safe and unique within a file name."""
     safe = re.sub(r"[^A-Za-z0-9.-]", "_", name)[:MAX_NAME_LENGTH]
-    return name if safe == name else f"{safe}-{hashlib.sha256(os.fsencode(ascii(name))).hexdigest()[:8]}"
+    if safe == name:
+        return name
+    digest = hashlib.sha256(os.fsencode(ascii(name))).hexdigest()
+    return f"{safe}-{digest[:8]}"
 
 
 def create_private_file(path: Path, flags: int = os.O_WRONLY) -> int:

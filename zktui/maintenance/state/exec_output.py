@@ -47,9 +47,12 @@ class OutputReader:
         An unfinished line, such as a prompt, is returned once a read finds nothing new, or if `final` is set.
         """
         data, skipped = self._read_new_bytes()
-        lines = ((b"" if skipped else self._partial) + data).splitlines(keepends=True)
+        if skipped:
+            self._partial = b""
+        lines = (self._partial + data).splitlines(keepends=True)
         has_partial = bool(data) and not final and not data.endswith(b"\n") and len(lines[-1]) <= MAX_LINE_LENGTH
         self._partial = lines.pop() if has_partial else b""
+
         marker = [SKIPPED_MARKER] if skipped or len(lines) > MAX_LINES_PER_READ else []
         texts = [_decode_line(line) for line in lines[-MAX_LINES_PER_READ:]]
         redacted = redact_secrets("\n".join(texts)).split("\n") if texts else []
@@ -60,15 +63,18 @@ class OutputReader:
         try:
             with self._path.open("rb") as file:
                 file.seek(self._offset - len(self._overlap))
-                unread = self._offset if file.read(len(self._overlap)) == self._overlap else 0
-                start = max(unread, os.fstat(file.fileno()).st_size - MAX_READ_BYTES)
+                was_overwritten = file.read(len(self._overlap)) != self._overlap
+                first_unread = 0 if was_overwritten else self._offset
+                start = max(first_unread, os.fstat(file.fileno()).st_size - MAX_READ_BYTES)
                 file.seek(start)
                 data = file.read(MAX_READ_BYTES)
         except OSError:
             return b"", False
-        self._overlap = ((self._overlap if start == self._offset else b"") + data)[-OVERLAP_BYTES:]
+
+        preceding = self._overlap if start == self._offset else b""
+        self._overlap = (preceding + data)[-OVERLAP_BYTES:]
         self._offset = start + len(data)
-        return data, start > unread
+        return data, start > first_unread
 
 
 def _decode_line(line: bytes) -> str:
@@ -84,7 +90,10 @@ def trim_output(path: Path, header: bytes) -> None:
             size = os.fstat(file.fileno()).st_size
             file.seek(max(len(header) if has_header else 0, size - MAX_KEPT_BYTES))
             tail = file.read(MAX_KEPT_BYTES)
-        line_limit = KEPT_LINES + tail.endswith(b"\n")
-        kept = header + b"\n".join(tail.rsplit(b"\n", line_limit)[-line_limit:])
+
+        # A final newline leaves an empty piece after the last line.
+        pieces = KEPT_LINES + 1 if tail.endswith(b"\n") else KEPT_LINES
+        last_lines = tail.rsplit(b"\n", pieces)[-pieces:]
+        kept = header + b"\n".join(last_lines)
         if len(kept) < size or not has_header:
             replace_private_file(path, kept)

@@ -165,6 +165,7 @@ class _ShellProcess:
     async def wait(self, on_output: Callable[[list[str]], None]) -> ExecResult:
         if self._spawn_error:
             return ExecResult(ExecStatus.FAILED, reason=f"it could not be started: {self._spawn_error}")
+
         header, _ = await asyncio.to_thread(_read_status, self._status_path)
         reader = OutputReader(self._output_path, header)
         try:
@@ -179,6 +180,7 @@ class _ShellProcess:
             await asyncio.to_thread(self._child.wait)
         on_output(await asyncio.to_thread(reader.read_lines, final=True))
         await asyncio.to_thread(trim_output, self._output_path, header)
+
         result = STOPPED if self._stopped_group is not None else _read_result(self._status_path)
         return LOST if result is NOT_FOUND and self._child is not None else result
 
@@ -204,7 +206,13 @@ class _ShellProcess:
         """Send a requested SIGTERM as soon as the group is known. Its ID can be trusted only while its leader lives."""
         if self._kill_at is None or self._stopped_group is not None or not self._is_supervisor_alive():
             return
-        group = self._child.pid if self._child is not None else _read_status(self._status_path)[1].get("group", 0)
+
+        if self._child is not None:
+            group = self._child.pid
+        else:
+            _, entries = _read_status(self._status_path)
+            group = entries.get("group", 0)
+
         if group > 1:
             with contextlib.suppress(OSError), self._status_path.open("a", encoding="ascii") as status:
                 status.write(f"stopped {signal.SIGTERM.value}\n")

@@ -13,7 +13,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import cast
+from typing import NamedTuple, cast
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
@@ -70,6 +70,7 @@ class FileJournal(Journal):
         self._context = context or command_hints.get_cluster_context()
         self._error = ""
         self._closed = False
+
         if path.is_relative_to(os.devnull):
             raise JournalError("Cannot create the journal: no home directory. Nothing was changed.")
         try:
@@ -84,10 +85,12 @@ class FileJournal(Journal):
     def append(self, event: JournalEvent, *, sync: bool = True) -> JournalEvent:
         if self._error:
             raise JournalError(self._error)
+
         if self._context is not None and not self._events:
             event = replace(event, data={**event.data, CONTEXT_KEY: context_to_json(self._context)})
         numbered = replace(event, seq=len(self._events) + 1)
-        line = dump_json(to_json(numbered)).encode() + b"\n"
+        line = _encode_line(numbered)
+
         try:
             _write_all(self._fd, line)
             if sync:
@@ -111,9 +114,13 @@ def append_after_end(path: Path, event: JournalEvent) -> None:
     with path.open("r+b") as file:
         if _is_locked_elsewhere(file.fileno()):
             return
-        ends = [line[-1:] for line in file]
-        if ends[-1:] == [b"\n"]:
-            file.write(dump_json(to_json(replace(event, seq=len(ends) + 1))).encode() + b"\n")
+        last_bytes = [line[-1:] for line in file]
+        if last_bytes and last_bytes[-1] == b"\n":
+            file.write(_encode_line(replace(event, seq=len(last_bytes) + 1)))
+
+
+def _encode_line(event: JournalEvent) -> bytes:
+    return dump_json(to_json(event)).encode() + b"\n"
 
 
 def _write_all(fd: int, line: bytes) -> None:
@@ -136,17 +143,27 @@ def to_json(event: JournalEvent) -> dict[str, JsonValue]:
 
 def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
     """Decode the event of one line. Raise `ValueError` if the object is not an event."""
-    seq, timestamp, kind, text = fields.get("seq"), fields.get("time"), fields.get("kind"), fields.get("text")
+    seq = fields.get("seq")
+    timestamp = fields.get("time")
+    kind = fields.get("kind")
+    text = fields.get("text")
     if not isinstance(seq, int) or not isinstance(timestamp, int | float):
         raise ValueError("missing seq or time")
     if not isinstance(kind, str) or not isinstance(text, str):
         raise ValueError("missing kind or text")
+
     data = fields.get("data")
-    node, pod, uid = (str(fields.get(name, "")) for name in ("node", "pod", "uid"))
-    event = JournalEvent(
-        seq, float(timestamp), _KINDS.get(kind, JournalKind.UNKNOWN), text, is_routine=fields.get("routine") is True
+    return JournalEvent(
+        seq=seq,
+        timestamp=float(timestamp),
+        kind=_KINDS.get(kind, JournalKind.UNKNOWN),
+        text=text,
+        node=str(fields.get("node", "")),
+        pod=str(fields.get("pod", "")),
+        uid=str(fields.get("uid", "")),
+        data=data if isinstance(data, dict) else {},
+        is_routine=fields.get("routine") is True,
     )
-    return replace(event, node=node, pod=pod, uid=uid, data=data if isinstance(data, dict) else {})
 
 
 def read_journal(path: Path) -> tuple[JournalEvent, ...]:
@@ -158,6 +175,7 @@ def read_journal(path: Path) -> tuple[JournalEvent, ...]:
         raw = path.read_bytes()
     except OSError as error:
         raise JournalError(f"Cannot read the journal {path}: {error.strerror}.") from error
+
     lines = raw.split(b"\n")[:-1]  # anything after the last newline is a partial line
     events: list[JournalEvent] = []
     for number, line in enumerate(lines, 1):
@@ -210,10 +228,17 @@ def has_live_writer(path: Path) -> bool:
 _FILENAME_PATTERN = re.compile(r"(?P<run>[^.]+)(\.(?P<part>\d+))?\.jsonl")
 
 
-def parse_journal_name(path: Path) -> tuple[str, int] | None:
-    """Return (run id, part), or None for other files. `RUN.jsonl` is part 1, and `RUN.2.jsonl` follows a resume."""
+class JournalName(NamedTuple):
+    run_id: str
+    part: int
+
+
+def parse_journal_name(path: Path) -> JournalName | None:
+    """Parse the file name, or return None for other files. `RUN.jsonl` is part 1; `RUN.2.jsonl` follows a resume."""
     match = _FILENAME_PATTERN.fullmatch(path.name)
-    return (match["run"], int(match["part"] or 1)) if match is not None else None
+    if match is None:
+        return None
+    return JournalName(run_id=match["run"], part=int(match["part"] or 1))
 
 
 def get_journal_path(folder: Path, run_id: str, part: int = 1) -> Path:
@@ -223,10 +248,18 @@ def get_journal_path(folder: Path, run_id: str, part: int = 1) -> Path:
 
 def iter_journals(folder: Path) -> Iterator[Path]:
     """Yield the journals under the state folder, oldest run first and parts in order. A run id starts with its date."""
-    named = [
-        (part, path) for path in (folder / "runs").glob("*.jsonl") if (part := parse_journal_name(path)) is not None
-    ]
-    yield from (path for _, path in sorted(named))
+    journals: list[tuple[JournalName, Path]] = []
+    for path in (folder / "runs").glob("*.jsonl"):
+        name = parse_journal_name(path)
+        if name is not None:
+            journals.append((name, path))
+    for _, path in sorted(journals):
+        yield path
+
+
+def _get_run_id(path: Path) -> str:
+    name = parse_journal_name(path)
+    return name.run_id if name is not None else ""
 
 
 def group_journals(folder: Path) -> list[tuple[str, tuple[Path, ...]]]:
@@ -234,7 +267,7 @@ def group_journals(folder: Path) -> list[tuple[str, tuple[Path, ...]]]:
     paths_by_run: dict[str, list[Path]] = {}
     try:
         for path in iter_journals(folder):
-            paths_by_run.setdefault((parse_journal_name(path) or ("", 0))[0], []).append(path)
+            paths_by_run.setdefault(_get_run_id(path), []).append(path)
     except OSError:
         return []
     return [(run_id, tuple(paths_by_run[run_id])) for run_id in sorted(paths_by_run, reverse=True)]
@@ -242,7 +275,7 @@ def group_journals(folder: Path) -> list[tuple[str, tuple[Path, ...]]]:
 
 def list_run_journals(folder: Path, run_id: str) -> tuple[Path, ...]:
     """Return the journals of one run in order. There are none if it only ran on other machines."""
-    return tuple(path for path in iter_journals(folder) if (parse_journal_name(path) or ("", 0))[0] == run_id)
+    return tuple(path for path in iter_journals(folder) if _get_run_id(path) == run_id)
 
 
 IN_DOUBT_OUTCOME = "in-doubt"

@@ -74,18 +74,25 @@ def client_impact_to_json(impact: ClientImpact | None) -> JsonValue:
 
 def options_to_json(options: Options) -> dict[str, JsonValue]:
     """Return the options that differ from their defaults, keyed by field name. The --exec command is left out."""
+    defaults = Options()
     changed: dict[str, JsonValue] = {}
     for name in Options.__struct_fields__:
-        value: JsonValue | Hold | ExecCommand | frozenset[str] = getattr(options, name)
-        if value == getattr(Options(), name):
-            continue
-        if isinstance(value, Hold):
-            changed[name] = f"{value.seconds:g} s" if value.kind.value == "seconds" else value.kind.value
-        elif isinstance(value, ExecCommand | Until):
-            changed[name] = value.value if isinstance(value, Until) else True
-        else:
-            changed[name] = [*sorted(value)] if isinstance(value, frozenset) else value
+        value = getattr(options, name)
+        if value != getattr(defaults, name):
+            changed[name] = _option_to_json(value)
     return changed
+
+
+def _option_to_json(value: JsonValue | Hold | ExecCommand | frozenset[str]) -> JsonValue:
+    if isinstance(value, Hold):
+        return f"{value.seconds:g} s" if value.kind is HoldKind.SECONDS else value.kind.value
+    if isinstance(value, ExecCommand):
+        return True
+    if isinstance(value, Until):
+        return value.value
+    if isinstance(value, frozenset):
+        return [*sorted(value)]
+    return value
 
 
 def format_option_flags(options: Mapping[str, JsonValue]) -> list[str]:
@@ -98,10 +105,15 @@ def format_option_flags(options: Mapping[str, JsonValue]) -> list[str]:
             flags.append(flag)
         else:
             values = value if isinstance(value, list) else [value]
-            texts = [f"{item:g}" if isinstance(item, float) else str(item) for item in values]
-            texts = [text.replace(" ", "") if key == "hold" else text for text in texts]
-            flags += [f"{flag}={shlex.quote(text)}" for text in texts]
+            flags += [f"{flag}={_format_flag_value(key, item)}" for item in values]
     return flags
+
+
+def _format_flag_value(key: str, value: JsonValue) -> str:
+    text = f"{value:g}" if isinstance(value, float) else str(value)
+    if key == "hold":
+        text = text.replace(" ", "")
+    return shlex.quote(text)
 
 
 def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
@@ -109,15 +121,19 @@ def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
 
     A journal does not record --yes. Its two acknowledgments stand for it.
     """
-    given = {key: value for key, value in options.items() if key not in ("exec", "until")}
+    given: dict[str, JsonValue] = {key: value for key, value in options.items() if key not in ("exec", "until")}
     codes = get_strings(options, "acknowledged")
     is_yes = _IMPLIED_BY_YES.issubset(codes)
     if is_yes:
         given["acknowledged"] = [code for code in codes if code not in _IMPLIED_BY_YES]
-    if is_yes or "exec" in options or "until" in options:
+        given = {"yes": True, **given}
+
+    implies_no_hold = is_yes or "exec" in options or "until" in options
+    if implies_no_hold:
         hold = given.pop("hold", HoldKind.ASK.value)
-        given |= {} if hold == "0 s" else {"hold": hold}
-    return format_option_flags({"yes": True} | given if is_yes else given)
+        if hold != "0 s":
+            given["hold"] = hold
+    return format_option_flags(given)
 
 
 CONTEXT_KEY = "place"
@@ -138,7 +154,11 @@ def context_to_json(context: ClusterContext) -> dict[str, JsonValue]:
 
 def find_context(events: Sequence[JournalEvent]) -> ClusterContext | None:
     """Return the cluster context of the journal's newest part, or None if no event records one."""
-    return next((context for event in reversed(events) if (context := parse_context(event.data)) is not None), None)
+    for event in reversed(events):
+        context = parse_context(event.data)
+        if context is not None:
+            return context
+    return None
 
 
 def parse_context(data: Mapping[str, JsonValue]) -> ClusterContext | None:
@@ -146,19 +166,22 @@ def parse_context(data: Mapping[str, JsonValue]) -> ClusterContext | None:
     fields = data.get(CONTEXT_KEY)
     if not isinstance(fields, dict):
         return None
-    context, server, namespace, kubeconfig = (
-        get_string(fields, key) for key in ("context", "server", "namespace", "kubeconfig")
+    return ClusterContext(
+        context=get_string(fields, "context"),
+        cluster="",
+        server=get_string(fields, "server"),
+        user="",
+        namespace=get_string(fields, "namespace"),
+        kubeconfig=get_string(fields, "kubeconfig"),
+        demo=fields.get("demo") is True,
     )
-    return ClusterContext(context, "", server, "", namespace, kubeconfig, demo=fields.get("demo") is True)
 
 
 def to_connection_flags(context: ClusterContext | None) -> ConnectionFlags:
     """Return the flags that reach this cluster from any shell. An unknown context yields a placeholder."""
-    return (
-        ConnectionFlags("CONTEXT", namespace="")
-        if context is None
-        else ConnectionFlags.for_any_shell(context.context, context.kubeconfig)
-    )
+    if context is None:
+        return ConnectionFlags("CONTEXT", namespace="")
+    return ConnectionFlags.for_any_shell(context.context, context.kubeconfig)
 
 
 def is_same_context(first: ClusterContext | None, second: ClusterContext | None) -> bool:
@@ -173,4 +196,5 @@ def is_same_context(first: ClusterContext | None, second: ClusterContext | None)
 
 def _strip_credentials(server: str) -> str:
     parts = urlsplit(server)
-    return parts._replace(netloc=parts.netloc.rpartition("@")[2], query="", fragment="").geturl()
+    _, _, host = parts.netloc.rpartition("@")
+    return parts._replace(netloc=host, query="", fragment="").geturl()

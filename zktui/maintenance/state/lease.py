@@ -67,7 +67,9 @@ class HolderIdentity(NamedTuple):
     @property
     def machine(self) -> str:
         """The host name, or all of `identity` if that does not have the form `user@host/pid`."""
-        return self.identity.partition("@")[2].rpartition("/")[0] or self.identity
+        _, _, host_and_pid = self.identity.partition("@")
+        host, _, _ = host_and_pid.rpartition("/")
+        return host or self.identity
 
 
 def parse_holder(holder: str) -> HolderIdentity:
@@ -87,7 +89,11 @@ def describe_lease(lease: Lease) -> str:
 
 def observe_lease(previous: LeaseObservation | None, lease: Lease, now: float) -> LeaseObservation:
     """Return the updated observation, which keeps its start time while the resourceVersion is unchanged."""
-    return previous if previous is not None and previous[0] == lease.resource_version else (lease.resource_version, now)
+    if previous is not None:
+        previous_version, _ = previous
+        if previous_version == lease.resource_version:
+            return previous
+    return lease.resource_version, now
 
 
 def is_lease_expired(lease: Lease, unchanged_since: float, now: float) -> bool:
@@ -113,14 +119,17 @@ def unfinished_run_reason(lease: Lease, run_id: str) -> str:
 
     This applies even if the Lease has no live holder.
     """
-    lease_run_id, payload = lease.annotations.get(RUN_ANNOTATION, ""), lease.annotations.get(STATE_ANNOTATION)
+    lease_run_id = lease.annotations.get(RUN_ANNOTATION, "")
+    payload = lease.annotations.get(STATE_ANNOTATION)
     if lease_run_id == run_id:
         return ""
+
     if payload is None:
         primary_namespace = lease.annotations.get(PRIMARY_NAMESPACE_ANNOTATION, "")
         where_command = command_hints.format_zktui("where", namespace=primary_namespace)
         reason = f"{describe_lease(lease)} belongs to unfinished run {lease_run_id}. For details: {where_command}"
         return reason if primary_namespace and lease.holder else ""
+
     try:
         record = decode_record(payload)
     except LeaseRecordError as error:
@@ -128,6 +137,7 @@ def unfinished_run_reason(lease: Lease, run_id: str) -> str:
         return f"{describe_lease(lease)} belongs to run {lease_run_id}. {error} For details: {where_command}"
     if record.status.has_ended:
         return ""
+
     # One read cannot show whether the owner is alive, so suggest nothing that would take the run from them.
     where_command = command_hints.format_zktui("where", namespace=lease.namespace)
     owner = parse_holder(record.holder).identity

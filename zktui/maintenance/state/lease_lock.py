@@ -7,6 +7,7 @@ released at the end. The Lease of a killed process expires.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NoReturn
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
@@ -52,19 +53,24 @@ async def wait_until_free(
             return None
         if not isinstance(reply, Success):
             raise _build_read_error(reply, namespace)
-        lease, now = reply.value, clock.now()
+
+        lease = reply.value
+        now = clock.now()
         if own_holder and lease.holder == own_holder:
             return lease
-        if unfinished := unfinished_run_reason(lease, ""):
+        if unfinished := unfinished_run_reason(lease, run_id=""):
             raise LeaseHeldError(f"{unfinished}.", command_hints.format_zktui("where"))
         held_by = describe_holder(lease, own_holder)
         if not held_by:
             return lease
+
         if watched_version and lease.resource_version != watched_version:
             raise LeaseHeldError(f"{held_by}.", "Try again when that operation has finished.")
-        _, since = observations[namespace] = observe_lease(observations.get(namespace), lease, now)
+        observations[namespace] = observe_lease(observations.get(namespace), lease, now)
+        _, since = observations[namespace]
         if is_lease_expired(lease, since, now):
             return lease
+
         if not watched_version:
             remaining = (lease.duration or LEASE_SECONDS) - (now - since)
             on_progress(f"{held_by}. Waiting up to {format_duration(remaining)} for the Lease to expire")
@@ -99,7 +105,7 @@ class LeaseLock:
         on_progress: Callable[[str], object] = lambda _: None,
         observations: LeaseObservations | None = None,
     ) -> None:
-        """`holder` comes from `format_holder`. `on_progress` and `observations` are passed to `wait_until_free`."""
+        """Create the lock for a `holder` from `format_holder`. The last two arguments go to `wait_until_free`."""
         self._cluster = cluster
         self._clock = clock
         self._namespace = namespace
@@ -116,6 +122,7 @@ class LeaseLock:
         """
         if self.lease is not None:
             return
+
         reason = ""
         for _ in range(MAX_WRITE_ATTEMPTS):
             current = await wait_until_free(
@@ -128,10 +135,12 @@ class LeaseLock:
             if isinstance(reply, Rejection) and reply.is_forbidden:
                 raise _build_denied_error("update" if current is not None else "create", self._namespace, reply)
             reason = failure_reason(reply)
+
             # The write may have succeeded even though its reply was lost.
             current_reply = await self._cluster.get_lease(self._namespace, LEASE_NAME)
             if isinstance(current_reply, Success) and current_reply.value.holder == self.holder:
-                self.lease, self._renewed_at = current_reply.value, sent_at
+                self.lease = current_reply.value
+                self._renewed_at = sent_at
                 return
         raise RunStartError(f"Cannot acquire Lease {self._namespace}/{LEASE_NAME}: {reason}.", "Nothing was changed.")
 
@@ -144,29 +153,33 @@ class LeaseLock:
             raise LeaseHeldError(f"Lease {self._namespace}/{LEASE_NAME} is not held.")
         if self._clock.now() - self._renewed_at < MAX_RENEWAL_AGE:
             return True
+
         reason = ""
         for _ in range(2):
             reply = await self._write(replace(self.lease, renewed_at=self._clock.timestamp()))
             if isinstance(reply, Success):
                 return True
             reason = failure_reason(reply)
+
             current_reply = await self._cluster.get_lease(self._namespace, LEASE_NAME)
             if isinstance(current_reply, Success) and current_reply.value.holder == self.holder:
                 self.lease = current_reply.value
-            elif isinstance(current_reply, Success) or (
-                isinstance(current_reply, Rejection) and current_reply.is_not_found
-            ):
-                self.lease = None
-                held_by = describe_holder(current_reply.value) if isinstance(current_reply, Success) else ""
-                raise LeaseHeldError(
-                    f"Lost Lease {self._namespace}/{LEASE_NAME}: {held_by or 'it was released or deleted'}."
-                )
+            elif isinstance(current_reply, Success):
+                self._raise_lost(held_by=describe_holder(current_reply.value))
+            elif isinstance(current_reply, Rejection) and current_reply.is_not_found:
+                self._raise_lost()
             else:
                 break
+
         if self._clock.now() - self._renewed_at >= LEASE_SECONDS:
             self.lease = None
             raise RunStartError(f"Lease {self._namespace}/{LEASE_NAME} expired because its renewal failed: {reason}.")
         return False
+
+    def _raise_lost(self, held_by: str = "") -> NoReturn:
+        self.lease = None
+        cause = held_by or "it was released or deleted"
+        raise LeaseHeldError(f"Lost Lease {self._namespace}/{LEASE_NAME}: {cause}.")
 
     async def release(self) -> None:
         """Release the Lease. A failure is ignored, because the Lease then expires."""
@@ -199,7 +212,8 @@ class LeaseLock:
         sent_at = self._clock.now()
         reply = await (self._cluster.update_lease(lease) if lease.uid else self._cluster.create_lease(lease))
         if isinstance(reply, Success):
-            self.lease, self._renewed_at = reply.value, sent_at
+            self.lease = reply.value
+            self._renewed_at = sent_at
         return reply
 
 

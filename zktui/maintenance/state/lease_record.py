@@ -20,7 +20,7 @@ from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, Po
 from zktui.maintenance.model.node_work import ExecResult, NodeHealth, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.plan import DrainAction, GateName, PodDrainVerdict
+from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, PodDrainVerdict
 from zktui.maintenance.model.run import (
     PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
@@ -108,9 +108,10 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
 
 def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     """Encode the state as one line of JSON. `comparable` omits messages and times, so that records can be compared."""
-    run, options, status = state.run, state.run.plan.options, state.closing or state.run.status
+    run = state.run
+    options = state.run.plan.options
+    status = state.closing or state.run.status
     owner_groups = tuple(map(owner_groups_to_json, state.ensembles))
-    up = state.observed.up_at_start
     stored = StoredRun(
         v=_choose_version(state),
         run=run.id,
@@ -130,17 +131,27 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         part=state.start.part,
         message="" if comparable else run.message,
         discarded=state.start.abandoning,
-        up=tuple(tuple(sorted(up.get(e.key, ()))) for e in state.ensembles) if up else (),
+        up=_encode_up_at_start(state),
         unplanned=tuple(_encode_unplanned(e, comparable=comparable) for e in run.unplanned[:MAX_RECORDED_UNPLANNED]),
     )
+
     if status is not RunStatus.DONE:
-        checks = StoredChecks(tuple(sorted(options.no_wait_for)), pools=state.observed.pools)
+        checks = StoredChecks(off=tuple(sorted(options.no_wait_for)), pools=state.observed.pools)
         if options.has_work:
-            stored.work = StoredWorkOptions(options.exec is not None, options.until, options.hold_timeout)
+            stored.work = StoredWorkOptions(
+                exec=options.exec is not None, until=options.until, timeout=options.hold_timeout
+            )
         else:
             checks.timeout = options.hold_timeout
         stored.checks = to_builtins(checks, order="deterministic")
     return json.dumps(to_builtins(stored), ensure_ascii=False, separators=(",", ":"))
+
+
+def _encode_up_at_start(state: MachineState) -> tuple[tuple[str, ...], ...]:
+    up = state.observed.up_at_start
+    if not up:
+        return ()
+    return tuple(tuple(sorted(up.get(ensemble.key, ()))) for ensemble in state.ensembles)
 
 
 def _encode_unplanned(event: UnplannedEvent, *, comparable: bool) -> dict[str, Any]:
@@ -153,9 +164,10 @@ def _choose_version(state: MachineState) -> int:
     options = state.run.plan.options
     if (state.closing or state.run.status) is RunStatus.DONE or not _is_unfinished(state):
         return RECORD_VERSION
-    if any(_owes_check(node, has_work=options.has_work) for node in state.run.nodes) or (
-        state.observed.pools is not None and not state.run.is_on_last_node
-    ):
+
+    owes_node_check = any(_owes_check(node, has_work=options.has_work) for node in state.run.nodes)
+    owes_capacity_check = state.observed.pools is not None and not state.run.is_on_last_node
+    if owes_node_check or owes_capacity_check:
         return CHECKS_RECORD_VERSION
     return WORK_RECORD_VERSION if options.has_work else RECORD_VERSION
 
@@ -164,16 +176,16 @@ def _owes_check(node: NodeRun, *, has_work: bool) -> bool:
     """Return whether a check of the node is unmet, or has yet to show that the node's work broke nothing."""
     is_open = node.baseline is not None or not node.step.is_finished
     is_unmet = is_open and any(result.status is CheckStatus.UNMET for result in node.checks)
-    return is_unmet or (
-        has_work and node.baseline is not None and bool(node.baseline.agents or node.baseline.workloads)
-    )
+    has_pods_to_check = node.baseline is not None and bool(node.baseline.agents or node.baseline.workloads)
+    return is_unmet or (has_work and has_pods_to_check)
 
 
 def _is_unfinished(state: MachineState) -> bool:
     """Return whether the run can be resumed, and has not been ended for good by `zktui abort`."""
-    return not (state.closing or state.run.status).has_ended or (
-        bool(state.run.cordoned) and not state.start.abandoning
-    )
+    status = state.closing or state.run.status
+    if not status.has_ended:
+        return True
+    return bool(state.run.cordoned) and not state.start.abandoning
 
 
 def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
@@ -181,8 +193,8 @@ def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
 
     Ignored pods are classified again on resume, and a finished node keeps only its ZooKeeper servers.
     """
-    pods = (p for p in node.pods if p.is_server or not node.step.is_finished)
-    return tuple(p for p in pods if p.step is not PodStep.IGNORED)
+    pods = (pod for pod in node.pods if pod.is_server or not node.step.is_finished)
+    return tuple(pod for pod in pods if pod.step is not PodStep.IGNORED)
 
 
 def _list_sent_uids(state: MachineState, *, comparable: bool) -> tuple[str, ...]:
@@ -208,12 +220,14 @@ def _is_announced(state: MachineState, pod: PodRun, *, comparable: bool) -> bool
 def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> StoredNode:
     pods = tuple(_encode_pod(state, pod, comparable=comparable) for pod in _select_recorded_pods(node))
     stored = StoredNode(node.name, node.uid, node.step, node.cordoned_by_us, finished_by=node.finished_by, pods=pods)
+
     if not comparable:
         stored.note = node.note
         if node.since is not None and node.step is not NodeStep.PENDING:
             stored.since = round(state.to_timestamp(node.since), 1)
     if node.step is NodeStep.STOPPED and node.durations:
-        stored.stopped = node.durations[-1][0]
+        stored.stopped, _ = node.durations[-1]
+
     if node.health is not None and not node.step.is_finished:
         stored.before = StoredNodeInfo(*astuple(node.health.before))
     if (work := node.work) is not None and not node.step.is_finished:
@@ -236,19 +250,32 @@ def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> Stored
     if _is_announced(state, pod, comparable=comparable):
         step = PodStep.EVICT
     stored = StoredPod(*pod.pod, step, outage=pod.outage_accepted, late=pod.is_late)
-    stored.server, stored.tracker = (_encode_tracker(t) if t else UNSET for t in (pod.unknown_server, pod.tracker))
+
+    if pod.unknown_server is not None:
+        stored.server = _encode_tracker(pod.unknown_server)
+    if pod.tracker is not None:
+        stored.tracker = _encode_tracker(pod.tracker)
     if pod.member:
-        stored.ensemble = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
+        indexes = (index for index, ensemble in enumerate(state.ensembles) if ensemble.key == pod.ensemble)
+        stored.ensemble = next(indexes, -1)
+
     if pod.successor is not None:
-        stored.successor, stored.successor_node = pod.successor.uid, pod.successor_node
+        stored.successor = pod.successor.uid
+        stored.successor_node = pod.successor_node
         stored.successor_name = pod.successor.name if pod.successor.name != pod.pod.name else None
     if pod.watermark is not None and not comparable:
-        stored.zxid, stored.znodes = int(pod.watermark.zxid), pod.watermark.znodes
+        stored.zxid = int(pod.watermark.zxid)
+        stored.znodes = pod.watermark.znodes
     return stored
 
 
 def _encode_tracker(tracker: ReplacementTracker) -> StoredTracker:
-    return StoredTracker(tracker.owner_uid, tracker.workload_name, tuple(sorted(tracker.siblings)), tracker.responds)
+    return StoredTracker(
+        owner=tracker.owner_uid,
+        workload_name=tracker.workload_name,
+        siblings=tuple(sorted(tracker.siblings)),
+        responds=tracker.responds,
+    )
 
 
 def _encode_options(options: Options) -> dict[str, Any]:
@@ -261,43 +288,65 @@ def _encode_options(options: Options) -> dict[str, Any]:
 
 def build_lease_annotations(state: MachineState, lease: Lease) -> dict[str, str]:
     """Return the Lease's annotations for this run. The primary Lease holds the state, and the others point to it."""
-    others = {k: v for k, v in lease.annotations.items() if k not in (PRIMARY_NAMESPACE_ANNOTATION, STATE_ANNOTATION)}
-    entry = (
-        (STATE_ANNOTATION, encode_record(state))
-        if lease.namespace == state.primary_namespace
-        else (PRIMARY_NAMESPACE_ANNOTATION, state.primary_namespace)
-    )
-    return {**others, RUN_ANNOTATION: state.run.id, entry[0]: entry[1]}
+    replaced = (PRIMARY_NAMESPACE_ANNOTATION, STATE_ANNOTATION)
+    result = {key: value for key, value in lease.annotations.items() if key not in replaced}
+    result[RUN_ANNOTATION] = state.run.id
+    if lease.namespace == state.primary_namespace:
+        result[STATE_ANNOTATION] = encode_record(state)
+    else:
+        result[PRIMARY_NAMESPACE_ANNOTATION] = state.primary_namespace
+    return result
 
 
 def find_plan_size_error(state: MachineState) -> str:
     """Return why the run's record could outgrow a Lease, or "" if it fits even in the worst case."""
-    worst_case: list[NodeRun] = []
-    fullest_node = max(
-        ((n.name, len(n.others)) for n in state.run.plan.nodes), key=lambda item: item[1], default=("", 0)
-    )
-    for node in state.run.plan.nodes:
-        pods = [
-            PodRun(m.pod, True, PodStep.REJOINED, m.ensemble, successor=PodKey(*m.pod[:2], PLACEHOLDER_UID), note="")
-            for m in node.members
-        ]
-        to_evict = (o for o in node.others if o.action is DrainAction.EVICT and node.name == fullest_node[0])
-        pods += [PodRun(o.pod, False, PodStep.PENDING) for o in to_evict]
-        run = NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0)
-        has_baseline = node.name == fullest_node[0] and state.run.plan.options.node_checks
-        worst_case.append(replace(run, baseline=_build_largest_baseline(node.others)) if has_baseline else run)
+    plan = state.run.plan
+    fullest = max(plan.nodes, key=lambda node: len(node.others), default=None)
+    worst_case = [_build_largest_node(node, plan.options, is_current=node is fullest) for node in plan.nodes]
+
     evicted = frozenset(pod.pod.uid for node in worst_case for pod in node.pods)
     worst_state = replace(state.with_nodes(tuple(worst_case)), drain=replace(state.drain, evicted=evicted))
     return find_record_size_error(encode_record(worst_state), len(worst_case))
 
 
+def _build_largest_node(node: NodePlan, options: Options, *, is_current: bool) -> NodeRun:
+    """Return the node with all of its members moved. The current node also records its other pods and a baseline."""
+    pods: list[PodRun] = []
+    for member in node.members:
+        successor = PodKey(member.pod.namespace, member.pod.name, PLACEHOLDER_UID)
+        pods.append(
+            PodRun(member.pod, member=True, step=PodStep.REJOINED, ensemble=member.ensemble, successor=successor)
+        )
+
+    baseline = None
+    if is_current:
+        to_evict = [other.pod for other in node.others if other.action is DrainAction.EVICT]
+        pods += [PodRun(pod, member=False, step=PodStep.PENDING) for pod in to_evict]
+        if options.node_checks:
+            baseline = _build_largest_baseline(node.others)
+    return NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0, baseline=baseline)
+
+
 def _build_largest_baseline(others: Sequence[PodDrainVerdict]) -> Baseline:
     """Return a baseline in which each pod that stays is an agent, and each evicted one has an owner of its own."""
-    staying, evicted = ([o.pod for o in others if (o.action is DrainAction.SKIP) == stays] for stays in (True, False))
-    return Baseline(
-        tuple(Agent(*pod[:2], True, PLACEHOLDER_UID * 2, PLACEHOLDER_UID, 2e9, 2e9) for pod in staying),
-        workloads=tuple(Workload(pod.namespace, "StatefulSet", pod.name, True, 100) for pod in evicted),
-    )
+    agents: list[Agent] = []
+    workloads: list[Workload] = []
+    for verdict in others:
+        pod = verdict.pod
+        if verdict.action is DrainAction.SKIP:
+            agent = Agent(
+                namespace=pod.namespace,
+                name=pod.name,
+                is_static=True,
+                container_id=PLACEHOLDER_UID * 2,
+                boot_id=PLACEHOLDER_UID,
+                started_at=2e9,
+                exits_after=2e9,
+            )
+            agents.append(agent)
+        else:
+            workloads.append(Workload(pod.namespace, "StatefulSet", pod.name, is_replicated=True, ready=100))
+    return Baseline(agents=tuple(agents), workloads=tuple(workloads))
 
 
 def find_record_size_error(text: str, node_count: int) -> str:
@@ -318,20 +367,24 @@ def decode_record(text: str) -> LeaseRecord:
     """Decode the state annotation. Any invalid content raises `LeaseRecordError`."""
     try:
         document: Any = json.loads(text)
-        version = document["v"]
-        if isinstance(version, int) and version > CHECKS_RECORD_VERSION:
-            raise NewerRecordError(
-                f"it was written by a newer zktui (state version {version}; supported up to {CHECKS_RECORD_VERSION})"
-            )
-        is_complete = version == WORK_RECORD_VERSION and "work" in document
-        if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION) and not is_complete:
-            raise LeaseRecordError(f"unsupported version {version!r}")
+        _require_supported_version(document)
         return _decode_run(convert(document, StoredRun))
     except LeaseRecordError as error:
         raise type(error)(f"Cannot load the run's state: {error}.") from error
     except (ValueError, ValidationError, KeyError, TypeError, RecursionError) as error:
         reason = str(error) if isinstance(error, ValidationError) else f"{type(error).__name__}: {error}"
         raise LeaseRecordError(f"The run's state is corrupted ({reason[:160]}).") from error
+
+
+def _require_supported_version(document: Any) -> None:
+    version = document["v"]
+    if isinstance(version, int) and version > CHECKS_RECORD_VERSION:
+        raise NewerRecordError(
+            f"it was written by a newer zktui (state version {version}; supported up to {CHECKS_RECORD_VERSION})"
+        )
+    is_work_record = version == WORK_RECORD_VERSION and "work" in document
+    if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION) and not is_work_record:
+        raise LeaseRecordError(f"unsupported version {version!r}")
 
 
 def _decode_run(stored: StoredRun) -> LeaseRecord:
@@ -369,10 +422,14 @@ def _decode_options(stored: StoredRun, checks: StoredChecks) -> Options:
     for name in stored.options:
         if name not in Options.__struct_fields__ or name in WORK_OPTIONS:
             raise LeaseRecordError(f"unknown option {name!r}")
-    hold = Hold(*convert(stored.options.get("hold", astuple(Hold())), tuple[HoldKind, float]))
+
+    stored_hold = stored.options.get("hold", astuple(Hold()))
+    hold = Hold(*convert(stored_hold, tuple[HoldKind, float]))
     off = frozenset(check for check in NodeCheck if check in checks.off)  # a later release may add checks
     options = replace(convert(stored.options | {"hold": hold}, Options), no_wait_for=off, hold_timeout=checks.timeout)
-    if (work := stored.work) is UNSET or not (work.exec or work.until):
+
+    work = stored.work
+    if work is UNSET or not (work.exec or work.until):
         return options
     return replace(options, exec=ExecCommand() if work.exec else None, until=work.until, hold_timeout=work.timeout)
 
@@ -396,21 +453,29 @@ def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRu
 
 def _decode_work(stored: StoredWork) -> NodeWork:
     result = ExecResult(stored.status, stored.exit_code, stored.reason)
-    return NodeWork(stored.boot_id, stored.attempts, result, stored.failure_accepted, stored.outcome)
+    return NodeWork(
+        boot_id=stored.boot_id,
+        attempts=stored.attempts,
+        result=result,
+        failure_accepted=stored.failure_accepted,
+        outcome=stored.outcome,
+    )
 
 
 def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
     if stored.ensemble is not None and not 0 <= stored.ensemble < len(ensembles):
         raise LeaseRecordError(f"ensemble index {stored.ensemble} is out of range")
+
+    successor = None
+    if stored.successor:
+        successor = PodKey(stored.ns, stored.successor_name or stored.pod, stored.successor)
     znodes = None if stored.znodes is UNSET else stored.znodes
     return PodRun(
         PodKey(stored.ns, stored.pod, stored.uid),
         member=stored.ensemble is not None,
         step=stored.step,
         ensemble=ensembles[stored.ensemble] if stored.ensemble is not None else None,
-        successor=PodKey(stored.ns, stored.successor_name or stored.pod, stored.successor)
-        if stored.successor
-        else None,
+        successor=successor,
         successor_node=stored.successor_node or "",
         unknown_server=_decode_tracker(stored.server) if stored.server is not UNSET else None,
         tracker=_decode_tracker(stored.tracker) if stored.tracker is not UNSET else None,
@@ -421,4 +486,9 @@ def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
 
 
 def _decode_tracker(stored: StoredTracker) -> ReplacementTracker:
-    return ReplacementTracker(stored.owner, stored.workload_name, frozenset(stored.siblings), stored.responds)
+    return ReplacementTracker(
+        owner_uid=stored.owner,
+        workload_name=stored.workload_name,
+        siblings=frozenset(stored.siblings),
+        responds=stored.responds,
+    )

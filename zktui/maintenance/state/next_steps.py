@@ -38,13 +38,16 @@ def format_uncordon_commands(nodes: Sequence[str], flags: ConnectionFlags, *, ke
     if not nodes:
         return ()
     uncordon = flags.format_kubectl("uncordon", *nodes)
+    if not keep_node:
+        return (uncordon,)
     removals = (f"{key}-" for key in (SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS))
-    return (uncordon, flags.format_kubectl("annotate", "nodes", *nodes, *removals)) if keep_node else (uncordon,)
+    return uncordon, flags.format_kubectl("annotate", "nodes", *nodes, *removals)
 
 
 def format_protection_removal(node: Node, flags: ConnectionFlags) -> str:
     """Return the kubectl command that restores the node's autoscaler annotations, or "" if no run has set them."""
-    changes = [
-        f"{key}-" if value is None else f"{key}={value}" for key, value in build_protection_removal(node).items()
-    ]
-    return flags.format_kubectl("annotate", "--overwrite", "nodes", node.name, *changes) if changes else ""
+    patch = build_protection_removal(node)
+    if not patch:
+        return ""
+    changes = [f"{key}-" if value is None else f"{key}={value}" for key, value in patch.items()]
+    return flags.format_kubectl("annotate", "--overwrite", "nodes", node.name, *changes)

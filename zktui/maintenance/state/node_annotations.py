@@ -59,20 +59,23 @@ def build_protection(node: Node) -> AnnotationPatch:
 
 def build_uncordon_annotations(node: Node) -> AnnotationPatch:
     """Return the patch that reverts `build_cordon_annotations`."""
-    return {**({RUN_ANNOTATION: None} if RUN_ANNOTATION in node.annotations else {}), **build_protection_removal(node)}
+    patch: dict[str, str | None] = {}
+    if RUN_ANNOTATION in node.annotations:
+        patch[RUN_ANNOTATION] = None
+    patch.update(build_protection_removal(node))
+    return patch
 
 
 def build_protection_removal(node: Node) -> AnnotationPatch:
     """Return the patch that reverts `build_protection`. Annotations changed by others since are preserved."""
-    patch: dict[str, str | None] = {}
-    if SAVED_AUTOSCALER_ANNOTATION in node.annotations:
-        patch[SAVED_AUTOSCALER_ANNOTATION] = None
-        previous = _parse_saved_values(node.annotations[SAVED_AUTOSCALER_ANNOTATION])
-        patch |= {
-            key: previous[key]
-            for key in AUTOSCALER_ANNOTATIONS
-            if key in previous and node.annotations.get(key) == AUTOSCALER_ANNOTATIONS[key]
-        }
+    if SAVED_AUTOSCALER_ANNOTATION not in node.annotations:
+        return {}
+
+    patch: dict[str, str | None] = {SAVED_AUTOSCALER_ANNOTATION: None}
+    previous = _parse_saved_values(node.annotations[SAVED_AUTOSCALER_ANNOTATION])
+    for key, protecting_value in AUTOSCALER_ANNOTATIONS.items():
+        if key in previous and node.annotations.get(key) == protecting_value:
+            patch[key] = previous[key]
     return patch
 
 
@@ -84,6 +87,7 @@ def _parse_saved_values(text: str) -> dict[str, str | None]:
         return {}
     if not isinstance(parsed, dict):
         return {}
+
     values = cast(dict[object, object], parsed)
-    entries = ((key, values.get(key, False)) for key in AUTOSCALER_ANNOTATIONS)
+    entries = ((key, values[key]) for key in AUTOSCALER_ANNOTATIONS if key in values)
     return {key: value for key, value in entries if value is None or isinstance(value, str)}

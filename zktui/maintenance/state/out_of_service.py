@@ -71,7 +71,11 @@ def _get_author(holder: str) -> str:
     The id omits the part number, so that a resumed run recognizes the taints of its earlier parts.
     """
     identity, operation = parse_holder(holder)
-    return identity if " " in operation or not operation else operation.partition(".")[0]
+    is_run = bool(operation) and " " not in operation  # any other operation reads "KIND ID"
+    if not is_run:
+        return identity
+    run_id, _, _ = operation.partition(".")
+    return run_id
 
 
 def build_in_service_action(name: str) -> Action:

@@ -33,14 +33,20 @@ def collect_evictions(events: Sequence[JournalEvent]) -> dict[str, PastEviction]
         if event.kind == JournalKind.EVICT:
             pod = PodKey(get_string(event.data, "namespace"), event.pod, uid)
             evictions.setdefault(uid, PastEviction(pod, event.node))
-        elif event.kind == JournalKind.PLAN:
-            evictions |= {u: replace(e, spans_resume=True) for u, e in evictions.items() if e.rejoined_at is None}
-        elif uid not in evictions:
-            continue
-        elif event.kind == JournalKind.REPLY and event.data.get("outcome") == "granted":
-            evictions[uid] = replace(evictions[uid], evicted_at=event.timestamp)
-        elif event.kind == JournalKind.DELETED:
-            evictions[uid] = replace(evictions[uid], deleted_at=event.timestamp)
-        elif event.kind == JournalKind.REJOINED:
-            evictions[uid] = replace(evictions[uid], rejoined_at=event.timestamp)
+        elif event.kind == JournalKind.PLAN:  # each process of the run journals one when it starts
+            for earlier_uid, earlier in tuple(evictions.items()):
+                if earlier.rejoined_at is None:
+                    evictions[earlier_uid] = replace(earlier, spans_resume=True)
+        elif uid in evictions:
+            evictions[uid] = _add_progress(evictions[uid], event)
     return evictions
+
+
+def _add_progress(eviction: PastEviction, event: JournalEvent) -> PastEviction:
+    if event.kind == JournalKind.REPLY and event.data.get("outcome") == "granted":
+        return replace(eviction, evicted_at=event.timestamp)
+    if event.kind == JournalKind.DELETED:
+        return replace(eviction, deleted_at=event.timestamp)
+    if event.kind == JournalKind.REJOINED:
+        return replace(eviction, rejoined_at=event.timestamp)
+    return eviction

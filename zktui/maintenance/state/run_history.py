@@ -32,14 +32,13 @@ class _Entry(Struct, frozen=True):
 
 def list_maintained_nodes(record: LeaseRecord) -> tuple[NodeRun, ...]:
     """Return the nodes on which the run itself has completed its maintenance."""
-    leaves_cordon = record.options.hold.kind is HoldKind.LEAVE
-    return tuple(
-        node
-        for node in record.nodes
-        if node.step is NodeStep.VERIFIED
-        or (node.step is NodeStep.LEFT_CORDONED and leaves_cordon)
-        or (node.work is not None and node.work.outcome is WorkOutcome.COMPLETED)
-    )
+    return tuple(node for node in record.nodes if _is_maintained(record, node))
+
+
+def _is_maintained(record: LeaseRecord, node: NodeRun) -> bool:
+    is_left_as_planned = node.step is NodeStep.LEFT_CORDONED and record.options.hold.kind is HoldKind.LEAVE
+    is_work_complete = node.work is not None and node.work.outcome is WorkOutcome.COMPLETED
+    return node.step is NodeStep.VERIFIED or is_left_as_planned or is_work_complete
 
 
 def _read_history(lease: Lease) -> list[_Entry]:
@@ -47,10 +46,12 @@ def _read_history(lease: Lease) -> list[_Entry]:
     entries: list[_Entry] = []
     with contextlib.suppress(msgspec.MsgspecError, RecursionError):
         entries = msgspec.json.decode(lease.annotations.get(HISTORY_ANNOTATION, "[]"), type=list[_Entry])
+
     with contextlib.suppress(LeaseRecordError):
         record = decode_record(lease.annotations.get(STATE_ANNOTATION, ""))
         known = {uid for entry in entries if entry.run == record.run_id for uid in entry.nodes}
-        entries.append(_Entry(record.run_id, tuple(n.uid for n in list_maintained_nodes(record) if n.uid not in known)))
+        new_uids = tuple(node.uid for node in list_maintained_nodes(record) if node.uid not in known)
+        entries.append(_Entry(record.run_id, new_uids))
     return entries
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 
@@ -135,9 +135,9 @@ class Surroundings(Struct, frozen=True):
     """What the run has seen of the cluster, so that it notices the changes that it did not make."""
 
     members: Mapping[str, WatchedMember] = {}
-    """By pod UID."""
+    """The watched members, by pod UID."""
     boot_ids: Mapping[str, frozenset[str]] = {}
-    """By node UID. A watch can lag behind a direct read, so every ID that was seen is kept."""
+    """The boot IDs that were seen, by node UID. All are kept, because a watch can lag behind a direct read."""
     updates: frozenset[str] = frozenset()
     """The workloads with a rolling update in progress."""
     outdated: Mapping[str, str] = {}
@@ -273,12 +273,17 @@ class PauseState(Struct, frozen=True):
     """Whether a user can resume a paused run."""
 
 
+class RequestedAction(NamedTuple):
+    action: Action
+    confirmation: str
+
+
 class UserRequests(Struct, frozen=True):
     """The commands of the user that have yet to be carried out."""
 
     skipping: str = ""
     """The node that the user skipped, until it is uncordoned."""
-    action: tuple[Action, str] | None = None
+    action: RequestedAction | None = None
     """The action that the user requested, with its confirmation. It is prepared from the next snapshot."""
     remediations: tuple[Remediation, ...] = ()
     """The remaining changes of the requested action, in order."""
@@ -305,9 +310,9 @@ class ObservedState(Struct, frozen=True):
     """The status counts that were last journaled, by PDB UID."""
     surroundings: Surroundings = Surroundings()
     pools: PoolRecord | None = None
-    """Set from the first list of nodes, if the `capacity` check applies."""
+    """The node pools, taken from the first list of nodes, if the `capacity` check applies."""
     ready_periods: Mapping[str, ReadyPeriod] = {}
-    """Those of the agents on the nodes that were read since the last baseline, by pod UID."""
+    """The Ready periods of the agents on the nodes that were read since the last baseline, by pod UID."""
     crashing_owners: frozenset[str] = frozenset()
     """The UIDs of the controllers that had a crash-looping pod on a node before its drain."""
 
@@ -342,7 +347,7 @@ class MachineState(Struct, frozen=True):
     @property
     def namespaces(self) -> tuple[str, ...]:
         """The namespaces in which the run needs a Lease."""
-        return tuple(sorted({part.namespace for e in self.ensembles for part in e.parts}))
+        return tuple(sorted({part.namespace for ensemble in self.ensembles for part in ensemble.parts}))
 
     @property
     def primary_namespace(self) -> str:
@@ -356,22 +361,32 @@ class MachineState(Struct, frozen=True):
     def with_nodes(self, nodes: tuple[NodeRun, ...]) -> MachineState:
         return replace(self, run=replace(self.run, nodes=nodes))
 
+    def iter_pods(self) -> Iterator[PodRun]:
+        """Yield the pods that the run tracks on all of its nodes."""
+        for node in self.run.nodes:
+            yield from node.pods
+
     def get_ensemble(self, key: EnsembleKey | None) -> Ensemble | None:
-        return next((e for e in self.ensembles if e.key == key), None)
+        return next((ensemble for ensemble in self.ensembles if ensemble.key == key), None)
 
     def find_planned_member(self, pod: PodRun, node: str) -> PlannedMember | None:
         """Return the plan's entry for this member on this node."""
+        plan = next((plan for plan in self.run.plan.nodes if plan.name == node), None)
+        if plan is None:
+            return None
+
         names = self._list_past_names(pod)
-        for plan in self.run.plan.nodes:
-            if plan.name == node:
-                candidates = (m for m in plan.members if m.pod.name in names and m.pod.namespace == pod.pod.namespace)
-                return next((m for m in candidates if m.ensemble == pod.ensemble), None)
+        for member in plan.members:
+            is_same_pod = member.pod.name in names and member.pod.namespace == pod.pod.namespace
+            if is_same_pod and member.ensemble == pod.ensemble:
+                return member
         return None
 
     def _list_past_names(self, pod: PodRun) -> set[str]:
         """Return the names of the pod and of its predecessors. The plan lists the member under the oldest name."""
-        predecessors = {p.successor.uid: p.pod for n in self.run.nodes for p in n.pods if p.successor is not None}
-        names, predecessor = {pod.pod.name}, predecessors.get(pod.pod.uid)
+        predecessors = {moved.successor.uid: moved.pod for moved in self.iter_pods() if moved.successor is not None}
+        names = {pod.pod.name}
+        predecessor = predecessors.get(pod.pod.uid)
         while predecessor is not None and predecessor.name not in names:
             names.add(predecessor.name)
             predecessor = predecessors.get(predecessor.uid)
@@ -415,13 +430,18 @@ class StepContext:
     @property
     def user(self) -> str:
         """The name of the user who drives the run, from a holder such as `ann@laptop/7 (RUN)`."""
-        return self.state.holder.partition(" (")[0].rsplit("@", 1)[0]
+        identity, _, _ = self.state.holder.partition(" (")
+        return identity.rsplit("@", 1)[0]
 
     def has_own_cordon(self, node: Node) -> bool:
         """Return whether the node has this run's cordon. If it no longer shows that, the last verdict holds."""
         cordon = self.state.cordon
         was_own = node.name in self.run.cordoned and node.name not in cordon.unconfirmed | cordon.assumed
         return may_have_run_cordon(node, self.run.id) if was_own else get_cordon_run_id(node) == self.run.id
+
+    def list_member_pods(self) -> list[Pod]:
+        """Return the pods of all of the run's ensembles in the latest snapshot."""
+        return [pod for ensemble in self.state.ensembles for pod in self.snapshot.get_member_pods(ensemble)]
 
     def qualify_name(self, namespace: str, name: str) -> str:
         """Return the name of an ensemble or a member, with its namespace if the run affects more than one."""
@@ -517,6 +537,7 @@ class StepContext:
         new = replace(old, **fields)
         if new == old:  # Each snapshot updates every pod of a busy node, and changes few.
             return old
+
         self._replace_node(replace(node, pods=tuple(new if pod is old else pod for pod in node.pods)))
         retried = {old.step, new.step} == {PodStep.GATE, PodStep.EVICT}
         if new.step is not old.step and not retried:
@@ -558,11 +579,18 @@ class StepContext:
         routine: bool = False,
     ) -> None:
         """Append a journal event about `node`, or else about the current node."""
-        node_name = node or (self.run.node.name if self.run.node is not None else "")
-        routine = routine or kind in _ROUTINE_KINDS
-        pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
+        if not node and self.run.node is not None:
+            node = self.run.node.name
         event = JournalEvent(
-            0, 0.0, kind, text, node=node_name, pod=pod_name, uid=uid, data=data or {}, is_routine=routine
+            seq=0,
+            timestamp=0.0,
+            kind=kind,
+            text=text,
+            node=node,
+            pod=pod.name if pod is not None else "",
+            uid=pod.uid if pod is not None else "",
+            data=data or {},
+            is_routine=routine or kind in _ROUTINE_KINDS,
         )
         self.effects.append(AppendEvent(event))
 
@@ -634,7 +662,12 @@ def find_pod(snapshot: ClusterSnapshot, uid: str, node: str) -> Pod | None:
     pod_lists = [*snapshot.pods.values()]
     if node in snapshot.pods_by_node:
         pod_lists.append(snapshot.pods_by_node[node])
-    return next((pod for pods in pod_lists for pod in pods.value or () if pod.uid == uid), None)
+
+    for pods in pod_lists:
+        for pod in pods.value or ():
+            if pod.uid == uid:
+                return pod
+    return None
 
 
 def is_node_gone(ctx: StepContext) -> bool:

@@ -26,7 +26,7 @@ def owner_groups_to_json(ensemble: Ensemble) -> JsonValue:
 def _encode_group(group: Ensemble, namespace: str) -> JsonValue:
     kind, _, name = group.owner_names[0].partition("/")
     labels: dict[str, JsonValue] = {**group.statefulset.template_labels}
-    return {
+    fields: dict[str, JsonValue] = {
         "kind": group.controller.kind if group.controller is not None else kind,
         "name": name,
         "uid": group.key.uid,
@@ -35,8 +35,10 @@ def _encode_group(group: Ensemble, namespace: str) -> JsonValue:
         "replicas": group.statefulset.replicas,
         "ticks": [group.tick_time, group.init_limit, group.sync_limit],
         "labels": labels if group.controller is not None else {},
-        **({"namespace": group.namespace} if group.namespace != namespace else {}),
     }
+    if group.namespace != namespace:
+        fields["namespace"] = group.namespace
+    return fields
 
 
 def ensemble_from_json(key: EnsembleKey, encoded: Any, statefulset_groups: Mapping[str, Ensemble]) -> Ensemble | None:
@@ -47,38 +49,57 @@ def ensemble_from_json(key: EnsembleKey, encoded: Any, statefulset_groups: Mappi
     """
     groups = [_decode_group(str(entry.get("namespace", key.namespace)), entry, statefulset_groups) for entry in encoded]
     existing = [group for group in groups if group is not None]
-    return combine_ensembles(existing, key.name) if existing and len(existing) == len(groups) else None
+    if not existing or len(existing) < len(groups):
+        return None
+    return combine_ensembles(existing, key.name)
 
 
 def get_statefulset_names(encoded: Any) -> dict[str, str]:
     """Return the StatefulSet names by UID in the output of `owner_groups_to_json`. Other input yields no names."""
-    groups = cast("list[Any]", encoded) if isinstance(encoded, list) else []
-    entries = (cast("dict[str, Any]", group) for group in groups if isinstance(group, dict))
-    return {str(group.get("uid")): str(group.get("name")) for group in entries if group.get("kind") == "statefulset"}
+    statefulsets = [group for group in _list_entries(encoded) if group.get("kind") == "statefulset"]
+    return {str(group.get("uid")): str(group.get("name")) for group in statefulsets}
+
+
+def _list_entries(encoded: object) -> list[Mapping[str, object]]:
+    """Return the objects in the output of `owner_groups_to_json`, ignoring anything of another shape."""
+    if not isinstance(encoded, list):
+        return []
+    entries = cast("list[object]", encoded)
+    return [cast("dict[str, object]", entry) for entry in entries if isinstance(entry, dict)]
 
 
 def list_namespaces(keys: Iterable[EnsembleKey], groups: Iterable[object]) -> frozenset[str]:
     """Return every namespace of a record's ensembles. `groups` has the output of `owner_groups_to_json` for each."""
-    entries = (entry for value in groups if isinstance(value, list) for entry in cast("list[object]", value))
-    others = (cast("dict[str, object]", entry).get("namespace") for entry in entries if isinstance(entry, dict))
-    return frozenset({key.namespace for key in keys} | {name for name in others if isinstance(name, str)})
+    namespaces = {key.namespace for key in keys}
+    for encoded in groups:
+        for entry in _list_entries(encoded):
+            namespace = entry.get("namespace")
+            if isinstance(namespace, str):
+                namespaces.add(namespace)
+    return frozenset(namespaces)
 
 
 def list_workloads(keys: Sequence[EnsembleKey], groups: Iterable[object]) -> frozenset[tuple[str, str]]:
     """Return the namespace and name of a record's ensembles and their owner groups. See `list_namespaces`."""
     workloads = {(key.namespace, key.name) for key in keys}
     for key, value in zip(keys, groups, strict=False):
-        entries = map(get_mapping, cast("list[object]", value) if isinstance(value, list) else ())
-        workloads.update((str(entry.get("namespace", key.namespace)), str(entry.get("name"))) for entry in entries)
+        if not isinstance(value, list):
+            continue
+        for entry in map(get_mapping, cast("list[object]", value)):
+            namespace = str(entry.get("namespace", key.namespace))
+            workloads.add((namespace, str(entry.get("name"))))
     return frozenset(workloads)
 
 
 def _decode_group(
     namespace: str, fields: Mapping[str, Any], statefulset_groups: Mapping[str, Ensemble]
 ) -> Ensemble | None:
-    kind, name, uid = str(fields["kind"]), str(fields["name"]), str(fields["uid"])
+    kind = str(fields["kind"])
+    name = str(fields["name"])
+    uid = str(fields["uid"])
     if kind == "statefulset":
         return statefulset_groups.get(uid)
+
     labels = {str(key): str(value) for key, value in fields["labels"].items()}
     tick, init, sync = (int(number) for number in fields["ticks"])
     placeholder = StatefulSet(
