@@ -12,7 +12,7 @@ from zktui.maintenance.gates.node_checks import is_up
 from zktui.maintenance.gates.workload_check import list_workloads
 from zktui.maintenance.model.node_checks import Baseline, Census, PoolRecord
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import NodeStep
+from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 from zktui.util.structs import replace
@@ -22,12 +22,16 @@ _DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.R
 
 def record_baseline(ctx: StepContext) -> None:
     """Record the baseline from the node's newly listed pods. Once the drain has begun, only new workloads are added."""
-    node, checks = ctx.node, ctx.run.plan.options.node_checks
-    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node[node.name].value or ()
+    node = ctx.node
+    checks = ctx.run.plan.options.node_checks
+    observed = find_node(ctx.snapshot, node.name)
+    pods = ctx.snapshot.pods_by_node[node.name].value or ()
     if not checks or observed is None:
         return
+
     baseline = node.baseline
-    is_intact = node.step.is_untouched and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods)
+    has_evictions = any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods)
+    is_intact = node.step.is_untouched and not has_evictions
     if baseline is None or (is_intact and node.health is None):
         baseline = _record_node(ctx, observed, pods)
 
@@ -54,17 +58,21 @@ def _drop_crashing_pods(ctx: StepContext, pods: list[Pod]) -> list[Pod]:
 
 
 def _record_node(ctx: StepContext, node: Node, pods: Pods) -> Baseline:
-    checks, timestamp = ctx.run.plan.options.node_checks, ctx.snapshot.timestamp
+    checks = ctx.run.plan.options.node_checks
+    timestamp = ctx.snapshot.timestamp
     baseline = Baseline(conditions=agent_check.list_bad_conditions(node), pool=find_pool(node))
     if NodeCheck.CAPACITY in checks:
         baseline = replace(baseline, taints=frozenset(taint.key for taint in node.taints))
     if NodeCheck.AGENTS not in checks:
         return baseline
+
     # An agent that the maintenance leaves running has nothing to prove.
     healthy = (pod for pod in pods if agent_check.identify_agent(pod) and agent_check.is_healthy(pod, timestamp))
-    ctx.update_observed(
-        ready_periods={p.uid: agent_check.extend_ready_period(None, node, p, -math.inf) for p in healthy}
-    )
+    periods = {
+        pod.uid: agent_check.extend_ready_period(period=None, node=node, pod=pod, now=-math.inf) for pod in healthy
+    }
+    ctx.update_observed(ready_periods=periods)
+
     agents = agent_check.list_healthy_agents(node, pods, timestamp)
     broken = agent_check.list_other_daemonsets(pods, agents) if NodeCheck.CAPACITY in checks else None
     return replace(baseline, agents=agents, broken=broken)
@@ -75,7 +83,9 @@ def track_ready_periods(ctx: StepContext) -> None:
     if all(node.baseline is None for node in ctx.run.nodes):
         ctx.update_observed(ready_periods={})
         return
-    periods, listed = dict(ctx.state.observed.ready_periods), {n.name: n for n in ctx.snapshot.nodes.value or ()}
+
+    periods = dict(ctx.state.observed.ready_periods)
+    listed = {n.name: n for n in ctx.snapshot.nodes.value or ()}
     for name, read in ctx.snapshot.pods_by_node.items():
         node = find_node(ctx.snapshot, name) or listed.get(name)
         for pod in read.value or ():
@@ -88,20 +98,19 @@ def track_ready_periods(ctx: StepContext) -> None:
 
 def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
     """Fold the latest snapshot into the current node's baseline and the run's pools."""
-    node, checks = ctx.run.node, ctx.run.plan.options.node_checks
-    if NodeCheck.CAPACITY in checks and ctx.state.observed.pools is None and ctx.snapshot.nodes.value is not None:
-        # A resume can add --until replaced, and a replacement may have joined by then.
-        began = ctx.state.start.timestamp if ctx.state.start.resume_message else float("inf")
-        existing = [other for other in ctx.snapshot.nodes.value if (other.created_at or 0.0) <= began]
-        ctx.update_observed(pools=PoolRecord(Census.take(existing)))
+    _record_pools_once(ctx)
+    node = ctx.run.node
     if node is None:
         return
+
     observed = find_node(ctx.snapshot, node.name)
-    is_drained = node.step in _DRAINED_STEPS and ctx.state.requests.skipping != node.name
-    if checks and node.baseline is None and is_drained and node.name in ctx.snapshot.target_nodes:
-        ctx.update_node(baseline=Baseline(pool=find_pool(observed) if observed is not None else "", is_missing=True))
-    if (baseline := ctx.node.baseline) is None:
+    if _was_drained_without_baseline(ctx, node):
+        pool = find_pool(observed) if observed is not None else ""
+        ctx.update_node(baseline=Baseline(pool=pool, is_missing=True))
+    baseline = ctx.node.baseline
+    if baseline is None:
         return
+
     if is_node_gone(ctx):
         _count_deletion(ctx, baseline)
     elif observed is not None:
@@ -110,8 +119,24 @@ def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
         ctx.update_node(baseline=_follow_containers(baseline, node.name, observed.info.boot_id, previous))
 
 
+def _record_pools_once(ctx: StepContext) -> None:
+    checks = ctx.run.plan.options.node_checks
+    if NodeCheck.CAPACITY in checks and ctx.state.observed.pools is None and ctx.snapshot.nodes.value is not None:
+        # A resume can add --until replaced, and a replacement may have joined by then.
+        began = ctx.state.start.timestamp if ctx.state.start.resume_message else float("inf")
+        existing = [node for node in ctx.snapshot.nodes.value if (node.created_at or 0.0) <= began]
+        ctx.update_observed(pools=PoolRecord(Census.take(existing)))
+
+
+def _was_drained_without_baseline(ctx: StepContext, node: NodeRun) -> bool:
+    lacks_baseline = bool(ctx.run.plan.options.node_checks) and node.baseline is None
+    is_drained = node.step in _DRAINED_STEPS and ctx.state.requests.skipping != node.name
+    return lacks_baseline and is_drained and node.name in ctx.snapshot.target_nodes
+
+
 def _count_deletion(ctx: StepContext, baseline: Baseline) -> None:
-    pools, pool = ctx.state.observed.pools, baseline.pool
+    pools = ctx.state.observed.pools
+    pool = baseline.pool
     if pools is not None and pool is not None:
         if not baseline.is_autoscaled and not ctx.node.step.is_untouched:
             ctx.update_observed(pools=pools.add_deleted(pool, baseline.taints))
@@ -128,4 +153,5 @@ def _follow_containers(baseline: Baseline, name: str, boot_id: str, previous: Cl
     if previous is None or node is None or node.info.boot_id != boot_id:
         return baseline
     pods = previous.pods_by_node[name].value or ()
-    return replace(baseline, agents=tuple(agent_check.follow_container(a, boot_id, pods) for a in baseline.agents))
+    agents = tuple(agent_check.follow_container(agent, boot_id, pods) for agent in baseline.agents)
+    return replace(baseline, agents=agents)

@@ -36,10 +36,14 @@ _FINAL_STATUSES = (CheckStatus.OVERRIDDEN, CheckStatus.GAVE_UP)
 
 
 def _applies(ctx: StepContext, node: NodeRun, check: NodeCheck) -> bool:
-    options, result = ctx.run.plan.options, node.get_check(check)
+    result = node.get_check(check)
+    if result is not None and result.status in _FINAL_STATUSES:
+        return False
+
+    options = ctx.run.plan.options
     # A resume with --hold 0 does not undo the hold that the node has had.
     is_owed = check.spec.phase is CheckPhase.BEFORE_UNCORDON and node.baseline and check not in options.no_wait_for
-    return (check in options.node_checks or bool(is_owed)) and (result is None or result.status not in _FINAL_STATUSES)
+    return check in options.node_checks or bool(is_owed)
 
 
 def _list_due(ctx: StepContext, node: NodeRun, *phases: CheckPhase) -> list[NodeCheck]:
@@ -49,7 +53,10 @@ def _list_due(ctx: StepContext, node: NodeRun, *phases: CheckPhase) -> list[Node
         NodeCheck.CONTROL_PLANE: observed is None or not node_checks.is_control_plane(observed),
         NodeCheck.CAPACITY: ctx.state.observed.pools is None,
     }
-    checks = (check for phase in phases for check in NodeCheck if check.spec.phase is phase)
+
+    checks: list[NodeCheck] = []
+    for phase in phases:
+        checks += [check for check in NodeCheck if check.spec.phase is phase]
     return [check for check in checks if _applies(ctx, node, check) and not is_moot.get(check)]
 
 
@@ -81,12 +88,15 @@ def _get_node(ctx: StepContext, name: str) -> NodeRun:
 
 def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
     """Store the result, and journal it unless only a detail has changed. Any result but UNMET ends the wait."""
-    node, wait = _get_node(ctx, name), ctx.run.check_wait
+    node = _get_node(ctx, name)
+    wait = ctx.run.check_wait
     old = node.get_check(result.check)
     if old is None or not result.repeats(old):
         _journal_result(ctx, name, result)
     if old != result:
-        ctx.update_named_node(name, checks=(*(other for other in node.checks if other is not old), result))
+        other_results = [other for other in node.checks if other is not old]
+        ctx.update_named_node(name, checks=(*other_results, result))
+
     if result.status is not CheckStatus.UNMET:
         ctx.end_wait(WaitKey(result.check, name))
         if wait is not None and (wait.node, wait.check) == (name, result.check):
@@ -94,21 +104,34 @@ def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
 
 
 def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
-    prefix = "Warning: " if result.status in (CheckStatus.GAVE_UP, CheckStatus.NOT_CHECKED) else ""
-    is_waiting = result.status is CheckStatus.UNMET and ctx.run.node is not None
-    text = _build_wait(ctx, name, result).message if is_waiting else f"{prefix}{name}: {result.describe()}"
+    if result.status is CheckStatus.UNMET and ctx.run.node is not None:
+        text = _build_wait(ctx, name, result).message
+    elif result.status in (CheckStatus.GAVE_UP, CheckStatus.NOT_CHECKED):
+        text = f"Warning: {name}: {result.describe()}"
+    else:
+        text = f"{name}: {result.describe()}"
+
     data = {"check": result.check.value, "status": result.status.value, "detail": result.detail}
     routine = result.status in (CheckStatus.PASSED, CheckStatus.UNMET, CheckStatus.DEFERRED)
     ctx.record(JournalKind.CHECK, text, data=data, node=name, routine=routine)
 
 
 def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
-    check, phase = result.check, result.check.spec.phase
+    check = result.check
+    phase = result.check.spec.phase
     is_on_node = phase in (CheckPhase.BEFORE_COMMAND, CheckPhase.BEFORE_UNCORDON)
     moment = f"on {name}" if is_on_node else f"before {ctx.node.name}"
+
     since = ctx.state.wait_started.get(WaitKey(check, name), ctx.now)
-    routine = ROUTINE_WAIT + (agent_check.STABLE_SECONDS if phase is CheckPhase.BEFORE_UNCORDON else 0.0)
-    return CheckWait(check, name, f"{check} {moment}", result.detail, since, ctx.now - since >= routine)
+    routine_seconds = ROUTINE_WAIT + (agent_check.STABLE_SECONDS if phase is CheckPhase.BEFORE_UNCORDON else 0.0)
+    return CheckWait(
+        check=check,
+        node=name,
+        subject=f"{check} {moment}",
+        detail=result.detail,
+        since=since,
+        is_overdue=ctx.now - since >= routine_seconds,
+    )
 
 
 def _wait(ctx: StepContext, name: str, result: CheckResult | None) -> bool:
@@ -118,10 +141,14 @@ def _wait(ctx: StepContext, name: str, result: CheckResult | None) -> bool:
     _set_result(ctx, name, result)
     if result.status is not CheckStatus.UNMET:
         return False
-    key, wait = WaitKey(result.check, name), _build_wait(ctx, name, result)
+
+    key = WaitKey(result.check, name)
+    wait = _build_wait(ctx, name, result)
     ctx.start_wait_once(key)
     ctx.update_run(check_wait=wait, message=wait.message)
-    if 0 < (limit := ctx.run.plan.options.hold_timeout) <= ctx.now - wait.since:
+
+    limit = ctx.run.plan.options.hold_timeout
+    if 0 < limit <= ctx.now - wait.since:
         _journal_result(ctx, name, result)
         ctx.update_run(blocked=True)
         advice = f"To go on without this check, resume with --no-wait-for {result.check}"
@@ -142,12 +169,15 @@ def override_wait(ctx: StepContext, command: RunCommand) -> None:
 
 
 def override_check(ctx: StepContext, name: str, check: NodeCheck) -> None:
-    node, pools = _get_node(ctx, name), ctx.state.observed.pools
+    node = _get_node(ctx, name)
+    pools = ctx.state.observed.pools
     if not _applies(ctx, node, check):
         return
+
     last = node.get_check(check)
     state = f", although {last.detail}" if last is not None and last.status is CheckStatus.UNMET else ""
     _set_result(ctx, name, CheckResult(check, CheckStatus.OVERRIDDEN, f"{ctx.user} chose to continue{state}"))
+
     if check is NodeCheck.CAPACITY and pools is not None:  # the same missing nodes must not hold up the next node too
         ctx.update_observed(pools=capacity_check.accept_replacements(ctx.snapshot, pools, lambda _: ""))
 
@@ -160,25 +190,37 @@ def wait_before_cordon(ctx: StepContext) -> bool:
 
 
 def _list_uncounted(ctx: StepContext) -> list[Workload]:
-    baseline, applies = ctx.node.baseline, _applies(ctx, ctx.node, NodeCheck.WORKLOADS)
-    return [w for w in baseline.workloads if w.ready is None and not w.error] if baseline and applies else []
+    baseline = ctx.node.baseline
+    if baseline is None or not _applies(ctx, ctx.node, NodeCheck.WORKLOADS):
+        return []
+    return [workload for workload in baseline.workloads if workload.ready is None and not workload.error]
 
 
 def wait_for_ready_counts(ctx: StepContext) -> bool:
     """Complete the baseline before the first eviction. The cordon itself does not change how many pods are Ready."""
-    baseline, uncounted = ctx.node.baseline, _list_uncounted(ctx)
+    baseline = ctx.node.baseline
+    uncounted = _list_uncounted(ctx)
     if baseline is None or not uncounted:
         return False
-    counted = (workload_check.count_ready(ctx.snapshot, w) if w in uncounted else w for w in baseline.workloads)
-    ctx.update_node(baseline=replace(baseline, workloads=tuple(counted)))
-    reads = [workload_check.get_observation(ctx.snapshot, workload) for workload in _list_uncounted(ctx)]
-    if failures := [WaitReason(read.reason) for read in reads if read is not None]:
-        return _wait(ctx, ctx.node.name, node_checks.build_result(NodeCheck.WORKLOADS, failures, ""))
-    if not reads:
-        ctx.end_wait(WaitKey(NodeCheck.WORKLOADS, ctx.node.name))
-        ctx.update_node(checks=tuple(result for result in ctx.node.checks if result.check is not NodeCheck.WORKLOADS))
-        ctx.update_run(check_wait=None)
-    return bool(reads)
+
+    workloads = tuple(
+        workload_check.count_ready(ctx.snapshot, workload) if workload in uncounted else workload
+        for workload in baseline.workloads
+    )
+    ctx.update_node(baseline=replace(baseline, workloads=workloads))
+
+    still_uncounted = _list_uncounted(ctx)
+    reads = [workload_check.get_observation(ctx.snapshot, workload) for workload in still_uncounted]
+    failures = [WaitReason(read.reason) for read in reads if read is not None]
+    if failures:
+        return _wait(ctx, ctx.node.name, node_checks.build_result(NodeCheck.WORKLOADS, failures, success=""))
+    if still_uncounted:
+        return True  # the next snapshot reads them
+
+    ctx.end_wait(WaitKey(NodeCheck.WORKLOADS, ctx.node.name))
+    ctx.update_node(checks=tuple(result for result in ctx.node.checks if result.check is not NodeCheck.WORKLOADS))
+    ctx.update_run(check_wait=None)
+    return False
 
 
 def wait_before_command(ctx: StepContext) -> bool:
@@ -189,14 +231,17 @@ def wait_before_command(ctx: StepContext) -> bool:
 
 
 def _check_volumes(ctx: StepContext, name: str) -> CheckResult | None:
-    observed, pods = find_node(ctx.snapshot, name), ctx.snapshot.pods_by_node[name].value or ()
+    observed = find_node(ctx.snapshot, name)
+    pods = ctx.snapshot.pods_by_node[name].value or ()
     last = _get_node(ctx, name).get_check(NodeCheck.VOLUMES)
     if observed is not None and not observed.volumes_in_use and (last is None or last.is_moot):
-        return node_checks.build_result(NodeCheck.VOLUMES, (), "")
+        return node_checks.build_result(NodeCheck.VOLUMES, problems=(), success="")
+
     result = observed and node_checks.check_volumes(ctx.snapshot, observed, pods)
     is_late = ctx.get_wait_time(WaitKey(NodeCheck.VOLUMES, name)) >= VOLUMES_TIMEOUT
     if result is None or result.status is not CheckStatus.UNMET or not is_late:
         return result
+
     detail = f"after {format_age(VOLUMES_TIMEOUT)}, {result.detail}. Its detach may take six minutes"
     return CheckResult(NodeCheck.VOLUMES, CheckStatus.GAVE_UP, detail)
 
@@ -208,16 +253,19 @@ def _keep_waiting(ctx: StepContext, wait: CheckWait) -> bool:
 
 def wait_before_uncordon(ctx: StepContext, *, restores_quorum: bool) -> bool:
     """Wait, unless something that the node's agents may depend on is itself waiting for the uncordon."""
-    node, baseline = ctx.node, ctx.node.baseline
+    node = ctx.node
+    baseline = ctx.node.baseline
     if baseline is None or baseline.agents_deferred:
         return False
+
     pending = workload_check.list_unscheduled(ctx.snapshot, baseline.workloads)
     held = workload_check.list_held_pods(ctx.snapshot, pending, Cordons(frozenset({node.name}), is_settled=True))
+
     for check in _list_due(ctx, node, CheckPhase.BEFORE_UNCORDON):
         result = _evaluate(ctx, node, check)
-        if (result is None or result.status is CheckStatus.UNMET) and (restores_quorum or held):
-            pod = "" if restores_quorum else f"{held[0].namespace}/{held[0].name}"
-            cause = f"lets pod {pod} be scheduled" if pod else "restores quorum"
+        would_wait = result is None or result.status is CheckStatus.UNMET
+        if would_wait and (restores_quorum or held):
+            cause = "restores quorum" if restores_quorum else f"lets pod {held[0].key.qualified_name} be scheduled"
             defer_agents(ctx)
             result = CheckResult(check, CheckStatus.DEFERRED, f"the uncordon comes first, because it {cause}")
         if _wait(ctx, node.name, result):
@@ -240,14 +288,17 @@ def _check_agents(ctx: StepContext, name: str, baseline: Baseline) -> CheckResul
     if is_node_gone(ctx):
         return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists")
     if read.value is None:
-        return node_checks.build_result(NodeCheck.AGENTS, [WaitReason(read.reason)], "")
-    if not _build_daemonset_scope(ctx, name, baseline.agents).daemonsets <= ctx.snapshot.daemonsets.keys():
+        return node_checks.build_result(NodeCheck.AGENTS, [WaitReason(read.reason)], success="")
+
+    needed = _build_daemonset_scope(ctx, name, baseline.agents)
+    if not needed.daemonsets.issubset(ctx.snapshot.daemonsets):
         return None
     return agent_check.check_agents(ctx.snapshot, read.value, baseline, _measure_ready_times(ctx))
 
 
 def _measure_ready_times(ctx: StepContext) -> dict[str, float]:
-    """After the last node nothing is awaited, and an agent that has just started is no finding."""
+    """Return the seconds for which each agent has been Ready, by pod UID."""
+    # After the last node nothing is awaited, and an agent that has just started is no finding.
     least = agent_check.STABLE_SECONDS if ctx.run.node is None else 0.0
     return {uid: max(least, ctx.snapshot.at - period.since) for uid, period in ctx.state.observed.ready_periods.items()}
 
@@ -257,21 +308,26 @@ def _measure_ready_times(ctx: StepContext) -> dict[str, float]:
 
 def _find_previous(ctx: StepContext) -> tuple[NodeRun, Baseline] | None:
     """Return the finished node from which the cluster has yet to be seen to recover."""
-    return next(((n, n.baseline) for n in ctx.run.nodes[: ctx.run.current] if n.baseline is not None), None)
+    for node in ctx.run.nodes[: ctx.run.current]:
+        if node.baseline is not None:
+            return node, node.baseline
+    return None
 
 
 def _get_cordons(ctx: StepContext, name: str) -> Cordons:
     if ctx.run.node is None:
         return Cordons(frozenset(), is_settled=True)  # nothing is awaited, so nothing has to be exempt
     is_settled = ctx.get_wait_time(WaitKey(NodeCheck.WORKLOADS, name)) >= ROUTINE_WAIT
-    return Cordons(frozenset(ctx.run.cordoned), is_settled)
+    return Cordons(frozenset(ctx.run.cordoned), is_settled=is_settled)
 
 
 def _check_capacity(ctx: StepContext, baseline: Baseline) -> CheckResult | None:
-    pools, needed = ctx.state.observed.pools, _build_replacement_scope(ctx, baseline)
+    pools = ctx.state.observed.pools
+    needed = _build_replacement_scope(ctx, baseline)
     is_read = needed.pods_on <= ctx.snapshot.pods_by_node.keys() and needed.daemonsets <= ctx.snapshot.daemonsets.keys()
     if pools is None or not is_read:
         return None
+
     check_agents = partial(_check_replacement, ctx, baseline)
     result = capacity_check.check_capacity(ctx.snapshot, pools, check_agents)
     if result.status is CheckStatus.PASSED:
@@ -280,24 +336,32 @@ def _check_capacity(ctx: StepContext, baseline: Baseline) -> CheckResult | None:
 
 
 def _check_replacement(ctx: StepContext, deleted: Baseline, node: Node) -> str:
+    """Return why the agents on a replacement node are not ready, or "" if nothing is awaited."""
     if NodeCheck.AGENTS not in ctx.run.plan.options.node_checks:
         return ""
-    if (pods := ctx.snapshot.pods_by_node.get(node.name)) is None or pods.value is None:
-        return pods.reason if pods is not None else "its pods were not read"
+    pods = ctx.snapshot.pods_by_node.get(node.name)
+    if pods is None:
+        return "its pods were not read"
+    if pods.value is None:
+        return pods.reason
+
     agents = capacity_check.list_expected_agents(deleted, pods.value)
-    return next(map(str, agent_check.list_agent_problems(ctx.snapshot, node, agents, _measure_ready_times(ctx))), "")
+    problems = agent_check.list_agent_problems(ctx.snapshot, node, agents, _measure_ready_times(ctx))
+    return next(map(str, problems), "")
 
 
 def wait_for_recovery(ctx: StepContext) -> bool:
     """Wait until the cluster has recovered from the previous node. After the last node, only record whether it has."""
     if (previous := _find_previous(ctx)) is None:
         return False
-    node = previous[0]
+
+    node, _ = previous
     results = [_evaluate(ctx, node, check) for check in _list_due(ctx, node, CheckPhase.BEFORE_NEXT_NODE)]
     if ctx.run.node is not None and any(_wait(ctx, node.name, result) for result in results):
         return True
     if None in results:
         return True
+
     for result in filter(None, results):
         _set_result(ctx, node.name, result)
     ctx.update_named_node(node.name, baseline=None)
@@ -309,47 +373,73 @@ def wait_for_recovery(ctx: StepContext) -> bool:
 
 def build_check_scope(ctx: StepContext) -> CheckScope:
     """Return what the next check needs, judging by the latest snapshot. A healthy node adds few requests or none."""
-    node = ctx.run.node
     if ctx.state.snapshot is None:
         return CheckScope()
     if (previous := _find_previous(ctx)) is not None:
-        return _build_recovery_scope(ctx, *previous) | _build_replacement_scope(ctx, previous[1])
+        previous_node, baseline = previous
+        return _build_recovery_scope(ctx, previous_node, baseline) | _build_replacement_scope(ctx, baseline)
+
+    node = ctx.run.node
     if node is None or node.name not in ctx.snapshot.target_nodes:
         return CheckScope()
     if node.step is NodeStep.DRAIN:
         return CheckScope(workloads=frozenset(_list_uncounted(ctx)))
     if node.baseline is not None and is_node_gone(ctx):  # so that the time until the next node counts for the agents
-        return CheckScope(_build_replacement_scope(ctx, node.baseline).pods_on)
+        return CheckScope(pods_on=_build_replacement_scope(ctx, node.baseline).pods_on)
     if node.step.is_releasing:
-        if node.baseline is None or not _applies(ctx, node, NodeCheck.AGENTS):
-            return CheckScope()
-        result = node.get_check(NodeCheck.AGENTS)
-        workloads = node.baseline.workloads if result is not None and result.status is CheckStatus.UNMET else ()
-        return _build_pending_scope(ctx, workloads) | _build_daemonset_scope(ctx, node.name, node.baseline.agents)
-    observed, pods = find_node(ctx.snapshot, node.name), ctx.snapshot.pods_by_node[node.name].value or ()
-    is_starting = node.active_work is not None and node.active_work.is_start_due
-    checks_volumes = is_starting and _applies(ctx, node, NodeCheck.VOLUMES)
-    users = node_checks.list_volume_users(observed, pods) if observed is not None and checks_volumes else ()
-    due = _list_due(ctx, node, CheckPhase.BEFORE_CORDON) if is_starting or node.step.is_untouched else ()
-    control_plane = node_checks.list_control_plane(ctx.snapshot) if NodeCheck.CONTROL_PLANE in due else ()
-    return CheckScope(frozenset(n.name for n in control_plane), claims=frozenset(pod.namespace for pod in users))
+        return _build_uncordon_scope(ctx, node)
+    return _build_start_scope(ctx, node)
+
+
+def _build_uncordon_scope(ctx: StepContext, node: NodeRun) -> CheckScope:
+    """Return what shows whether the node's agents are back, and whether a pod is waiting for its uncordon."""
+    if node.baseline is None or not _applies(ctx, node, NodeCheck.AGENTS):
+        return CheckScope()
+
+    result = node.get_check(NodeCheck.AGENTS)
+    is_waiting = result is not None and result.status is CheckStatus.UNMET
+    workloads = node.baseline.workloads if is_waiting else ()
+    return _build_pending_scope(ctx, workloads) | _build_daemonset_scope(ctx, node.name, node.baseline.agents)
+
+
+def _build_start_scope(ctx: StepContext, node: NodeRun) -> CheckScope:
+    """Return what the checks before the node's cordon and before its command need."""
+    observed = find_node(ctx.snapshot, node.name)
+    pods = ctx.snapshot.pods_by_node[node.name].value or ()
+    is_command_due = node.active_work is not None and node.active_work.is_start_due
+
+    claims = frozenset[str]()
+    if observed is not None and is_command_due and _applies(ctx, node, NodeCheck.VOLUMES):
+        claims = frozenset(pod.namespace for pod in node_checks.list_volume_users(observed, pods))
+
+    control_plane = frozenset[str]()
+    is_disruption_next = is_command_due or node.step.is_untouched
+    if is_disruption_next and NodeCheck.CONTROL_PLANE in _list_due(ctx, node, CheckPhase.BEFORE_CORDON):
+        control_plane = frozenset(other.name for other in node_checks.list_control_plane(ctx.snapshot))
+    return CheckScope(pods_on=control_plane, claims=claims)
 
 
 def _build_daemonset_scope(ctx: StepContext, name: str, agents: Iterable[Agent]) -> CheckScope:
     """Return what shows whether the DaemonSets that have no pod on the node still want one there."""
     read = ctx.snapshot.pods_by_node.get(name)
-    absent = agent_check.list_absent_daemonsets(agents, read.value) if read and read.value is not None else ()
+    if read is None or read.value is None:
+        return CheckScope()
+    absent = agent_check.list_absent_daemonsets(agents, read.value)
     return CheckScope(daemonsets=frozenset((agent.namespace, agent.name) for agent in absent))
 
 
 def _build_replacement_scope(ctx: StepContext, deleted: Baseline) -> CheckScope:
-    pools, checks, scope = ctx.state.observed.pools, ctx.run.plan.options.node_checks, CheckScope()
+    pools = ctx.state.observed.pools
+    checks = ctx.run.plan.options.node_checks
+    scope = CheckScope()
     if pools is None or NodeCheck.AGENTS not in checks or NodeCheck.CAPACITY not in checks:
         return scope
+
     for node in capacity_check.list_candidates(ctx.snapshot, pools):
         read = ctx.snapshot.pods_by_node.get(node.name)
-        agents = capacity_check.list_expected_agents(deleted, (read and read.value) or ())
-        scope |= CheckScope(frozenset({node.name})) | _build_daemonset_scope(ctx, node.name, agents)
+        pods = read.value if read is not None else None
+        agents = capacity_check.list_expected_agents(deleted, pods or ())
+        scope |= CheckScope(pods_on=frozenset({node.name})) | _build_daemonset_scope(ctx, node.name, agents)
     return scope
 
 
@@ -358,10 +448,12 @@ def _build_recovery_scope(ctx: StepContext, node: NodeRun, baseline: Baseline) -
     wait = ctx.run.check_wait
     if not _applies(ctx, node, NodeCheck.WORKLOADS) or (wait is not None and wait.check is NodeCheck.CAPACITY):
         return CheckScope()
+
     counted = frozenset(workload for workload in baseline.workloads if workload.ready is not None)
     short = frozenset(workload_check.list_short(ctx.snapshot, counted, _get_cordons(ctx, node.name)))
     if not counted or not ctx.run.cordoned or ctx.run.node is None:
         return CheckScope(workloads=short or counted)
+
     scope = _build_pending_scope(ctx, tuple(counted))
     pods_on = scope.pods_on.union(ctx.run.cordoned[:MAX_READ_CORDONS])
     return replace(scope, pods_on=pods_on, workloads=short or counted)
@@ -370,4 +462,4 @@ def _build_recovery_scope(ctx: StepContext, node: NodeRun, baseline: Baseline) -
 def _build_pending_scope(ctx: StepContext, workloads: tuple[Workload, ...]) -> CheckScope:
     """Return what shows whether a cordon keeps a pod of these workloads Pending."""
     namespaces = (pod.namespace for pod in workload_check.list_unscheduled(ctx.snapshot, workloads) if pod.spec.claims)
-    return CheckScope(frozenset({UNSCHEDULED} if workloads else ()), claims=frozenset(namespaces))
+    return CheckScope(pods_on=frozenset({UNSCHEDULED} if workloads else ()), claims=frozenset(namespaces))

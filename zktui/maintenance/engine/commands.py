@@ -10,10 +10,19 @@ from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import CommandKind, JournalKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import (
+    CommandKind,
+    JournalKind,
+    NodeRun,
+    NodeStep,
+    PodRun,
+    PodStep,
+    RunCommand,
+    RunStatus,
+)
 from zktui.maintenance.state.effects import ReadSnapshot
 from zktui.maintenance.state.out_of_service import find_in_service_action
-from zktui.maintenance.state.run_state import StepContext, find_node
+from zktui.maintenance.state.run_state import RequestedAction, StepContext, find_node
 
 
 def apply_command(ctx: StepContext, command: RunCommand) -> None:
@@ -58,6 +67,7 @@ def _pause(ctx: StepContext) -> None:
     ctx.update_pause(cause=None)  # A pause that is already in effect becomes the user's, and no longer ends by itself.
     if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing or ctx.run.aborting:
         return
+
     ctx.record(JournalKind.PAUSE, f"Paused by {ctx.user}")
     in_flight = _describe_in_flight(ctx)
     if in_flight:
@@ -67,14 +77,15 @@ def _pause(ctx: StepContext) -> None:
 
 
 def _resume(ctx: StepContext) -> None:
-    if (ctx.run.status is not RunStatus.PAUSED and not ctx.run.pausing) or ctx.run.aborting:
-        return
-    resume_run(ctx, f"Resumed by {ctx.user}")
+    is_paused = ctx.run.status is RunStatus.PAUSED or ctx.run.pausing
+    if is_paused and not ctx.run.aborting:
+        resume_run(ctx, f"Resumed by {ctx.user}")
 
 
 def _abort(ctx: StepContext, signal_name: str) -> None:
     if ctx.run.aborting:
         return
+
     in_flight = _describe_in_flight(ctx)
     ctx.record(JournalKind.ABORT, f"Abort requested by {signal_name or ctx.user}")
     waiting = f" after the current request ({in_flight})" if in_flight else ""
@@ -88,24 +99,7 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
     if ctx.run.status is RunStatus.PAUSED:
         ctx.update_run(message="The run is paused. Resume it before you uncordon")
     elif node is not None and command.node in ("", node.name):
-        if node.active_work is not None:
-            ctx.update_run(message=f"{node.name} was not uncordoned: its maintenance is still in progress")
-        elif hold.get_release_delay(ctx) > 0:
-            text = f"Ignored as a repeated key press. {node.name} stays cordoned"
-            ctx.update_run(message=text)
-        elif node.step is NodeStep.HOLD:
-            ctx.record(JournalKind.UNCORDON, f"Hold on {node.name} released by {ctx.user}", routine=True)
-            ctx.update_hold(released_at=ctx.now)
-            ctx.enter_node_step(NodeStep.UNCORDON)
-            # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
-            observed = find_node(ctx.state.snapshot, node.name) if ctx.state.snapshot is not None else None
-            action = find_in_service_action(observed, ctx.run.id)
-            if action is not None:
-                ctx.update_requests(action=(action, action.confirmation))
-        elif node.step is NodeStep.UNCORDON and command.confirmation == node.name:
-            _stop_waiting_for_node(ctx)
-        elif not node.step.is_releasing:
-            ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
+        _uncordon_current_node(ctx, node, command.confirmation)
     elif command.node in ctx.run.cordoned:
         ctx.record(JournalKind.UNCORDON, f"Early uncordon of {command.node} requested by {ctx.user}")
         ctx.update_requests(extra_uncordon=command.node, extra_uncordon_confirmed=False)
@@ -115,6 +109,31 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
     elif command.node:
         text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
         ctx.update_run(message=text)
+
+
+def _uncordon_current_node(ctx: StepContext, node: NodeRun, confirmation: str) -> None:
+    if node.active_work is not None:
+        ctx.update_run(message=f"{node.name} was not uncordoned: its maintenance is still in progress")
+    elif hold.get_release_delay(ctx) > 0:
+        ctx.update_run(message=f"Ignored as a repeated key press. {node.name} stays cordoned")
+    elif node.step is NodeStep.HOLD:
+        _end_hold(ctx, node)
+    elif node.step is NodeStep.UNCORDON and confirmation == node.name:
+        _stop_waiting_for_node(ctx)
+    elif not node.step.is_releasing:
+        ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
+
+
+def _end_hold(ctx: StepContext, node: NodeRun) -> None:
+    ctx.record(JournalKind.UNCORDON, f"Hold on {node.name} released by {ctx.user}", routine=True)
+    ctx.update_hold(released_at=ctx.now)
+    ctx.enter_node_step(NodeStep.UNCORDON)
+
+    # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
+    observed = find_node(ctx.state.snapshot, node.name) if ctx.state.snapshot is not None else None
+    action = find_in_service_action(observed, ctx.run.id)
+    if action is not None:
+        ctx.update_requests(action=RequestedAction(action, action.confirmation))
 
 
 def _stop_waiting_for_node(ctx: StepContext) -> None:
@@ -140,11 +159,10 @@ def _set_note(ctx: StepContext, command: RunCommand) -> None:
 
 def _override(ctx: StepContext, command: RunCommand) -> None:
     """Override one gate for one pod's current step, and journal that. The pod's name is the confirmation."""
-    node = ctx.run.node
-    pods = node.pods if node is not None else ()
-    gated = [p for p in pods if p.step is PodStep.GATE and p.is_server]
-    pod = next((p for p in gated if p.pod.name == command.confirmation), gated[0] if gated else None)
-    gate = next((g for g in pod.gates if g.name is command.gate), None) if pod is not None else None
+    pod = _find_gated_server(ctx, command.confirmation)
+    gates = pod.gates if pod is not None else ()
+    gate = next((gate for gate in gates if gate.name is command.gate), None)
+
     if pod is None or gate is None or gate.is_open:
         ctx.update_run(message="Nothing to override: that check is not failing")
     elif gate.final:
@@ -155,6 +173,17 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
         text = f'Check "{gate.name.label}" overridden for {ctx.name_pod(pod.pod)} by {ctx.user}. {gate.evidence}'
         ctx.record(JournalKind.OVERRIDE, text, pod.pod, {"gate": gate.name.value})
         ctx.update_drain(overrides=ctx.state.drain.overrides | {(pod.pod.uid, gate.name)})
+
+
+def _find_gated_server(ctx: StepContext, name: str) -> PodRun | None:
+    """Return the server of this name if it waits at its gates, or else the first server that does."""
+    node = ctx.run.node
+    if node is None:
+        return None
+    gated = [pod for pod in node.pods if pod.step is PodStep.GATE and pod.is_server]
+    if not gated:
+        return None
+    return next((pod for pod in gated if pod.pod.name == name), gated[0])
 
 
 # --- skipping a node --------------------------------------------------------------------------------------------------
@@ -192,6 +221,7 @@ def advance_skip(ctx: StepContext) -> bool:
         if ctx.state.requests.skipping:
             ctx.update_requests(skipping="")
         return False
+
     if node.health is None and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods):
         ctx.update_node(baseline=None)  # nothing was disturbed
     if node.step.is_untouched and not node.cordoned_by_us:
@@ -199,6 +229,7 @@ def advance_skip(ctx: StepContext) -> bool:
         ctx.move_to_next_node()
         ctx.update_requests(skipping="")
         return True
+
     if node.step is NodeStep.DRAIN and _skip_remaining_pods(ctx):
         return True
     if node.active_work is not None:

@@ -48,14 +48,16 @@ def cordon_ahead(ctx: StepContext) -> bool:
     The drain does not depend on this. A node that was deleted, replaced or cordoned by others is left as it is.
     """
     for name in _list_planned_cordons(ctx):
-        later_node = next((n for n in ctx.run.nodes if n.name == name), None)
+        later_node = next((node for node in ctx.run.nodes if node.name == name), None)
         if later_node is None or later_node.step is not NodeStep.PENDING or name in ctx.state.cordon.ahead_done:
             continue
         if not ctx.snapshot.nodes.is_fresh(ctx.now):
             reason = ctx.snapshot.nodes.reason or "node data is stale"
             ctx.set_message(f"Waiting to cordon {name} early: {reason}")
             return True
-        observed = next((n for n in ctx.snapshot.nodes.value or () if n.name == name and n.uid == later_node.uid), None)
+
+        listed = ctx.snapshot.nodes.value or ()
+        observed = next((node for node in listed if node.name == name and node.uid == later_node.uid), None)
         if observed is None:
             _mark_done(ctx, name, f"{name} no longer exists; early cordon skipped")
         elif observed.unschedulable:
@@ -82,9 +84,10 @@ def _mark_done(ctx: StepContext, name: str, text: str = "") -> None:
 def _send_cordon(ctx: StepContext, observed: Node) -> None:
     if ctx.now < ctx.state.cordon.retry_at or not lease_renewal.announce_intent(ctx, IntentVerb.CORDON, observed.name):
         return
+
     ctx.set_message(f"Cordoning {observed.name} early")
     patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
-    change = CordonNode(observed, True, patch)
+    change = CordonNode(observed, unschedulable=True, annotations=patch)
     ctx.send(change, JournalKind.CORDON, f"Cordoning {observed.name} early, so that no member moves twice")
 
 
@@ -92,12 +95,15 @@ def track_other_cordons(ctx: StepContext) -> None:
     """Disown the early cordons, and those left on request, that someone else has removed or replaced."""
     if not ctx.snapshot.nodes.is_fresh(ctx.now):
         return
-    by_name = {n.name: n for n in ctx.snapshot.nodes.value or ()}
+
+    by_name = {node.name: node for node in ctx.snapshot.nodes.value or ()}
     for node in ctx.run.nodes:
+        observed = by_name.get(node.name)
+        is_cordoned = observed is not None and observed.unschedulable
         is_confirmed = node.name in ctx.state.cordon.ahead_done or node.step.is_finished
         if node is not ctx.run.node and node.cordoned_by_us and is_confirmed:
-            _check_other_cordon(ctx, node, by_name.get(node.name))
-        elif node.has_unknown_cordon and not (node.name in by_name and by_name[node.name].unschedulable):
+            _check_other_cordon(ctx, node, observed)
+        elif node.has_unknown_cordon and not is_cordoned:
             ctx.update_named_node(node.name, has_unknown_cordon=False)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.finish import fail_run
@@ -15,7 +16,10 @@ from zktui.maintenance.state.run_state import StepContext
 def check_data(ctx: StepContext) -> None:
     """Record the watermark of each member with the only copy, and compare it with its replacement's first reply."""
     node = ctx.run.node
-    for pod in node.pods if node is not None else ():
+    if node is None:
+        return
+
+    for pod in node.pods:
         ensemble = ctx.state.get_ensemble(pod.ensemble)
         if ensemble is None or pod.step in (PodStep.IGNORED, PodStep.SKIPPED):
             continue
@@ -33,6 +37,7 @@ def _update_watermark(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: PodRun
     original = next((p for p in snapshot.get_member_pods(ensemble) if p.uid == pod.pod.uid), None)
     if original is None or original.uid not in snapshot.reports:
         return pod.watermark
+
     is_needed = is_only_copy(snapshot, ensemble, original) if pod.step.awaits_eviction else pod.watermark is not None
     return take_watermark(snapshot.reports[original.uid], pod.watermark) if is_needed else None
 
@@ -44,16 +49,23 @@ def _verify_replacement(ctx: StepContext, ensemble: Ensemble, pod: PodRun, befor
         after = take_watermark(report) if report is not None else None
         if report is None or after is None:
             continue
-        if report.mode is ServerMode.FOLLOWER:  # It has the data of another voter.
-            return True
-        result, name = compare_watermarks(before, after), ctx.name_pod(replacement)
-        planned = ctx.state.find_planned_member(pod, ctx.node.name)
-        if result.warning:
-            ctx.note("data-unchecked", f"Warning: cannot check {name} for data loss: {result.warning}", replacement.key)
-        elif result.loss and is_loss_accepted(ctx.snapshot, ensemble, replacement, ctx.run.plan.options, planned):
-            ctx.note("data-loss-accepted", f"{name} lost data (acknowledged): {result.loss}", replacement.key)
-        elif result.loss:
-            advice = "Stop its clients, and restore the data from a backup or from its old node"
-            fail_run(ctx, "data-loss", f"Data loss on {name}: {result.loss}. No other voter has a copy. {advice}")
+        if report.mode is not ServerMode.FOLLOWER:  # A follower has the data of another voter.
+            _check_for_loss(ctx, ensemble, pod, replacement, before=before, after=after)
         return True
     return False
+
+
+def _check_for_loss(
+    ctx: StepContext, ensemble: Ensemble, pod: PodRun, replacement: Pod, *, before: Watermark, after: Watermark
+) -> None:
+    result = compare_watermarks(before, after)
+    name = ctx.name_pod(replacement)
+    planned = ctx.state.find_planned_member(pod, ctx.node.name)
+
+    if result.warning:
+        ctx.note("data-unchecked", f"Warning: cannot check {name} for data loss: {result.warning}", replacement.key)
+    elif result.loss and is_loss_accepted(ctx.snapshot, ensemble, replacement, ctx.run.plan.options, planned):
+        ctx.note("data-loss-accepted", f"{name} lost data (acknowledged): {result.loss}", replacement.key)
+    elif result.loss:
+        advice = "Stop its clients, and restore the data from a backup or from its old node"
+        fail_run(ctx, "data-loss", f"Data loss on {name}: {result.loss}. No other voter has a copy. {advice}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.diagnosis.absences import Absence, AbsenceCause
-from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep
 from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
 
 
@@ -14,24 +14,38 @@ def report_causes(ctx: StepContext, causes: Sequence[AbsenceCause]) -> None:
     node = ctx.run.node
     if node is None:
         return
+
     evicted = [pod for pod in node.pods if pod.member and pod.step.is_deleted]
-    # Before the uncordon, a member that has no other node is Pending as planned.
-    planned = [pod for pod in evicted if pod.step is PodStep.UNSCHEDULABLE and node.step is not NodeStep.REJOIN]
-    dead_nodes = [entry for pod in evicted if (entry := _find_dead_node(ctx, pod)) is not None]
-    explained = {entry.absence.name for entry in dead_nodes}
-    causes = [*dead_nodes, *(entry for entry in causes if entry.absence.name not in explained)]
-    unexpected = [entry for entry in causes if not any(_is_replacement(entry.absence, pod) for pod in planned)]
+    causes = _add_dead_nodes(ctx, evicted, causes)
+    unexpected = [entry for entry in causes if not _is_pending_as_planned(entry.absence, node, evicted)]
     for entry in unexpected:
         _journal_cause(ctx, entry)
+
     for pod in evicted:
         matches = (entry.cause for entry in unexpected if _is_replacement(entry.absence, pod))
         _set_cause(ctx, pod, next(matches, "") if pod.step.is_down else "")
 
 
+def _add_dead_nodes(ctx: StepContext, evicted: Sequence[PodRun], causes: Sequence[AbsenceCause]) -> list[AbsenceCause]:
+    """Return the causes, with a dead node in place of any other cause of the same absence."""
+    lookups = (_find_dead_node(ctx, pod) for pod in evicted)
+    dead_nodes = [entry for entry in lookups if entry is not None]
+    explained = {entry.absence.name for entry in dead_nodes}
+    return dead_nodes + [entry for entry in causes if entry.absence.name not in explained]
+
+
+def _is_pending_as_planned(absence: Absence, node: NodeRun, evicted: Sequence[PodRun]) -> bool:
+    """Return whether the absent member has no other node, and its own is yet to be uncordoned."""
+    if node.step is NodeStep.REJOIN:
+        return False
+    return any(pod.step is PodStep.UNSCHEDULABLE and _is_replacement(absence, pod) for pod in evicted)
+
+
 def _journal_cause(ctx: StepContext, entry: AbsenceCause) -> None:
     key = entry.absence.pod.key if entry.absence.pod is not None else None
     text = f"{entry.absence.name} {_describe_state(entry.absence)}: {entry.cause}"
-    if ctx.mark_reported(PauseReason("cause", f"{key.uid if key else ctx.node.name} {text}", text)):
+    subject = key.uid if key else ctx.node.name
+    if ctx.mark_reported(PauseReason("cause", f"{subject} {text}", text)):
         ctx.note("member-down", text, key)
 
 
@@ -39,7 +53,8 @@ def _set_cause(ctx: StepContext, pod: PodRun, cause: str) -> None:
     if cause and cause not in pod.note:
         # The note of an unscheduled pod only repeats the scheduler's message.
         is_unscheduled = pod.successor is not None and not pod.successor_node
-        ctx.update_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}: {cause}")
+        state = "Pending" if is_unscheduled else pod.note
+        ctx.update_pod(pod.pod.uid, note=f"{state}: {cause}")
     if cause != pod.cause:
         ctx.update_pod(pod.pod.uid, cause=cause)
 
@@ -61,12 +76,16 @@ def _find_dead_node(ctx: StepContext, evicted: PodRun) -> AbsenceCause | None:
     pod = next((p for p in ctx.snapshot.get_member_pods(ensemble) if p.key == evicted.successor), None)
     if pod is None or pod.ready:
         return None
+
     planned = ctx.state.find_planned_member(evicted, ctx.node.name)
     needs_own_node = planned is not None and planned.placement.needs_uncordon
-    node = find_node(ctx.snapshot, pod.node or (ctx.node.name if needs_own_node else ""))
+    only_fitting_node = ctx.node.name if needs_own_node else ""
+    node = find_node(ctx.snapshot, pod.node or only_fitting_node)
     if node is None or node.ready is True:
         return None
-    return AbsenceCause(Absence(ensemble.get_owner_group(pod), pod.name, pod), f"{node.name} is NotReady", "Kubernetes")
+
+    absence = Absence(ensemble.get_owner_group(pod), pod.name, pod)
+    return AbsenceCause(absence, f"{node.name} is NotReady", "Kubernetes")
 
 
 def _is_replacement(absence: Absence, evicted: PodRun) -> bool:

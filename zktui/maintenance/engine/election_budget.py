@@ -6,6 +6,8 @@ with an election.
 
 from __future__ import annotations
 
+from functools import partial
+
 from zktui.core.interfaces import Reply, Success
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.planner.node_order import count_elections
@@ -21,19 +23,18 @@ def find_excess_elections(ctx: StepContext) -> PauseReason | None:
     """
     if ctx.state.start.part > 1:
         return None
-    planned, remaining = ctx.run.plan.elections, _list_remaining_uids(ctx)
+    planned = ctx.run.plan.elections
+    remaining = _list_remaining_uids(ctx)
     total = ctx.state.drain.elections + count_elections(ctx.snapshot, ctx.state.ensembles, remaining)
     if total <= planned:
         return None
-    leader_names = [
-        p.name
-        for e in ctx.state.ensembles
-        for p in ctx.snapshot.get_member_pods(e)
-        if p.uid in remaining and _is_leader(ctx, p.uid)
-    ]
-    cause = f". The leader on {ctx.node.name} is now {' and '.join(leader_names)}" if leader_names else ""
-    text = f"The run now needs {format_count(total, 'election')} ({planned} planned){cause}"
-    return PauseReason("elections", " ".join((str(total), ctx.node.name, *leader_names)), text)
+
+    leader_names = [pod.name for pod in ctx.list_member_pods() if pod.uid in remaining and _is_leader(ctx, pod.uid)]
+    text = f"The run now needs {format_count(total, 'election')} ({planned} planned)"
+    if leader_names:
+        text += f". The leader on {ctx.node.name} is now {' and '.join(leader_names)}"
+    subject = " ".join((str(total), ctx.node.name, *leader_names))
+    return PauseReason("elections", subject, text)
 
 
 def add_election_cost(ctx: StepContext, change: EvictPod, reply: Reply[object]) -> None:
@@ -46,10 +47,14 @@ def add_election_cost(ctx: StepContext, change: EvictPod, reply: Reply[object]) 
 def _list_remaining_uids(ctx: StepContext) -> list[str]:
     """Return the UIDs of the members still to be evicted, in order, with leaders last on each node."""
     on_current_node = [pod.pod.uid for pod in ctx.node.pods if pod.member and pod.step.awaits_eviction]
-    later_nodes = [node.name for node in ctx.run.nodes[ctx.run.current + 1 :]]
-    pods = [pod for ensemble in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(ensemble)]
-    groups = [on_current_node, *([pod.uid for pod in pods if pod.node == name] for name in later_nodes)]
-    return [uid for group in groups for uid in sorted(group, key=lambda uid: _is_leader(ctx, uid))]
+    is_leader = partial(_is_leader, ctx)
+    uids = sorted(on_current_node, key=is_leader)
+
+    member_pods = ctx.list_member_pods()
+    for later_node in ctx.run.nodes[ctx.run.current + 1 :]:
+        on_node = [pod.uid for pod in member_pods if pod.node == later_node.name]
+        uids += sorted(on_node, key=is_leader)
+    return uids
 
 
 def _is_leader(ctx: StepContext, uid: str) -> bool:

@@ -83,14 +83,16 @@ def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
 
     Disks and dependencies are read anew for each snapshot that can decide the eviction of a member.
     """
-    node, snapshot = ctx.run.node, ctx.state.snapshot
+    node = ctx.run.node
+    snapshot = ctx.state.snapshot
     if node is None:
         return None
     if node.step.is_untouched:  # Its pods may not be listed yet, and the gates decide on the cordon too.
-        pods = (pod for e in ctx.state.ensembles for pod in snapshot.get_member_pods(e)) if snapshot else ()
+        pods = ctx.list_member_pods() if snapshot else ()
         return STORAGE_MAX_AGE if any(pod.node == node.name for pod in pods) else None
     if not any(pod.member and pod.step.awaits_eviction for pod in node.pods):
         return None
+
     is_member_announced = any(pod.member and _is_announced(ctx, pod) for pod in node.pods)
     if is_member_announced or is_member_next(ctx):
         return 0.0 if uncached else STORAGE_MAX_AGE
@@ -105,53 +107,73 @@ def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
     """
 
     def sort_key(pod: PodRun) -> tuple[bool, bool, bool, str]:
-        report = ctx.snapshot.reports.get(pod.pod.uid)
         planned = ctx.state.find_planned_member(pod, ctx.node.name)
-        ensemble = ctx.state.get_ensemble(pod.ensemble)
-        members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
-        server = next((m.server for m in members if m.pod.uid == pod.pod.uid), None)
-        voter = server is None or server.role is ServerRole.PARTICIPANT
         needs_uncordon = planned is not None and planned.placement.needs_uncordon
-        return (needs_uncordon, report is not None and report.mode is ServerMode.LEADER, voter, pod.pod.name)
+        report = ctx.snapshot.reports.get(pod.pod.uid)
+        is_leader = report is not None and report.mode is ServerMode.LEADER
+        return needs_uncordon, is_leader, _may_be_voter(ctx, pod), pod.pod.name
 
-    return sorted((p for p in members if p.step.awaits_eviction), key=sort_key)
+    return sorted((pod for pod in members if pod.step.awaits_eviction), key=sort_key)
+
+
+def _may_be_voter(ctx: StepContext, pod: PodRun) -> bool:
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
+    server = next((member.server for member in members if member.pod.uid == pod.pod.uid), None)
+    return server is None or server.role is ServerRole.PARTICIPANT
 
 
 def build_gate_input(ctx: StepContext, ensemble: Ensemble, pod: PodKey) -> GateInput:
     """Return what the gates need to know of the run, for a member that is stopped in place."""
     state = ctx.state
-    request = GateInput(
-        ensemble, pod, "", ctx.run.plan.options, state.holder, state.leases.held, evicted=state.drain.evicted
+    return GateInput(
+        ensemble=ensemble,
+        pod=pod,
+        node="",
+        options=ctx.run.plan.options,
+        holder=state.holder,
+        leases=state.leases.held,
+        evicted=state.drain.evicted,
+        stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()},
     )
-    return replace(request, stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()})
 
 
 def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     """Evaluate the member's gates, and add how long each has been closed and whether it is overridden."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
     assert ensemble is not None, "every member belongs to one of the plan's ensembles"
-    run, node = ctx.run, ctx.node
-    moved: dict[tuple[str, str], MovedMember] = {}
-    for other in (p for n in run.nodes for p in n.pods if p.member and p.ensemble is not None):
-        is_same_pod = (other.pod.namespace, other.pod.name) == (pod.pod.namespace, pod.pod.name)
-        if (other.step is PodStep.TERMINATING or other.step.is_deleted) and not is_same_pod and other.ensemble:
-            successor = other.successor.uid if other.successor is not None else ""
-            key = (other.ensemble.uid, f"{other.pod.namespace}/{other.pod.name}")
-            moved[key] = MovedMember(other.pod.name, other.ensemble.uid, other.step, successor)
+
+    run = ctx.run
+    node = ctx.node
     request = replace(
         build_gate_input(ctx, ensemble, pod.pod),
         node=node.name,
         planned=ctx.state.find_planned_member(pod, node.name),
-        moved=tuple(moved.values()),
+        moved=_list_moved_members(ctx, excluding=pod.pod),
         last_rejection=ctx.state.drain.rejections.get(pod.pod.uid, ("", "")),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )
+
     closed_since: Mapping[GateName, float | None] = {gate.name: gate.closed_since for gate in pod.gates}
     return tuple(
         _with_history(ctx, pod, gate, closed_since.get(gate.name))
         for gate in evaluate_gates(ctx.snapshot, request, ctx.now)
     )
+
+
+def _list_moved_members(ctx: StepContext, *, excluding: PodKey) -> tuple[MovedMember, ...]:
+    """Return the latest move of each member that has left a node of the run, or is leaving one."""
+    moved: dict[tuple[str, str], MovedMember] = {}
+    for pod in ctx.state.iter_pods():
+        if not pod.member or pod.ensemble is None:
+            continue
+        name = pod.pod.qualified_name
+        has_left = pod.step is PodStep.TERMINATING or pod.step.is_deleted
+        if has_left and name != excluding.qualified_name:
+            successor = pod.successor.uid if pod.successor is not None else ""
+            moved[pod.ensemble.uid, name] = MovedMember(pod.pod.name, pod.ensemble.uid, pod.step, successor)
+    return tuple(moved.values())
 
 
 def _with_history(ctx: StepContext, pod: PodRun, gate: Gate, closed_since: float | None) -> Gate:
@@ -166,11 +188,13 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     gates = evaluate_member_gates(ctx, pod)
     closed = [gate for gate in gates if not gate.is_open]
     note = closed[0].evidence if closed else ""
+
     already_blocked = {gate.name for gate in pod.gates if gate.status is GateStatus.BLOCKED}
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
             text = f'Eviction of {ctx.name_pod(pod.pod)} blocked by check "{gate.name.label}". {gate.evidence}'
             ctx.record(JournalKind.GATE, text, pod.pod, {"gate": gate.name.value})
+
     ctx.update_pod(
         pod.pod.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
     )
@@ -193,7 +217,7 @@ def can_start_drain(ctx: StepContext) -> bool:
     """Return whether the node can be cordoned: one of its members can be evicted, or it has no members."""
     if not unknown_servers.can_start_drain(ctx):
         return False
-    members = order_members(ctx, [p for p in ctx.node.pods if p.member])
+    members = order_members(ctx, [pod for pod in ctx.node.pods if pod.member])
     return not members or _choose_member(ctx, members) is not None
 
 
@@ -202,14 +226,14 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
 
     If there is none, show the gates of the first member, which is the one to wait for.
     """
-    evictable = [
-        pod for pod in ordered if all(gate.is_open for gate in evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)
-    ]
-    shown = (evictable or ordered)[0]
+    evictable = [pod for pod in ordered if _are_open(evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)]
+    shown = evictable[0] if evictable else ordered[0]
     for other in ordered:
         if other.pod != shown.pod and other.step is PodStep.GATE:
             ctx.update_pod(other.pod.uid, step=PodStep.PENDING, gates=(), note="")
-    return shown if update_gates(ctx, shown) and evictable else None
+
+    is_open = update_gates(ctx, shown)
+    return shown if is_open and evictable else None
 
 
 def _advance_members(ctx: StepContext) -> None:
@@ -239,11 +263,14 @@ def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
     if chosen is not None:
         if members_first.admit_member(ctx, chosen):
             _evict_once_announced(ctx, chosen)
-    elif all(gate.is_open for pod in ctx.node.pods if pod.pod == ordered[0].pod for gate in pod.gates):
-        ctx.set_message(
-            f"Retrying the eviction of {ctx.name_pod(ordered[0].pod)} shortly. Last reply: {ordered[0].last_reply}"
-        )
-        fail_on_pod_timeout(ctx, ordered[0], f"to evict {ctx.name_pod(ordered[0].pod)}")
+        return
+
+    first = ordered[0]
+    # `first` still has the gates from before this snapshot.
+    if all(_are_open(pod.gates) for pod in ctx.node.pods if pod.pod == first.pod):
+        name = ctx.name_pod(first.pod)
+        ctx.set_message(f"Retrying the eviction of {name} shortly. Last reply: {first.last_reply}")
+        fail_on_pod_timeout(ctx, first, f"to evict {name}")
 
 
 def _evict_next_unknown_server(ctx: StepContext) -> None:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates.exec_checks import check_exec
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
+from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
 from zktui.maintenance.state.intent import IntentVerb
@@ -27,10 +28,13 @@ def is_start_due(state: MachineState) -> bool:
 
 def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
     """Announce the command in the Lease, and start it after the next snapshot. Return why it cannot start, or ""."""
-    command, scope, node = ctx.run.plan.options.exec, ctx.state.scope, find_node(ctx.snapshot, ctx.node.name)
+    command = ctx.run.plan.options.exec
+    scope = ctx.state.scope
+    node = find_node(ctx.snapshot, ctx.node.name)
     assert command is not None and command.template, "a run with --exec must have its command"
     if scope is None or scope.allows_cached or not scope.uncached_node_pods:
         return ""  # that snapshot follows immediately
+
     verdict = check_exec(ctx)
     blocker = verdict.blocker or ("" if has_leases else "the run's Lease could not be renewed")
     if blocker or verdict.undrained or node is None:
@@ -38,30 +42,39 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
         if verdict.undrained:
             _drain_again(ctx, verdict.undrained)
         return blocker
+
     ctx.update_work(boot_id=node.info.boot_id)
     if not lease_renewal.announce_intent(ctx, IntentVerb.EXEC, node.name):
         return ""
-    attempt = work.attempts + 1
+    _launch_command(ctx, command, node, attempt=work.attempts + 1, tolerated=verdict.tolerated)
+    return ""
+
+
+def _launch_command(
+    ctx: StepContext, command: ExecCommand, node: Node, *, attempt: int, tolerated: Sequence[Pod]
+) -> None:
     ctx.update(intent=None)
     ctx.update_drain(repeats=0)
-    for pod in verdict.tolerated:
+    for pod in tolerated:
         text = f"{pod.namespace}/{pod.name} stays on {node.name}: it tolerates the cordon and replaces an evicted pod"
         ctx.note("pod-tolerates-cordon", text, pod.key, routine=True)
+
     ctx.update_node(work=NodeWork(node.info.boot_id, attempt, ExecResult(ExecStatus.RUNNING)))
     suffix = f" (attempt {attempt})" if attempt > 1 else ""
     ctx.record(JournalKind.EXEC, f"Running the command for {node.name}{suffix}", data={"attempt": attempt})
     ctx.effects.append(StartExec(command, node, attempt))
-    return ""
 
 
 def _drain_again(ctx: StepContext, pods: Sequence[Pod]) -> None:
     """Go back to the drain, unless pods keep coming, as those with a fixed `nodeName` do."""
-    name, names = ctx.node.name, summarize_names(f"{pod.namespace}/{pod.name}" for pod in pods)
+    name = ctx.node.name
+    names = summarize_names(f"{pod.namespace}/{pod.name}" for pod in pods)
     ctx.enter_node_step(NodeStep.DRAIN)
     ctx.update_drain(pods_listed=False, repeats=ctx.state.drain.repeats + 1)
     if ctx.state.drain.repeats <= MAX_REPEATED_DRAINS:
         ctx.note("not-drained", f"{name} is no longer drained: found {names}. Draining it again before its command")
         return
+
     ctx.update_run(blocked=True)
     reason = f"New pods keep landing on {name} despite its cordon ({names}), so its command was not started"
     fail_run(ctx, "pods-keep-landing", f"{reason}. Stop whatever creates them before you resume the run")
@@ -98,7 +111,9 @@ def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
 
 def describe_result(node: str, result: ExecResult) -> str:
     if result.status is ExecStatus.UNKNOWN:
-        return f"The outcome of the command for {node} is unknown: {result.reason or 'it was interrupted'}"
+        reason = result.reason or "it was interrupted"
+        return f"The outcome of the command for {node} is unknown: {reason}"
     if result.exit_code is None:
-        return f"The command for {node} failed: {result.reason or 'it could not be started'}"
+        reason = result.reason or "it could not be started"
+        return f"The command for {node} failed: {reason}"
     return f"The command for {node} exited with code {result.exit_code}"

@@ -56,7 +56,13 @@ class ServerRecord:
             return False
         if self.led_until is None:
             return self.read_at >= now - MAX_READ_LAG
-        return self.read_at >= (self.last_led_at - MAX_READ_LAG if self.is_stopped else self.led_until)
+        if self.is_stopped:
+            return self.read_at >= self.last_led_at - MAX_READ_LAG
+        return self.read_at >= self.led_until
+
+    def has_restarted(self, started: float | None) -> bool:
+        """Return whether this start time is known to be that of another container."""
+        return started is not None and self.started is not None and started != self.started
 
 
 @dataclass
@@ -86,7 +92,7 @@ class ExpiryLedger:
         self._disrupted_at = -math.inf
         self._expired = 0
         self._own: dict[tuple[int, float], _OwnExpiry] = {}
-        """By session id and the time of its loss."""
+        """The expected expiries of this process's abandoned sessions, by session id and the time of the loss."""
         self._inherited: list[_OwnExpiry] = []
         self._unconfirmed: dict[AbandonedSession, _OwnExpiry] = {}
 
@@ -111,28 +117,38 @@ class ExpiryLedger:
         """Return whether a session that an election or an eviction cut off may not have expired yet."""
         settles_at = self._disrupted_at + self.ensemble.session_timeout_range[1] + self._slack
         is_electing = self._has_observed and self._leader is None
-        return is_electing or now < max((settles_at, *(own.latest for own in self._list_own())))
+        return is_electing or now < settles_at or any(now < own.latest for own in self._list_own())
 
     def observe(self, pods: Collection[Pod], leader: MemberReport | None, stopped: Collection[str], now: float) -> None:
         """Record the ensemble's pods and its leader. `stopped` has the UIDs of the pods that zktui has stopped."""
         for pod in pods:
             self._observe_pod(pod)
         self._has_observed = True
-        previous, self._leader = self._leader, self.servers.get(leader.pod.uid) if leader is not None else None
+
+        previous = self._leader
+        self._leader = self.servers.get(leader.pod.uid) if leader is not None else None
         if previous is not None and previous is not self._leader:
-            previous.led_until, previous.is_stopped = now, previous.pod.uid in stopped
-        if leader is None or self._leader is None:
-            return
-        if self._leader.led_from is None:
-            self._leader.led_from = now
-            self._leaders.append(self._leader)
-        self._leader.led_until, self._leader.last_led_at = None, now
-        term = self._leader, leader.zxid.epoch if leader.zxid is not None else None
-        if self._term not in (None, term):
+            previous.led_until = now
+            previous.is_stopped = previous.pod.uid in stopped
+
+        if leader is not None and self._leader is not None:
+            epoch = leader.zxid.epoch if leader.zxid is not None else None
+            self._observe_leader(self._leader, epoch, now)
+
+    def _observe_leader(self, leader: ServerRecord, epoch: int | None, now: float) -> None:
+        if leader.led_from is None:
+            leader.led_from = now
+            self._leaders.append(leader)
+        leader.led_until = None
+        leader.last_led_at = now
+
+        term = (leader, epoch)
+        if self._term is not None and self._term != term:
             self.record_disruption(now)
             # A new leader gives every session its whole timeout again.
             for own in (*self._list_own(), *self._unconfirmed.values()):
-                own.latest = now + own.timeout + self._slack if own.is_open else own.latest
+                if own.is_open:
+                    own.latest = now + own.timeout + self._slack
         self._term = term
 
     def record_disruption(self, now: float) -> None:
@@ -143,27 +159,38 @@ class ExpiryLedger:
         if server.source is ExpirySource.LOG:
             return
         if server.counter is None:
-            server.counter, server.counted_from = value, sent_at
+            server.counter = value
+            server.counted_from = sent_at
         if value < server.counter:
-            server.counter, self._was_reset = 0, True
+            server.counter = 0
+            self._was_reset = True
+
         increase = value - server.counter
-        server.source, server.counter, server.read_at = ExpirySource.COUNTER, value, sent_at
+        server.source = ExpirySource.COUNTER
+        server.counter = value
+        server.read_at = sent_at
         self._expired += increase
-        self._match((*self._list_own(), *self._unconfirmed.values()), increase, server, sent_at, now)
+        self._match((*self._list_own(), *self._unconfirmed.values()), increase, server, sent_at=sent_at, now=now)
 
     def record_log(self, server: ServerRecord, expired: int, now: float) -> None:
         """Record that a log at INFO was read up to now, with this many further expiries of other clients' sessions."""
         if server.source is not ExpirySource.COUNTER:
-            server.source, server.read_at = ExpirySource.LOG, now
+            server.source = ExpirySource.LOG
+            server.read_at = now
             self._expired += expired
-            self._match(tuple(self._unconfirmed.values()), expired, server, now, now)
+            self._match(tuple(self._unconfirmed.values()), expired, server, sent_at=now, now=now)
 
     def _match(self, own: Collection[_OwnExpiry], count: int, server: ServerRecord, sent_at: float, now: float) -> None:
         """Assign this many expiries to the first sessions that are due."""
-        for expiry in [expiry for expiry in own if expiry.is_open and expiry.earliest <= now][:count]:
-            expiry.is_matched, expiry.is_open = True, False
-        for expiry in own if server is self._leader else ():
-            expiry.is_open &= sent_at <= expiry.latest
+        due = [expiry for expiry in own if expiry.is_open and expiry.earliest <= now]
+        for expiry in due[:count]:
+            expiry.is_matched = True
+            expiry.is_open = False
+
+        if server is self._leader:
+            for expiry in own:
+                if sent_at > expiry.latest:
+                    expiry.is_open = False
 
     def record_abandoned(self, sessions: Mapping[int, AbandonedSession]) -> None:
         """Record all sessions that zktui has abandoned. One that is missing since the last call was resumed."""
@@ -198,13 +225,18 @@ class ExpiryLedger:
         shortest, longest = self.ensemble.session_timeout_range
         timeout = min(max(SESSION_TIMEOUT, shortest), longest)
         # A client may notice a silent server only after two thirds of the timeout.
-        return _OwnExpiry(lost_at + timeout / 3, lost_at + delay + timeout + self._slack, timeout)
+        return _OwnExpiry(
+            earliest=lost_at + timeout / 3, latest=lost_at + delay + timeout + self._slack, timeout=timeout
+        )
 
     def _observe_pod(self, pod: Pod) -> None:
         started = pod.get_start_time(self.ensemble.get_owner_group(pod).container)
         server = self.servers.get(pod.uid)
-        if server is None or (None not in (started, server.started) and started != server.started):
+        if server is None or server.has_restarted(started):
             predates_count = not self._has_observed and pod.phase == "Running"
-            self.servers[pod.uid] = ServerRecord(pod, started, None if predates_count else 0)
-        else:
-            server.pod, server.started = pod, server.started if started is None else started
+            self.servers[pod.uid] = ServerRecord(pod, started, counter=None if predates_count else 0)
+            return
+
+        server.pod = pod
+        if started is not None:
+            server.started = started

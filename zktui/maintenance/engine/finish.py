@@ -7,12 +7,12 @@ import json
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import ServerMode
+from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine import protection
 from zktui.maintenance.engine.node_health import record_health
 from zktui.maintenance.engine.outcome import build_outcome, describe_cordons
 from zktui.maintenance.model.node_work import WorkOutcome
-from zktui.maintenance.model.outcome import RunOutcome
+from zktui.maintenance.model.outcome import EnsembleCondition, RunOutcome
 from zktui.maintenance.model.run import STATE_ANNOTATION, JournalKind, NodeStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
@@ -40,20 +40,26 @@ def complete_run(ctx: StepContext) -> None:
     ctx.start_wait_once(_FINAL_WAIT_KEY)
     waited = ctx.get_wait_time(_FINAL_WAIT_KEY)
     for ensemble, condition in zip(ctx.state.ensembles, ctx.state.observed.conditions, strict=True):
-        if condition.has_accepted_outage:
-            continue
-        looking = [ctx.name_pod(pod) for pod in ctx.snapshot.get_member_pods(ensemble) if _is_looking(ctx, pod)]
-        if ctx.state.observed.quorums[ensemble.key].health != QuorumHealth.QUORUM and waited < FINAL_QUORUM_TIMEOUT:
-            activity = f"Confirming the quorum of {condition.name}"
-        elif looking and waited < FINAL_ELECTION_TIMEOUT:
-            activity = f"Waiting for {summarize_names(looking)} to find the leader"
-        elif condition.is_degraded and waited < FINAL_RECOVERY_TIMEOUT:
-            activity = f"Waiting for {condition.name} to recover: {condition.description}"
-        else:
-            continue
-        ctx.set_message(f"All nodes complete. {activity}")
-        return
+        if activity := _final_wait_reason(ctx, ensemble, condition, waited):
+            ctx.set_message(f"All nodes complete. {activity}")
+            return
     close_run(ctx, RunStatus.DONE, _describe_completion(ctx.run))
+
+
+def _final_wait_reason(ctx: StepContext, ensemble: Ensemble, condition: EnsembleCondition, waited: float) -> str:
+    """Return why the completed run still waits for this ensemble, or "" if it does not."""
+    if condition.has_accepted_outage:
+        return ""
+
+    has_quorum = ctx.state.observed.quorums[ensemble.key].health == QuorumHealth.QUORUM
+    looking = [ctx.name_pod(pod) for pod in ctx.snapshot.get_member_pods(ensemble) if _is_looking(ctx, pod)]
+    if not has_quorum and waited < FINAL_QUORUM_TIMEOUT:
+        return f"Confirming the quorum of {condition.name}"
+    if looking and waited < FINAL_ELECTION_TIMEOUT:
+        return f"Waiting for {summarize_names(looking)} to find the leader"
+    if condition.is_degraded and waited < FINAL_RECOVERY_TIMEOUT:
+        return f"Waiting for {condition.name} to recover: {condition.description}"
+    return ""
 
 
 def _is_looking(ctx: StepContext, pod: Pod) -> bool:
@@ -65,10 +71,15 @@ def _is_looking(ctx: StepContext, pod: Pod) -> bool:
 def _describe_completion(run: Run) -> str:
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and not node.finished_by]
     incomplete = [n.name for n in run.nodes if n.work is not None and n.work.outcome is WorkOutcome.LEFT_CORDONED]
-    noun = "node" if len(run.nodes) == 1 else "nodes"
-    counts = f"Done: {len(run.nodes) - len(skipped)}/{len(run.nodes)} {noun}"
-    text = f"{counts} ({summarize_names(skipped)} skipped)" if skipped else counts
-    return f"{text}. The work on {summarize_names(incomplete)} is incomplete" if incomplete else text
+
+    total = len(run.nodes)
+    noun = "node" if total == 1 else "nodes"
+    text = f"Done: {total - len(skipped)}/{total} {noun}"
+    if skipped:
+        text += f" ({summarize_names(skipped)} skipped)"
+    if incomplete:
+        text += f". The work on {summarize_names(incomplete)} is incomplete"
+    return text
 
 
 def fail_run(ctx: StepContext, code: str, reason: str) -> None:
@@ -91,11 +102,13 @@ def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") 
     """Start to end the run, and journal its outcome."""
     if ctx.state.closing is not None:
         return
+
     if status is not RunStatus.DONE:
         _stop_node(ctx)
     ctx.update(closing=status)
     ctx.update_run(reason=reason, reason_code=code)
     outcome = set_outcome(ctx, reason)
+
     kind = JournalKind.ABORT if status is RunStatus.ABORTED else JournalKind(status.value)
     details = {"code": code, "cordonText": describe_cordons(ctx.run, ctx.now) if outcome.cordoned else ""}
     ctx.record(kind, outcome.message, data=outcome.to_json() | {key: text for key, text in details.items() if text})
@@ -119,20 +132,25 @@ def release_leases(ctx: StepContext) -> None:
     """Release the next Lease, or end the run if none is left. A Lease whose state stays unknown is left to expire."""
     if _end_protection(ctx):
         return
-    for namespace, lease in ctx.state.leases.held.items():
-        lease_annotations = build_lease_annotations(ctx.state, lease)
-        released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
-        payload = lease_annotations.get(STATE_ANNOTATION)
-        data = {"state": json.loads(payload)} if payload is not None else None
-        ctx.send(
-            UpdateLease(released), JournalKind.RELEASE, f"Releasing the Lease in {namespace}", data=data, routine=True
-        )
-        return
-    if ctx.state.leases.unconfirmed and ctx.state.leases.release_checks < MAX_RELEASE_CHECKS:
-        ctx.update_leases(release_checks=ctx.state.leases.release_checks + 1)
+
+    leases = ctx.state.leases
+    if leases.held:
+        _release_lease(ctx, namespace=next(iter(leases.held)))
+    elif leases.unconfirmed and leases.release_checks < MAX_RELEASE_CHECKS:
+        ctx.update_leases(release_checks=leases.release_checks + 1)
         ctx.request_snapshot(SnapshotScope(ctx.state.ensembles, for_gates=True))
-        return
-    end_run(ctx)
+    else:
+        end_run(ctx)
+
+
+def _release_lease(ctx: StepContext, namespace: str) -> None:
+    lease = ctx.state.leases.held[namespace]
+    lease_annotations = build_lease_annotations(ctx.state, lease)
+    released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
+
+    payload = lease_annotations.get(STATE_ANNOTATION)
+    data = {"state": json.loads(payload)} if payload is not None else None
+    ctx.send(UpdateLease(released), JournalKind.RELEASE, f"Releasing the Lease in {namespace}", data=data, routine=True)
 
 
 def _end_protection(ctx: StepContext) -> bool:
@@ -143,14 +161,15 @@ def _end_protection(ctx: StepContext) -> bool:
     state = ctx.state
     if not (protection.is_temporary(ctx.run.plan.options) and ctx.run.cordoned and state.leases.held):
         return False
-    if ctx.mark_reported(PauseReason("protection", "the last read", "")):
+    if ctx.mark_reported(PauseReason("protection", "the last read", text="")):
         ctx.request_snapshot(SnapshotScope(state.ensembles, for_gates=True, uncached=False, configs=False))
         return True
+
     lease = ctx.snapshot.leases.get(state.primary_namespace)
     is_held = lease is not None and lease.value is not None and lease.value.holder == state.holder
     is_current = ctx.now - ctx.snapshot.at < PROTECTION_TIMEOUT and len(state.leases.held) == len(state.namespaces)
     if is_held and is_current and (change := protection.find_change(ctx)) is not None:
-        protection.send_change(ctx, *change)
+        protection.send_change(ctx, change)
         return True
     return False
 
@@ -159,7 +178,8 @@ def on_released(ctx: StepContext, change: UpdateLease, reply: Reply[Lease]) -> N
     """Forget the released Lease. After a failure other than a missing permission, a read must check its state."""
     namespace = change.lease.namespace
     ctx.update_leases(held={n: lease for n, lease in ctx.state.leases.held.items() if n != namespace})
-    if not isinstance(reply, Success) and not (isinstance(reply, Rejection) and reply.is_forbidden):
+    is_forbidden = isinstance(reply, Rejection) and reply.is_forbidden
+    if not isinstance(reply, Success) and not is_forbidden:
         ctx.update_leases(unconfirmed=ctx.state.leases.unconfirmed | {namespace})
 
 

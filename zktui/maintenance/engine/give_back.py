@@ -33,6 +33,7 @@ GIVEN_BACK_CODE = "node-given-back"
 
 
 def is_allowed(ctx: StepContext) -> bool:
+    """Return whether the current node may be given back: the run has cordoned it, and nobody can be working on it."""
     node = ctx.run.node
     if node is None or node.step not in (NodeStep.DRAIN, NodeStep.DRAINED) or not node.cordoned_by_us:
         return False
@@ -61,16 +62,18 @@ def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
     """Add what shows whether an evicted pod is missed. Once the node is to be given back, leave out what is slow."""
     if ctx.state.drain.give_back_reason:
         return replace(scope, configs=False, storage_max_age=None)
-    deleted = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
-    if not deleted or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
+    deletion_times = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
+    if not deletion_times or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
         return scope
 
     names_since = ctx.now - NAMES_INTERVAL
     if not any(pod.step in (PodStep.PENDING, PodStep.TERMINATING) for pod in ctx.node.remaining_ordinary_pods):
-        names_since = max(names_since, *deleted)  # A member may be next, so the lookups must follow the last deletion.
+        # A member may be next, so the lookups must follow the last deletion.
+        names_since = max(names_since, *deletion_times)
     scope = replace(scope, names_since=names_since)
     if not is_allowed(ctx) or not _describe_symptom(ctx):
         return scope
+
     claims = scope.checks.claims.union(pod.namespace for pod in _list_replacements(ctx) if pod.spec.claims)
     checks = replace(scope.checks, pods_on=scope.checks.pods_on | {UNSCHEDULED}, claims=claims)
     return replace(scope, all_nodes=True, checks=checks)
@@ -87,6 +90,7 @@ def _describe_symptom(ctx: StepContext) -> str:
     names = [path for ensemble in ctx.state.ensembles for path in list_known_names(ctx.snapshot, ensemble)]
     if any(results[path].was_open for path in list_failures(names, results)):
         return "the members' names no longer resolve"
+
     # Without a replacement pod, the only cause that is looked up is a FailedCreate Event.
     refused = next((pod for pod in ctx.node.pods if pod.cause and pod.successor is None), None)
     return f"the API server refuses to create {ctx.name_pod(refused.pod)}" if refused is not None else ""
@@ -95,13 +99,17 @@ def _describe_symptom(ctx: StepContext) -> str:
 def _missing_pod_reason(ctx: StepContext) -> str:
     if not (symptom := _describe_symptom(ctx)):
         return ""
-    held = list_held_pods(ctx.snapshot, _list_replacements(ctx), Cordons(frozenset({ctx.node.name}), is_settled=True))
-    return f"{symptom}, and the evicted pod {held[0].namespace}/{held[0].name} fits on no other node" if held else ""
+    own_cordon = Cordons(frozenset({ctx.node.name}), is_settled=True)
+    held = list_held_pods(ctx.snapshot, _list_replacements(ctx), own_cordon)
+    if not held:
+        return ""
+    return f"{symptom}, and the evicted pod {held[0].key.qualified_name} fits on no other node"
 
 
 def _lost_quorum_reason(ctx: StepContext) -> str:
-    """Members that only time out may be merely slow, so that is no reason."""
-    for pod in (pod for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE):
+    """Return a reason if an ensemble without quorum needs this node. Timeouts are none: the members may be slow."""
+    unschedulable = [pod for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE]
+    for pod in unschedulable:
         quorum = ctx.state.observed.quorums.get(pod.ensemble) if pod.ensemble is not None else None
         if quorum is not None and quorum.health == QuorumHealth.NO_QUORUM and not quorum.late:
             return f"quorum is lost, and {ctx.name_pod(pod.pod)} fits on no other node"
@@ -169,21 +177,28 @@ def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
     if not ctx.state.drain.give_back_reason:
         if not (reason := _find_lasting_reason(ctx)):
             return False
-        ctx.update_drain(give_back_reason=reason)
-        if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again
-            ctx.enter_node_step(NodeStep.DRAIN)
-        ctx.update_node(health=None)
+        _begin_give_back(ctx, reason)
+
+    name = ctx.node.name
     if ctx.run.status is RunStatus.PAUSED:
-        resume_run(ctx, f"Resumed: {ctx.node.name} is needed")
-    name, observed = ctx.node.name, find_node(ctx.snapshot, ctx.node.name)
+        resume_run(ctx, f"Resumed: {name} is needed")
     ctx.set_message(f"Giving {name} back: {ctx.state.drain.give_back_reason}")
+
+    observed = find_node(ctx.snapshot, name)
     can_send = has_leases and ctx.now >= ctx.state.cordon.retry_at
     if not ctx.node.cordoned_by_us:
         finish_give_back(ctx)
     elif observed is not None and can_send and lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name):
-        change = CordonNode(observed, False, build_uncordon_annotations(observed))
+        change = CordonNode(observed, unschedulable=False, annotations=build_uncordon_annotations(observed))
         ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name} to give it back")
     return True
+
+
+def _begin_give_back(ctx: StepContext, reason: str) -> None:
+    ctx.update_drain(give_back_reason=reason)
+    if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again
+        ctx.enter_node_step(NodeStep.DRAIN)
+    ctx.update_node(health=None)
 
 
 def finish_give_back(ctx: StepContext) -> None:

@@ -17,12 +17,15 @@ MIN_VISIBLE_HOLD = 2.0
 
 def enter_hold(ctx: StepContext) -> None:
     """Begin to hold the drained node, unless it only has to stay cordoned."""
-    name, options = ctx.node.name, ctx.run.plan.options
+    name = ctx.node.name
+    options = ctx.run.plan.options
     if _stays_cordoned(ctx) and not options.has_work:
         _leave_cordoned(ctx)
         return
+
     ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
     node_work.begin_work(ctx)
+
     text = ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}"
     awaits_person = options.exec is None and (options.hold != NO_HOLD or options.until is not None)
     ctx.record(JournalKind.HOLD, text, routine=not awaits_person)
@@ -36,9 +39,12 @@ def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:
         node_work.advance_work(ctx, has_leases=has_leases)
     if not ctx.node.is_held:
         return
-    node, hold = ctx.node, ctx.run.plan.options.hold
-    elapsed = ctx.now - (node.since if node.since is not None else ctx.now)
-    if _stays_cordoned(ctx) or (node.work is not None and node.work.outcome is WorkOutcome.LEFT_CORDONED):
+
+    node = ctx.node
+    hold = ctx.run.plan.options.hold
+    elapsed = ctx.now - node.since if node.since is not None else 0.0
+    is_work_given_up = node.work is not None and node.work.outcome is WorkOutcome.LEFT_CORDONED
+    if _stays_cordoned(ctx) or is_work_given_up:
         node_health.record_health(ctx)
         _leave_cordoned(ctx)
     elif hold.kind is HoldKind.SECONDS and elapsed >= hold.seconds:
@@ -62,7 +68,8 @@ def _leave_cordoned(ctx: StepContext) -> None:
 
 def get_release_delay(ctx: StepContext) -> float:
     """Return the seconds until the user can release the held node, or 0 if that is possible now."""
-    node, released_at = ctx.run.node, ctx.state.hold.released_at
+    node = ctx.run.node
+    released_at = ctx.state.hold.released_at
     if node is None or not node.is_held or node.since is None or released_at is None:
         return 0.0
     return max(0.0, released_at + REPEAT_GUARD - ctx.now, node.since + MIN_VISIBLE_HOLD - ctx.now)
@@ -70,15 +77,25 @@ def get_release_delay(ctx: StepContext) -> float:
 
 def _describe_hold(ctx: StepContext) -> str:
     """Describe the state of the held node, including members that wait for it and the autoscaler risk."""
-    waiting = [ctx.name_pod(p.pod) for p in ctx.node.pods if p.step is PodStep.UNSCHEDULABLE]
-    pending = f"{summarize_names(waiting)} {'is' if len(waiting) == 1 else 'are'} Pending"
+    waiting = [ctx.name_pod(pod.pod) for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE]
+    verb = "is" if len(waiting) == 1 else "are"
+    pending = f"{summarize_names(waiting)} {verb} Pending"
+
+    options = ctx.run.plan.options
     if is_node_gone(ctx):
-        return f"{describe_gone_node(ctx)}. {pending} until a node has room" if waiting else describe_gone_node(ctx)
-    options, work = ctx.run.plan.options, ctx.node.work
+        gone = describe_gone_node(ctx)
+        return f"{gone}. {pending} until a node has room" if waiting else gone
     if options.until is Until.REPLACED and not options.keep_node:
         return f"{pending} until a node has room" if waiting else "Its deletion is expected"
-    is_protected = options.keep_node or (options.protects_nodes and (work is None or work.outcome is None))
-    text = "The cluster autoscaler may delete this node (--keep-node prevents that)"
+
+    risk = _describe_autoscaler_risk(ctx)
+    return f"{pending} until the uncordon. {risk}" if waiting else risk
+
+
+def _describe_autoscaler_risk(ctx: StepContext) -> str:
+    options = ctx.run.plan.options
+    is_work_over = ctx.node.work is not None and ctx.node.work.outcome is not None
+    is_protected = options.keep_node or (options.protects_nodes and not is_work_over)
     if is_protected and ctx.node.cordoned_by_us:
-        text = "The node is annotated against deletion by autoscalers"
-    return f"{pending} until the uncordon. {text}" if waiting else text
+        return "The node is annotated against deletion by autoscalers"
+    return "The cluster autoscaler may delete this node (--keep-node prevents that)"

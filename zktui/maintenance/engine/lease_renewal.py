@@ -8,6 +8,8 @@ evictions of a node's ordinary pods count as one change.
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
+from typing import TypeVar
 
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
@@ -31,6 +33,8 @@ from zktui.maintenance.state.run_state import StepContext
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
+T = TypeVar("T")
+
 RETRY_DELAY = 1.0
 """Seconds before the next attempt after a rejection or a lost reply."""
 FORBIDDEN_TIMEOUT = 40.0
@@ -51,6 +55,7 @@ def ensure_leases(ctx: StepContext) -> bool:
         if observation is not None and observation.denied and namespace in ctx.state.leases.forbidden:
             _on_forbidden(ctx, namespace, observation.reason)
             return False
+
         if current is not None and current.holder == ctx.state.holder:
             _adopt(ctx, current)
         elif current is not None and namespace in ctx.state.leases.acquired and current.holder:
@@ -61,7 +66,7 @@ def ensure_leases(ctx: StepContext) -> bool:
             if was_read and ctx.now >= ctx.state.leases.retry_at:
                 _acquire(ctx, namespace, current)
             return False
-    return _renew_if_due(ctx, RENEW_INTERVAL)
+    return _renew_if_due(ctx, max_age=RENEW_INTERVAL)
 
 
 def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
@@ -71,6 +76,7 @@ def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
     if lease.annotations.get(RUN_ANNOTATION) != ctx.run.id:
         fail_run(ctx, "lease-lost", reason)
         return
+
     names = ctx.run.cordoned
     for name in names:
         ctx.update_named_node(name, cordoned_by_us=False)
@@ -80,18 +86,18 @@ def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
 
 def save_progress(ctx: StepContext) -> None:
     """Write the progress since the last renewal to the Lease. Use this when no change follows that would write it."""
-    _renew_if_due(ctx, RENEW_INTERVAL, MIN_PROGRESS_INTERVAL)
+    _renew_if_due(ctx, max_age=RENEW_INTERVAL, max_progress_delay=MIN_PROGRESS_INTERVAL)
 
 
 def store_progress(ctx: StepContext) -> bool:
     """Return whether the Lease holds the run's current progress. If not, start that write without delay."""
-    return _renew_if_due(ctx, RENEW_INTERVAL, 0.0)
+    return _renew_if_due(ctx, max_age=RENEW_INTERVAL, max_progress_delay=0.0)
 
 
 def announce_intent(ctx: StepContext, verb: IntentVerb, target: str) -> bool:
     """Return whether the Lease is held and announces this change, so that it can be sent. If not, start that write."""
     ctx.update(intent=Intent(verb, target))
-    return _renew_if_due(ctx, MAX_RENEWAL_AGE, 0.0)
+    return _renew_if_due(ctx, max_age=MAX_RENEWAL_AGE, max_progress_delay=0.0)
 
 
 def announce_batch(ctx: StepContext, uids: frozenset[str]) -> bool:
@@ -101,7 +107,7 @@ def announce_batch(ctx: StepContext, uids: frozenset[str]) -> bool:
     """
     ctx.update_drain(batch=ctx.state.drain.batch | uids)
     is_confirmed = all(_was_read_as_held(ctx, namespace) for namespace in ctx.state.namespaces)
-    return _renew_if_due(ctx, RENEW_INTERVAL if is_confirmed else MAX_RENEWAL_AGE, 0.0)
+    return _renew_if_due(ctx, max_age=RENEW_INTERVAL if is_confirmed else MAX_RENEWAL_AGE, max_progress_delay=0.0)
 
 
 def _was_read_as_held(ctx: StepContext, namespace: str) -> bool:
@@ -118,11 +124,7 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
     """
     state = ctx.state
     for namespace in state.namespaces:
-        age = ctx.now - state.leases.renewed_at.get(namespace, float("-inf"))
-        takes_progress = namespace == state.primary_namespace and age >= max_progress_delay
-        if age <= max_age and not (
-            takes_progress and encode_record(state, comparable=True) != state.leases.stored_record
-        ):
+        if not _is_renewal_due(ctx, namespace, max_age, max_progress_delay):
             continue
         lease = state.leases.held.get(namespace)
         if lease is None or ctx.now < state.leases.retry_at:
@@ -133,6 +135,15 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
     return True
 
 
+def _is_renewal_due(ctx: StepContext, namespace: str, max_age: float, max_progress_delay: float) -> bool:
+    state = ctx.state
+    age = ctx.now - state.leases.renewed_at.get(namespace, float("-inf"))
+    if age > max_age:
+        return True
+    takes_progress = namespace == state.primary_namespace and age >= max_progress_delay
+    return takes_progress and encode_record(state, comparable=True) != state.leases.stored_record
+
+
 def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -> None:
     """Create or update a Lease, with the annotations that hold the run's state."""
     lease = replace(lease, annotations=build_lease_annotations(ctx.state, lease))
@@ -140,13 +151,16 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: JournalKind, text: str) -
     if size_error := find_record_size_error(payload, len(ctx.run.nodes)):
         fail_run(ctx, "state-too-large", f"Cannot save the run's state: {size_error}")
         return
+
     comparable = encode_record(ctx.state, comparable=True)
     if payload:
         ctx.update_leases(pending_record=comparable)
+
     # The journal gets the state too, because a Lease can be deleted.
     is_news = payload and comparable != ctx.state.leases.stored_record
     data = {"state": json.loads(payload)} if is_news else None
-    ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data, routine=True)
+    change = UpdateLease(lease) if lease.uid else CreateLease(lease)
+    ctx.send(change, kind, text, data=data, routine=True)
 
 
 def resolve_unconfirmed_leases(ctx: StepContext) -> None:
@@ -162,47 +176,42 @@ def resolve_unconfirmed_leases(ctx: StepContext) -> None:
 
 def _adopt(ctx: StepContext, lease: Lease) -> None:
     """Store a Lease that was read as this run's, even if the reply to the write was lost."""
-    namespace, leases = lease.namespace, ctx.state.leases
+    namespace = lease.namespace
+    leases = ctx.state.leases
     if leases.held.get(namespace) != lease:
         ctx.update_leases(held={**leases.held, namespace: lease}, acquired=leases.acquired | {namespace})
 
 
 def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
-    state, lease_name = ctx.state, f"{namespace}/{LEASE_NAME}"
-    lease = Lease(
-        namespace,
-        LEASE_NAME,
-        holder=state.holder,
-        duration=LEASE_SECONDS,
-        acquired_at=ctx.timestamp,
-        renewed_at=ctx.timestamp,
-    )
-    takeover_version = state.leases.takeover_versions.get(namespace) if namespace not in state.leases.acquired else None
-    is_dead = current is not None and current.holder != "" and current.holder == state.leases.dead_holder
-    if (
-        takeover_version is not None
-        and (current is None or current.resource_version != takeover_version)
-        and not is_dead
-    ):
-        if current is not None:
-            _on_lease_lost(ctx, current)
-        else:
+    """Request the Lease if the run may have it. Otherwise wait for its holder, or fail the run."""
+    leases = ctx.state.leases
+    lease_name = f"{namespace}/{LEASE_NAME}"
+    is_takeover = namespace in leases.takeover_versions and namespace not in leases.acquired
+
+    if is_takeover:
+        if current is None:
             fail_run(ctx, "lease-lost", f"Lease {lease_name} was deleted before the run could be taken over")
-        return
-    if takeover_version is None and _has_unexpected_record(ctx, namespace, current):
+            return
+        is_dead = current.holder != "" and current.holder == leases.dead_holder
+        if current.resource_version != leases.takeover_versions[namespace] and not is_dead:
+            _on_lease_lost(ctx, current)
+            return
+    elif _has_unexpected_record(ctx, namespace, current):
         fail_run(ctx, "lease-lost", f"Another run used Lease {lease_name} while this one was being resumed")
         return
+
     if current is None:
-        _write_lease(ctx, lease, JournalKind.ACQUIRE, f"Acquiring Lease {lease_name}")
+        _write_lease(ctx, _build_lease(ctx, namespace), JournalKind.ACQUIRE, f"Acquiring Lease {lease_name}")
         return
-    if current.holder and takeover_version is None and not _has_expired(ctx, current):
-        ctx.set_message(f"Waiting for another operation to finish: {describe_holder(current, state.holder)}")
+    if current.holder and not is_takeover and not _has_expired(ctx, current):
+        ctx.set_message(f"Waiting for another operation to finish: {describe_holder(current, ctx.state.holder)}")
         return
     if conflict := unfinished_run_reason(current, ctx.run.id):
         fail_run(ctx, "unfinished-run", conflict)
         return
+
     updated = replace(
-        lease,
+        _build_lease(ctx, namespace),
         uid=current.uid,
         resource_version=current.resource_version,
         transitions=current.transitions + 1,
@@ -210,6 +219,17 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
     )
     previous_holder = f" (previously held by {current.holder})" if current.holder else ""
     _write_lease(ctx, updated, JournalKind.ACQUIRE, f"Acquiring Lease {lease_name}{previous_holder}")
+
+
+def _build_lease(ctx: StepContext, namespace: str) -> Lease:
+    return Lease(
+        namespace,
+        LEASE_NAME,
+        holder=ctx.state.holder,
+        duration=LEASE_SECONDS,
+        acquired_at=ctx.timestamp,
+        renewed_at=ctx.timestamp,
+    )
 
 
 def _has_unexpected_record(ctx: StepContext, namespace: str, lease: Lease | None) -> bool:
@@ -224,35 +244,49 @@ def _has_unexpected_record(ctx: StepContext, namespace: str, lease: Lease | None
 def _has_expired(ctx: StepContext, lease: Lease) -> bool:
     observation = observe_lease(ctx.state.leases.observations.get(lease.namespace), lease, ctx.now)
     ctx.update_leases(observations={**ctx.state.leases.observations, lease.namespace: observation})
-    return is_lease_expired(lease, observation[1], ctx.now)
+    _, unchanged_since = observation
+    return is_lease_expired(lease, unchanged_since, ctx.now)
 
 
 def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[Lease]) -> None:
     """Apply the reply to a Lease write. After a failure, forget the Lease until the next snapshot shows its holder."""
     namespace = change.lease.namespace
-    leases = {n: lease for n, lease in ctx.state.leases.held.items() if n != namespace}
     if isinstance(reply, Success) and reply.value.holder == ctx.state.holder:
-        ctx.update_leases(
-            held={**leases, namespace: reply.value},
-            renewed_at={**ctx.state.leases.renewed_at, namespace: reply.at},
-            acquired=ctx.state.leases.acquired | {namespace},
-            unconfirmed=ctx.state.leases.unconfirmed - {namespace},
-            forbidden={n: times for n, times in ctx.state.leases.forbidden.items() if n != namespace},
-        )
-        if namespace == ctx.state.primary_namespace:
-            ctx.update_leases(stored_record=ctx.state.leases.pending_record)
+        _record_renewal(ctx, namespace, reply)
         return
-    ctx.update_leases(
-        held=leases,
-        renewed_at={n: at for n, at in ctx.state.leases.renewed_at.items() if n != namespace},
-        retry_at=ctx.now + RETRY_DELAY,
-        unconfirmed=ctx.state.leases.unconfirmed | {namespace},
-    )
+
+    _forget_lease(ctx, namespace)
     if isinstance(reply, Rejection) and reply.is_forbidden:
         verb = "create" if isinstance(change, CreateLease) else "update"
-        _on_forbidden(
-            ctx, namespace, f"No permission to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}"
-        )
+        reason = f"No permission to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}"
+        _on_forbidden(ctx, namespace, reason)
+
+
+def _record_renewal(ctx: StepContext, namespace: str, reply: Success[Lease]) -> None:
+    leases = ctx.state.leases
+    ctx.update_leases(
+        held={**_omit(leases.held, namespace), namespace: reply.value},
+        renewed_at={**leases.renewed_at, namespace: reply.at},
+        acquired=leases.acquired | {namespace},
+        unconfirmed=leases.unconfirmed - {namespace},
+        forbidden=_omit(leases.forbidden, namespace),
+    )
+    if namespace == ctx.state.primary_namespace:
+        ctx.update_leases(stored_record=leases.pending_record)
+
+
+def _forget_lease(ctx: StepContext, namespace: str) -> None:
+    leases = ctx.state.leases
+    ctx.update_leases(
+        held=_omit(leases.held, namespace),
+        renewed_at=_omit(leases.renewed_at, namespace),
+        retry_at=ctx.now + RETRY_DELAY,
+        unconfirmed=leases.unconfirmed | {namespace},
+    )
+
+
+def _omit(by_namespace: Mapping[str, T], namespace: str) -> dict[str, T]:
+    return {other: value for other, value in by_namespace.items() if other != namespace}
 
 
 def _on_forbidden(ctx: StepContext, namespace: str, reason: str) -> None:
@@ -263,6 +297,7 @@ def _on_forbidden(ctx: StepContext, namespace: str, reason: str) -> None:
     if namespace not in ctx.state.leases.acquired or ctx.now - first >= FORBIDDEN_TIMEOUT:
         fail_run(ctx, "forbidden", reason)
         return
+
     if namespace not in ctx.state.leases.forbidden:
         retry = f"Retrying for {format_duration(FORBIDDEN_TIMEOUT)}, and making no changes meanwhile"
         ctx.note("lease-forbidden", f"{reason}. {retry}")

@@ -34,29 +34,42 @@ async def set_cordon(
     """
     if unschedulable:
         await _require_leases_free(cluster, namespaces)
+
     current = _unwrap(await cluster.get_node(node.name), f"Cannot read {node.name}")
     if current.uid != node.uid:
         raise RunStartError(f"{node.name} was replaced by a new node with the same name. Nothing was changed.")
     if current.unschedulable is unschedulable:
-        return f"{node.name} is already {'cordoned' if unschedulable else 'schedulable'}."
+        state = "cordoned" if unschedulable else "schedulable"
+        return f"{node.name} is already {state}."
     if only_run_id and not may_have_run_cordon(current, only_run_id):
         raise RunStartError(f"{node.name} has been cordoned by someone else. Nothing was changed.")
+
+    await _send_cordon(cluster, clock, journal, current, unschedulable=unschedulable)
+    if unschedulable:
+        return f"{node.name} cordoned. Its running pods are not affected."
+    if run_id := get_cordon_run_id(current):
+        return f"{node.name} uncordoned. It was cordoned by run {run_id}."
+    return f"{node.name} uncordoned."
+
+
+async def _send_cordon(cluster: KubeClient, clock: Clock, journal: Journal, node: Node, *, unschedulable: bool) -> None:
+    """Journal the request, send it, and journal its reply. Raise `RunStartError` unless it succeeds."""
     kind = JournalKind.CORDON if unschedulable else JournalKind.UNCORDON
-    description = f"{kind.capitalize()}ing {node.name}"
-    data = {"node": current.name, "uid": current.uid, "unschedulable": unschedulable}
-    journal.append(JournalEvent(0, clock.timestamp(), kind, description, current.name, data=data))
+    text = f"Cordoning {node.name}" if unschedulable else f"Uncordoning {node.name}"
+    data = {"node": node.name, "uid": node.uid, "unschedulable": unschedulable}
+    journal.append(JournalEvent(seq=0, timestamp=clock.timestamp(), kind=kind, text=text, node=node.name, data=data))
+
     # A cordon also removes an earlier run's id, with which it would look like that run's.
-    reply = await cluster.cordon(current, unschedulable, build_uncordon_annotations(current))
+    reply = await cluster.cordon(node, unschedulable, build_uncordon_annotations(node))
     result = describe_cordon_reply(node.name, reply, unschedulable=unschedulable)
-    journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REPLY, result, current.name))
+    journal.append(
+        JournalEvent(seq=0, timestamp=clock.timestamp(), kind=JournalKind.REPLY, text=result, node=node.name)
+    )
+
     if isinstance(reply, Rejection):
         raise RunStartError(f"{result}. Nothing was changed.", "Check the node, then try again.")
     if not isinstance(reply, Success):
         raise RunStartError(f"{result}. The request may have been applied.", "Check the node before you try again.")
-    if unschedulable:
-        return f"{node.name} cordoned. Its running pods are not affected."
-    run_id = get_cordon_run_id(current)
-    return f"{node.name} uncordoned.{f' It was cordoned by run {run_id}.' if run_id else ''}"
 
 
 def describe_cordon_reply(node: str, reply: Reply[Node], *, unschedulable: bool) -> str:

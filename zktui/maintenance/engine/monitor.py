@@ -83,26 +83,38 @@ class MemberMonitor:
         if not for_gates:
             snapshot = replace(snapshot, configs={**self.snapshot.configs, **snapshot.configs})
         self.snapshot = snapshot
-        statefulset = snapshot.get_statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
-        ensemble = replace(self.ensemble, statefulset=statefulset or self.ensemble.statefulset)
-        self.ensemble = ensemble = ensemble.with_timing(snapshot.get_config(ensemble))
-        now, leader = self._clock.now(), snapshot.find_leader(ensemble)
-        self._stable_periods = track_members(snapshot, (ensemble,), self._stable_periods, now)
-        # A sync opens a session, so it is only tried once comparing zxids with the known leader has proved nothing.
-        compared = leader is not None and leader.pod.uid in self._leaders
-        serving = {
-            m.pod.uid for m in snapshot.list_members(ensemble) if m.report.is_serving(now) and not m.pod.is_terminating
-        }
-        self._unproven = frozenset(serving - self._stable_periods.keys()) if compared else frozenset()
-        if leader is not None:
-            self._leaders = frozenset({leader.pod.uid})
+
+        self._refresh_ensemble(snapshot)
+        self._track_members(snapshot)
         self._update_causes()
         return snapshot
+
+    def _refresh_ensemble(self, snapshot: ClusterSnapshot) -> None:
+        statefulset = snapshot.get_statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
+        ensemble = replace(self.ensemble, statefulset=statefulset or self.ensemble.statefulset)
+        self.ensemble = ensemble.with_timing(snapshot.get_config(ensemble))
+
+    def _track_members(self, snapshot: ClusterSnapshot) -> None:
+        """Update the stable periods, the known leader, and the members that have yet to prove that they are in sync."""
+        now = self._clock.now()
+        leader = snapshot.find_leader(self.ensemble)
+        self._stable_periods = track_members(snapshot, (self.ensemble,), self._stable_periods, now)
+
+        members = snapshot.list_members(self.ensemble)
+        serving = {
+            member.pod.uid for member in members if member.report.is_serving(now) and not member.pod.is_terminating
+        }
+        # A sync opens a session, so it is only tried once comparing zxids with the known leader has proved nothing.
+        has_compared = leader is not None and leader.pod.uid in self._leaders
+        self._unproven = frozenset(serving - self._stable_periods.keys()) if has_compared else frozenset()
+        if leader is not None:
+            self._leaders = frozenset({leader.pod.uid})
 
     @asynccontextmanager
     async def reporting_causes(self, on_cause: Callable[[str], object]) -> AsyncGenerator[None]:
         """Look up in the background why members are down, and pass each new cause to `on_cause` at the next poll."""
-        self._cause_monitor = monitor = CauseMonitor(self._finder, self._clock) if self._finder is not None else None
+        monitor = CauseMonitor(self._finder, self._clock) if self._finder is not None else None
+        self._cause_monitor = monitor
         self._on_cause = on_cause
         try:
             yield
@@ -112,9 +124,11 @@ class MemberMonitor:
                 await monitor.close()
 
     def _update_causes(self) -> None:
-        snapshot, ensemble = self.snapshot, self.ensemble
+        snapshot = self.snapshot
+        ensemble = self.ensemble
         if self._cause_monitor is None or snapshot.pods[ensemble.key].value is None:
             return
+
         absences = find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
         diagnoses = self._cause_monitor.update(absences)
         causes = tuple(f"{entry.absence.name} is down: {entry.cause}" for entry in diagnoses)
@@ -165,18 +179,19 @@ class MemberMonitor:
         """
         held = lease.lease if lease is not None else None
         request = GateInput(
-            self.ensemble,
-            pod.key,
-            "",
-            options or Options(),
-            lease.holder if lease is not None else "",
-            {held.namespace: held} if held is not None else {},
+            ensemble=self.ensemble,
+            pod=pod.key,
+            node="",
+            options=options or Options(),
+            holder=lease.holder if lease is not None else "",
+            leases={held.namespace: held} if held is not None else {},
             moved=moved,
             stable_since={uid: period.since for uid, period in self._stable_periods.items()},
             evicted=evicted,
             accepted_disruptions=accepted_disruptions,
             has_options=options is not None,
         )
+
         snapshot = self.snapshot if lease is not None else replace(self.snapshot, leases={})
         gates = evaluate_shared_gates(snapshot, request, pod, self._clock.now())
         self._gate_log.update(pod.key, gates)
@@ -203,12 +218,15 @@ class MemberMonitor:
                 raise RunStartError(f'Check "{blocked.name.label}" failed. {blocked.evidence}.', blocked.remedy)
             if renewed and not closed:
                 return gates
+
             awaited = [f'check "{gate.name.label}" ({gate.evidence})' for gate in closed] or ["the Lease renewal"]
             timeout = GATE_TIMEOUT + self.ensemble.stabilization_period
             if self._clock.now() - started >= timeout:
                 hint = next((gate.remedy for gate in closed), "")
                 raise RunStartError(f"Timed out after {format_duration(timeout)} waiting for {awaited[0]}.", hint)
-            if reported != (names := [gate.name.value for gate in closed]):
+
+            names = [gate.name.value for gate in closed]
+            if names != reported:
                 reported = names
                 on_wait(f"Waiting for {'; '.join(awaited)}")
             await self._clock.sleep(GATE_POLL_INTERVAL)
@@ -231,7 +249,7 @@ class MonitorClients(Protocol):
 
 def create_monitor(clients: MonitorClients, ensemble: Ensemble) -> MemberMonitor:
     """Create a monitor that also looks up why a member is absent, provided that logs can be read."""
-    finder = (
-        CauseFinder(clients.logs, clients.clock, clients.objects, clients.cluster) if clients.logs is not None else None
-    )
+    finder = None
+    if clients.logs is not None:
+        finder = CauseFinder(clients.logs, clients.clock, clients.objects, clients.cluster)
     return MemberMonitor(clients.cluster, clients.members, clients.clock, ensemble, finder)

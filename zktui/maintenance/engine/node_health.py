@@ -15,7 +15,7 @@ def start_tracking(ctx: StepContext) -> None:
     """Take the current node's values from the latest snapshot as those before the maintenance, unless it has some."""
     node = find_node(ctx.snapshot, ctx.node.name)
     if ctx.node.health is None and node is not None and not is_node_gone(ctx):
-        ctx.update_node(health=NodeHealth(node.info, node.info, node.ready))
+        ctx.update_node(health=NodeHealth(before=node.info, after=node.info, ready=node.ready))
 
 
 def track_health(ctx: StepContext) -> None:
@@ -28,12 +28,14 @@ def track_health(ctx: StepContext) -> None:
     old = ctx.node.health
     if old is None:
         return
+
     if is_node_gone(ctx):
         new = replace(old, gone=True, ready=None, heartbeat_at=None, read_error="")
     elif observation.value is None:
         new = replace(old, read_error=observation.reason)
     else:
         new = replace(old, after=observation.value.info, ready=observation.value.ready, read_error="")
+
     if new != old:
         ctx.update_node(health=new)
     if (new.after, new.ready, new.gone) != (old.after, old.ready, old.gone):
@@ -45,6 +47,7 @@ def record_health(ctx: StepContext, *, routine: bool = True) -> None:
     health = ctx.node.health
     if health is None or health.read_error:
         return
+
     age = round(max(0.0, ctx.now - health.heartbeat_at), 1) if health.heartbeat_at is not None else None
     data: dict[str, JsonValue] = {
         "before": node_info_to_json(health.before),

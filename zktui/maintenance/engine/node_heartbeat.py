@@ -18,8 +18,10 @@ from zktui.util.structs import replace
 
 UNREADABLE_TIMEOUT = 15.0
 """Seconds for which failed reads of the Lease are retried before the Ready condition alone decides."""
-RENEWAL_INTERVAL, RENEWAL_MARGIN = 10.0, 5.0
-"""The seconds between a kubelet's renewals, and those by which a routine wait for them may be longer."""
+RENEWAL_INTERVAL = 10.0
+"""Seconds between a kubelet's renewals."""
+RENEWAL_MARGIN = 5.0
+"""Seconds by which a routine wait for those renewals may be longer."""
 
 
 def find_node_to_watch(state: MachineState) -> str:
@@ -59,9 +61,12 @@ def is_renewal_overdue(waited: float, renewals: int = 1) -> bool:
 
 def track_heartbeat(ctx: StepContext) -> None:
     """Record the state of the node's Lease in the latest snapshot."""
-    node, scope, lease = ctx.run.node, ctx.state.scope, ctx.snapshot.node_lease.value
+    node = ctx.run.node
+    scope = ctx.state.scope
+    lease = ctx.snapshot.node_lease.value
     if node is None or scope is None or scope.node_lease != node.name:
         return
+
     heartbeat = _get_heartbeat(ctx)
     if lease is not None and lease.resource_version != heartbeat.version:
         _update_heartbeat_time(ctx, lease, is_first=heartbeat.version is None)
@@ -74,18 +79,27 @@ def track_heartbeat(ctx: StepContext) -> None:
 def _update_heartbeat_time(ctx: StepContext, lease: Lease, *, is_first: bool) -> None:
     """Update the displayed time of the last renewal. Only the first read has to rely on the node's clock."""
     health = ctx.node.health
-    if health is not None and not health.gone and (lease.renewed_at is not None or not is_first):
-        age = max(0.0, ctx.timestamp - (lease.renewed_at or 0.0)) if is_first else 0.0
+    if health is None or health.gone:
+        return
+
+    if not is_first:
+        ctx.update_node(health=replace(health, heartbeat_at=ctx.now))
+    elif lease.renewed_at is not None:
+        age = max(0.0, ctx.timestamp - lease.renewed_at)
         ctx.update_node(health=replace(health, heartbeat_at=ctx.now - age))
 
 
 def _count_renewal(ctx: StepContext, since: float) -> None:
     """Compare the Lease with its previous read, if the latest snapshot requested it at or after `since`."""
-    heartbeat, scope, lease = ctx.state.hold.heartbeat, ctx.state.scope, ctx.snapshot.node_lease
+    heartbeat = ctx.state.hold.heartbeat
+    scope = ctx.state.scope
+    lease = ctx.snapshot.node_lease
     if scope is None or scope.node_lease != heartbeat.node or ctx.snapshot.at < since:
         return
+
+    was_deleted = lease.absent and heartbeat.version is not None
     is_hopeless = lease.absent or lease.denied or ctx.now - since > UNREADABLE_TIMEOUT
-    if lease.value is not None or (lease.absent and heartbeat.version is not None):
+    if lease.value is not None or was_deleted:
         version = lease.value.resource_version if lease.value is not None else ""
         is_renewal = bool(version) and heartbeat.baseline not in (None, version)
         baseline = version or heartbeat.baseline or ""
@@ -111,11 +125,13 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
     reason = _waiting_reason(ctx, node)
     if reason and reason != ctx.run.awaiting_node:
         ctx.note("awaiting-node", reason, routine=True)
+
     key = WaitKey(Awaited.NODE_STEP, node.name)
     is_overdue = is_renewal_overdue(ctx.get_wait_time(key), max(1, _get_required_renewals(ctx)))
     ctx.update_run(awaiting_node=reason, is_wait_routine=node.ready is True and not is_overdue)
     if not reason:
         return False
+
     ctx.set_message(reason)
     fail_on_timeout(ctx, key, f". {reason}")
     return True
@@ -124,7 +140,9 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
 def _waiting_reason(ctx: StepContext, node: Node) -> str:
     if _get_heartbeat(ctx).overridden or not was_held(ctx.node):
         return ""
-    renewals = count_renewals_since(ctx, ctx.node.since if ctx.node.since is not None else ctx.now)
+
+    hold_ended_at = ctx.node.since if ctx.node.since is not None else ctx.now
+    renewals = count_renewals_since(ctx, hold_ended_at)
     if node.ready is not True:
         return f"Waiting for {node.name} to become Ready"
     if renewals is None or renewals >= _get_required_renewals(ctx):
@@ -140,13 +158,17 @@ def _get_required_renewals(ctx: StepContext) -> int:
     The heartbeat that verified a reboot counts, unless a hold, a pause or a resume has followed it. If the uncordon
     would restore a lost quorum, one heartbeat after the work and any hold is enough.
     """
-    work, options = ctx.node.work, ctx.run.plan.options
+    work = ctx.node.work
+    options = ctx.run.plan.options
     is_verified = work is not None and options.until is not None and work.outcome is WorkOutcome.COMPLETED
+    is_just_verified = is_verified and options.hold == NO_HOLD
     if is_needed_for_quorum(ctx):
-        return 0 if is_verified and options.hold == NO_HOLD else 1
-    if is_verified and options.hold == NO_HOLD and ctx.state.hold.reboot_seen is not None:
+        return 0 if is_just_verified else 1
+    if is_just_verified and ctx.state.hold.reboot_seen is not None:
         return 0
-    return 1 if work is None or not work.attempts or is_verified else 2
+
+    has_run_command = work is not None and work.attempts > 0
+    return 2 if has_run_command and not is_verified else 1
 
 
 def is_needed_for_quorum(ctx: StepContext) -> bool:

@@ -33,7 +33,7 @@ from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
 from zktui.maintenance.model.options import ELECTIONS_CODE, NO_HOLD
 from zktui.maintenance.model.plan import Gate, GateName
-from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeRun, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.node_annotations import (
@@ -76,7 +76,7 @@ def _on_node_gone(ctx: StepContext) -> None:
     """Skip a node that no longer exists, but first wait for its members, on which the next node's gates depend."""
     ctx.update_node(cordoned_by_us=False)
     ctx.note("node-gone", f"{describe_gone_node(ctx)}; nothing to drain")
-    if any(p.member and p.step.is_down for p in ctx.node.pods):
+    if any(pod.member and pod.step.is_down for pod in ctx.node.pods):
         ctx.enter_node_step(NodeStep.REJOIN, describe_gone_node(ctx))
     else:
         ctx.enter_node_step(NodeStep.SKIPPED, describe_gone_node(ctx))
@@ -90,34 +90,54 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     if _reorder_nodes(ctx):
         return  # another node is now current, and the snapshot does not cover it
     if ctx.node.step is NodeStep.PENDING:
-        ctx.update_drain(pods_listed=False)
-        ctx.update_cordon(attempts=0, retry_at=ctx.now)
-        ctx.enter_node_step(NodeStep.ACQUIRE)
-        ctx.record(JournalKind.ACQUIRE, f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
+        _begin_node(ctx)
+
     if not _prepare_node(ctx) or _wait_for_foreign_cordon(ctx) or check_waits.wait_before_cordon(ctx):
         return
-    node = ctx.node
     if not evict.can_start_drain(ctx):
         return
-    observed = find_node(ctx.snapshot, node.name)
-    if not has_leases or observed is None or _pause_for_elections(ctx) or cordon_ahead.cordon_ahead(ctx):
+
+    observed = find_node(ctx.snapshot, ctx.node.name)
+    if not has_leases or observed is None:
         return
+    if _pause_for_elections(ctx) or cordon_ahead.cordon_ahead(ctx):
+        return
+
     if observed.unschedulable:
         _on_already_cordoned(ctx, observed)
-    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, IntentVerb.CORDON, node.name):
-        ctx.enter_node_step(NodeStep.CORDON)
-        ctx.set_message(f"Cordoning {node.name}")
-        patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
-        ctx.send(CordonNode(observed, True, patch), JournalKind.CORDON, f"Cordoning {node.name}", routine=True)
+    else:
+        _cordon_once_announced(ctx, observed)
+
+
+def _begin_node(ctx: StepContext) -> None:
+    ctx.update_drain(pods_listed=False)
+    ctx.update_cordon(attempts=0, retry_at=ctx.now)
+    ctx.enter_node_step(NodeStep.ACQUIRE)
+    ctx.record(JournalKind.ACQUIRE, f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
+
+
+def _cordon_once_announced(ctx: StepContext, observed: Node) -> None:
+    name = ctx.node.name
+    if ctx.now < ctx.state.cordon.retry_at or not lease_renewal.announce_intent(ctx, IntentVerb.CORDON, name):
+        return
+
+    ctx.enter_node_step(NodeStep.CORDON)
+    ctx.set_message(f"Cordoning {name}")
+    patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
+    change = CordonNode(observed, unschedulable=True, annotations=patch)
+    ctx.send(change, JournalKind.CORDON, f"Cordoning {name}", routine=True)
 
 
 def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
     """Return True while someone else's cordon would keep the command from starting, so that a drain is pointless."""
-    name, options, observed = ctx.node.name, ctx.run.plan.options, find_node(ctx.snapshot, ctx.node.name)
+    name = ctx.node.name
+    options = ctx.run.plan.options
+    observed = find_node(ctx.snapshot, ctx.node.name)
     key = WaitKey(Awaited.FOREIGN_UNCORDON, name)
     if options.exec is None or observed is None or not observed.unschedulable or ctx.has_own_cordon(observed):
         ctx.end_wait(key)
         return False
+
     whose = "the" if ctx.node.has_unknown_cordon else "someone else's"
     reason = f"Waiting for {whose} cordon of {name} to be lifted. The command runs only under this run's cordon"
     ctx.set_message(reason)
@@ -129,7 +149,13 @@ def _wait_for_foreign_cordon(ctx: StepContext) -> bool:
 
 def _fail_at_limit(ctx: StepContext, key: WaitKey, reason: str) -> None:
     options = ctx.run.plan.options
-    limit, flag = (options.timeout, "--timeout") if options.timeout > 0 else (options.hold_timeout, "--hold-timeout")
+    if options.timeout > 0:
+        limit = options.timeout
+        flag = "--timeout"
+    else:
+        limit = options.hold_timeout
+        flag = "--hold-timeout"
+
     if 0 < limit <= ctx.get_wait_time(key):
         ctx.update_run(blocked=True)
         fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} ({flag}). {reason}")
@@ -173,10 +199,12 @@ def _prepare_node(ctx: StepContext) -> bool:
 
 def _wait_until_ready(ctx: StepContext, observed: Node) -> bool:
     """Return True while the node is NotReady. The run fails after `NOT_READY_TIMEOUT`, or a shorter --timeout."""
-    key, reason = WaitKey(Awaited.NODE_READY, observed.name), describe_not_ready_node(observed.name)
+    key = WaitKey(Awaited.NODE_READY, observed.name)
+    reason = describe_not_ready_node(observed.name)
     if observed.ready is True:
         ctx.end_wait(key)
         return False
+
     limit = min(NOT_READY_TIMEOUT, ctx.run.plan.options.timeout or NOT_READY_TIMEOUT)
     ctx.set_message(f"{reason}. Waiting up to {format_duration(limit)} for it to become Ready")
     if ctx.start_wait_once(key):
@@ -205,6 +233,7 @@ def _refresh_pods(ctx: StepContext) -> bool:
         else:
             _wait_for_snapshot(ctx, listing.text)
         return False
+
     ctx.end_wait(WaitKey(Awaited.NODE_READ, ctx.node.name))
     _record_new_pods(ctx, listing)
     ctx.update_node(pods=listing.pods)
@@ -225,35 +254,45 @@ def _reorder_nodes(ctx: StepContext) -> bool:
     node from which a pod was already evicted keeps its place. A leader that blocks the eviction of the other members
     goes first.
     """
-    run, snapshot, node = ctx.run, ctx.snapshot, ctx.node
+    run = ctx.run
+    node = ctx.node
     if any(not pod.step.awaits_eviction and pod.step not in (PodStep.IGNORED, PodStep.SKIPPED) for pod in node.pods):
         return False
-    member_pods = [p for e in ctx.state.ensembles for p in snapshot.get_member_pods(e)]
-    blocking_nodes = {
-        m.pod.node for e in ctx.state.ensembles if (m := snapshot.find_blocking_leader(e, ctx.now)) is not None
-    }
-    leader_nodes = {p.node for p in member_pods if _is_leader(ctx, p.uid)} - blocking_nodes
-    member_nodes = {p.node for p in member_pods} - blocking_nodes if blocking_nodes else set[str]()
-    # The sort is stable, so nodes that were planned first because they have no members stay first.
-    remaining = sorted(run.nodes[run.current :], key=lambda n: (n.name in leader_nodes, n.name in member_nodes))
+
+    blocking_nodes = _find_nodes_with_blocking_leader(ctx)
+    remaining = _sort_remaining_nodes(ctx, blocking_nodes)
     if remaining == list(run.nodes[run.current :]):
         return False
-    changed = remaining[0].name != node.name
-    if changed:
-        remaining = [
-            replace(n, step=NodeStep.PENDING, pods=(), baseline=None) if n.name == node.name else n for n in remaining
-        ]
     ctx.update_run(nodes=(*run.nodes[: run.current], *remaining))
-    if not changed:
+    next_name = remaining[0].name
+    if next_name == node.name:
         return False
+
+    ctx.update_named_node(node.name, step=NodeStep.PENDING, pods=(), baseline=None)
     ctx.update_run(check_wait=None)
-    reason = (
-        "its leader blocks the eviction of the other members"
-        if remaining[0].name in blocking_nodes
-        else "the leader goes last"
-    )
-    ctx.note("reordered", f"Order changed: {remaining[0].name} before {node.name}, because {reason}")
+    if next_name in blocking_nodes:
+        reason = "its leader blocks the eviction of the other members"
+    else:
+        reason = "the leader goes last"
+    ctx.note("reordered", f"Order changed: {next_name} before {node.name}, because {reason}")
     return True
+
+
+def _find_nodes_with_blocking_leader(ctx: StepContext) -> set[str]:
+    leaders = (ctx.snapshot.find_blocking_leader(ensemble, ctx.now) for ensemble in ctx.state.ensembles)
+    return {leader.pod.node for leader in leaders if leader is not None}
+
+
+def _sort_remaining_nodes(ctx: StepContext, blocking_nodes: set[str]) -> list[NodeRun]:
+    member_pods = ctx.list_member_pods()
+    leader_nodes = {pod.node for pod in member_pods if _is_leader(ctx, pod.uid)} - blocking_nodes
+    blocked_nodes = set[str]()
+    if blocking_nodes:
+        blocked_nodes = {pod.node for pod in member_pods} - blocking_nodes
+
+    # The sort is stable, so nodes that were planned first because they have no members stay first.
+    remaining = ctx.run.nodes[ctx.run.current :]
+    return sorted(remaining, key=lambda node: (node.name in leader_nodes, node.name in blocked_nodes))
 
 
 def _is_leader(ctx: StepContext, uid: str) -> bool:
@@ -275,48 +314,64 @@ def _step_cordon(ctx: StepContext) -> None:
 
 def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) -> None:
     """Apply the reply to a cordon or an uncordon. A rejection that a retry cannot fix fails the run."""
-    node, verb = change.node.name, "cordon" if change.unschedulable else "uncordon"
-    is_current = ctx.run.node is not None and ctx.node.name == node
+    name = change.node.name
+    is_current = ctx.run.node is not None and ctx.node.name == name
     is_early = change.unschedulable and not is_current
-    result = describe_cordon_reply(node, reply, unschedulable=change.unschedulable)
+    result = describe_cordon_reply(name, reply, unschedulable=change.unschedulable)
     ctx.record(JournalKind.REPLY, result, routine=is_early and isinstance(reply, Success))
+
     match reply:
         case Success():
             cordon = ctx.state.cordon
-            ctx.update_cordon(unconfirmed=cordon.unconfirmed - {node}, foreign=cordon.foreign - {node})
-            if is_early:
-                ctx.update_cordon(ahead_done=ctx.state.cordon.ahead_done | {node}, attempts=0)
-                ctx.update_named_node(node, cordoned_by_us=True)
-            elif not is_current:
-                ctx.update_requests(extra_uncordon="")
-                ctx.update_named_node(node, cordoned_by_us=False)
-            elif change.unschedulable:
-                ctx.update_cordon(accepted_uncordon="")
-                ctx.update_node(cordoned_by_us=True)
-                _enter_drain(ctx)
-            elif ctx.state.drain.give_back_reason:
-                give_back.finish_give_back(ctx)
+            ctx.update_cordon(unconfirmed=cordon.unconfirmed - {name}, foreign=cordon.foreign - {name})
+            if change.unschedulable:
+                _on_cordoned(ctx, name, is_early=is_early)
             else:
-                ctx.update_node(cordoned_by_us=False, uncordoned=True)
-                _enter_rejoin(ctx)
-            return
+                _on_uncordoned(ctx, name, is_current=is_current)
         case Rejection(code=code) if code not in (404, 409, 429) and code < 500:
             fail_run(ctx, "cordon-rejected", result)
-            return
         case _:
-            pass
-    unknown = is_outcome_unknown(reply)
-    if unknown and change.unschedulable:
+            _on_failed_attempt(ctx, change, is_current=is_current, is_unknown=is_outcome_unknown(reply))
+
+
+def _on_cordoned(ctx: StepContext, name: str, *, is_early: bool) -> None:
+    if is_early:
+        ctx.update_cordon(ahead_done=ctx.state.cordon.ahead_done | {name}, attempts=0)
+        ctx.update_named_node(name, cordoned_by_us=True)
+    else:
+        ctx.update_cordon(accepted_uncordon="")
+        ctx.update_node(cordoned_by_us=True)
+        _enter_drain(ctx)
+
+
+def _on_uncordoned(ctx: StepContext, name: str, *, is_current: bool) -> None:
+    if not is_current:
+        ctx.update_requests(extra_uncordon="")
+        ctx.update_named_node(name, cordoned_by_us=False)
+    elif ctx.state.drain.give_back_reason:
+        give_back.finish_give_back(ctx)
+    else:
+        ctx.update_node(cordoned_by_us=False, uncordoned=True)
+        _enter_rejoin(ctx)
+
+
+def _on_failed_attempt(ctx: StepContext, change: CordonNode, *, is_current: bool, is_unknown: bool) -> None:
+    """Delay the next cordon or uncordon, and fail the run after `MAX_CORDON_ATTEMPTS`."""
+    name = change.node.name
+    is_cordon = change.unschedulable
+    if is_cordon and is_unknown:
         # Assume that the cordon is this run's until a read shows otherwise, so that none goes unreported.
-        ctx.update_named_node(node, cordoned_by_us=True)
-        ctx.update_cordon(unconfirmed=ctx.state.cordon.unconfirmed | {node})
+        ctx.update_named_node(name, cordoned_by_us=True)
+        ctx.update_cordon(unconfirmed=ctx.state.cordon.unconfirmed | {name})
+    if not is_cordon and not is_current:
+        ctx.update_requests(extra_uncordon="")
+
     attempts = ctx.state.cordon.attempts + 1
     ctx.update_cordon(attempts=attempts, retry_at=ctx.now + 0.5 * 2.0**attempts)
-    if not is_current and not is_early:
-        ctx.update_requests(extra_uncordon="")
     if attempts >= MAX_CORDON_ATTEMPTS:
-        fail_run(ctx, "cordon-failed", f"Cannot {verb} {node}: {attempts} attempts failed")
-    elif is_current and change.unschedulable and not unknown:
+        verb = "cordon" if is_cordon else "uncordon"
+        fail_run(ctx, "cordon-failed", f"Cannot {verb} {name}: {attempts} attempts failed")
+    elif is_current and is_cordon and not is_unknown:
         ctx.enter_node_step(NodeStep.ACQUIRE)
 
 
@@ -332,6 +387,7 @@ def on_annotate_reply(ctx: StepContext, change: AnnotateNode, reply: Reply[Node]
             result = f"got no response ({reason})"
     text = f"Removal of the run's annotations from {node} {result}"
     ctx.record(JournalKind.REPLY, text, routine=isinstance(reply, Success))
+
     if ctx.run.node is not None and ctx.node.name == node:
         ctx.update_node(cordoned_by_us=False)
         _enter_rejoin(ctx)
@@ -350,6 +406,7 @@ def _step_drain(ctx: StepContext) -> None:
     node = ctx.node
     if is_node_gone(ctx):
         _skip_remaining_pods(ctx)
+
     observation = ctx.snapshot.target_nodes.get(node.name)
     if observation is None or observation.has_failed:
         _wait_for_snapshot(ctx, observation.reason if observation is not None else "not read yet")
@@ -358,6 +415,7 @@ def _step_drain(ctx: StepContext) -> None:
     if observed is not None and not observed.unschedulable and observed.uid == node.uid:
         on_foreign_uncordon(ctx, f"{node.name} was uncordoned by someone else during the drain")
         return
+
     if not ctx.state.drain.pods_listed and not is_node_gone(ctx):
         if ctx.state.scope is None or not ctx.state.scope.for_drain_filters or not _refresh_pods(ctx):
             return
@@ -409,13 +467,17 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
     Members that need the uncordon are not awaited.
     """
     name = ctx.node.name
-    observed, is_awaited = find_node(ctx.snapshot, name), _is_awaited(ctx)
+    observed = find_node(ctx.snapshot, name)
+    is_awaited = _is_awaited(ctx)
     if is_awaited and observed is not None and observed.uid == ctx.node.uid and not observed.unschedulable:
         on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else before it was ready for maintenance")
         return
-    if pending := [p for p in ctx.node.pods if p.member and p.step in (PodStep.DELETED, PodStep.SCHEDULED)]:
+
+    pending = [pod for pod in ctx.node.pods if pod.member and pod.step in (PodStep.DELETED, PodStep.SCHEDULED)]
+    if pending:
         _wait_for_rejoin(ctx, pending)
         return
+
     reason = "" if is_node_gone(ctx) else missing_quorum_reason(ctx, ctx.run.nodes)
     if reason and is_awaited:
         _wait_for_quorum(ctx, reason)
@@ -429,12 +491,14 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
 
 
 def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
-    """The node's note marks this wait, and the next step clears it."""
+    """Keep the drained node waiting for quorum. The node's note marks this wait, and the next step clears it."""
     name = ctx.node.name
-    key, text = WaitKey(Awaited.QUORUM, name), f"{name} is not ready for maintenance: {reason}"
+    key = WaitKey(Awaited.QUORUM, name)
+    text = f"{name} is not ready for maintenance: {reason}"
     if any(pod.step is PodStep.UNSCHEDULABLE for pod in ctx.node.pods) and not give_back.is_allowed(ctx):
         uncordon = command_hints.format_kubectl("uncordon", name)
         text += f". A member waits for this node. If nobody is working on it: {uncordon}"
+
     if not ctx.node.note:
         ctx.start_wait(key)
     ctx.update_node(note=reason)
@@ -462,21 +526,32 @@ def _step_uncordon(ctx: StepContext) -> None:
         text = f"{describe_gone_node(ctx)}; nothing to uncordon"
         ctx.record(JournalKind.UNCORDON, text, routine=node.work is not None)
         _enter_rejoin(ctx)
-    elif observation is None or observation.value is None:
+        return
+    if observation is None or observation.value is None:
         reason = observation.reason if observation is not None else "not read yet"
         ctx.set_message(f"Waiting to uncordon {node.name}: {reason}")
-    elif not _has_foreign_cordon(ctx, observation.value) and _wait_until_back(ctx, observation.value):
         return
-    elif not observation.value.unschedulable or _has_foreign_cordon(ctx, observation.value):
-        _remove_annotations(ctx, observation.value)
-    elif ctx.now < ctx.state.cordon.retry_at:
-        ctx.set_message(f"Retrying the uncordon of {node.name} shortly")
-    elif not lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, node.name):
-        ctx.set_message(f"Uncordoning {node.name}…")
+
+    observed = observation.value
+    if not _has_foreign_cordon(ctx, observed) and _wait_until_back(ctx, observed):
+        return
+    if not observed.unschedulable or _has_foreign_cordon(ctx, observed):
+        _remove_annotations(ctx, observed)
     else:
-        ctx.set_message(f"Uncordoning {node.name}…")
-        change = CordonNode(observation.value, False, build_uncordon_annotations(observation.value))
-        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {node.name}", routine=True)
+        _uncordon_once_announced(ctx, observed)
+
+
+def _uncordon_once_announced(ctx: StepContext, observed: Node) -> None:
+    name = ctx.node.name
+    if ctx.now < ctx.state.cordon.retry_at:
+        ctx.set_message(f"Retrying the uncordon of {name} shortly")
+        return
+
+    is_announced = lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name)
+    ctx.set_message(f"Uncordoning {name}…")
+    if is_announced:
+        change = CordonNode(observed, unschedulable=False, annotations=build_uncordon_annotations(observed))
+        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name}", routine=True)
 
 
 def _wait_until_back(ctx: StepContext, observed: Node) -> bool:
@@ -498,22 +573,27 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
     ctx.update_node(uncordoned=not observed.unschedulable)
     if observed.unschedulable and ctx.node.work is not None:
         check_waits.defer_agents(ctx)  # there is no uncordon to hold back, but there may be a next node
+
     is_own = observed.annotations.get(RUN_ANNOTATION) == ctx.run.id
     patch: AnnotationPatch = build_uncordon_annotations(observed) if is_own else {}
     cause = "the owner of its cordon is unknown" if ctx.node.has_unknown_cordon else "this run did not cordon it"
+
     if not patch:
         ctx.update_node(cordoned_by_us=False)
         result = f"stays cordoned: {cause}" if observed.unschedulable else "is already schedulable"
         code = "cordon-kept" if observed.unschedulable else "already-schedulable"
         ctx.record(JournalKind.UNCORDON, f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
-    elif ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(
-        ctx, IntentVerb.UNCORDON, observed.name
-    ):
-        kept = (
-            f"stays cordoned: {cause}" if ctx.node.has_unknown_cordon else "now has someone else's cordon, which stays"
-        )
-        state = kept if observed.unschedulable else "was uncordoned by someone else"
+        return
+
+    can_send = ctx.now >= ctx.state.cordon.retry_at
+    if can_send and lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, observed.name):
+        if not observed.unschedulable:
+            state = "was uncordoned by someone else"
+        elif ctx.node.has_unknown_cordon:
+            state = f"stays cordoned: {cause}"
+        else:
+            state = "now has someone else's cordon, which stays"
         text = f"{observed.name} {state}. Removing the run's annotations"
         ctx.send(AnnotateNode(observed, patch), JournalKind.NOTE, text)
 
@@ -524,6 +604,7 @@ def _enter_rejoin(ctx: StepContext) -> None:
     if node_heartbeat.was_held(ctx.node):
         node_health.record_health(ctx)
     ctx.enter_node_step(NodeStep.REJOIN)
+
     awaited = _list_awaited_pods(ctx)
     for pod in awaited:
         ctx.start_wait(WaitKey(Awaited.POD_STEP, pod.pod.uid))  # the hold does not count toward its timeout
@@ -532,7 +613,7 @@ def _enter_rejoin(ctx: StepContext) -> None:
 
 
 def _list_awaited_pods(ctx: StepContext) -> list[PodRun]:
-    return [p for p in ctx.node.pods if (p.member and p.step.is_down) or unknown_servers.awaits_successor(p)]
+    return [pod for pod in ctx.node.pods if (pod.member and pod.step.is_down) or unknown_servers.awaits_successor(pod)]
 
 
 def _step_rejoin(ctx: StepContext) -> None:
@@ -541,6 +622,7 @@ def _step_rejoin(ctx: StepContext) -> None:
         return
     if check_waits.wait_for_deferred_checks(ctx):
         return
+
     if ctx.state.requests.skipping == ctx.node.name:
         ctx.note("node-skipped", f"{ctx.node.name} skipped{_describe_rejoined(ctx)}")
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
@@ -553,8 +635,12 @@ def _step_rejoin(ctx: StepContext) -> None:
 
 def _describe_rejoined(ctx: StepContext) -> str:
     """Return a clause on the members that moved and have rejoined, or "" if there are none."""
-    names = [ctx.name_pod(p.successor or p.pod) for p in ctx.node.pods if p.member and p.step is PodStep.REJOINED]
-    return f"; {summarize_names(names)} {'has' if len(names) == 1 else 'have'} rejoined" if names else ""
+    rejoined = [pod for pod in ctx.node.pods if pod.member and pod.step is PodStep.REJOINED]
+    if not rejoined:
+        return ""
+    names = summarize_names(ctx.name_pod(pod.successor or pod.pod) for pod in rejoined)
+    verb = "has" if len(rejoined) == 1 else "have"
+    return f"; {names} {verb} rejoined"
 
 
 def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
@@ -569,6 +655,7 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
     """Offer to discard the data of a member whose volume is bound to a permanently lost node."""
     observed = find_pod(ctx.snapshot, pod.successor.uid, ctx.node.name) if pod.successor is not None else None
     action = find_discard_action(observed, ctx.snapshot) if observed is not None else None
+
     gates: tuple[Gate, ...] = ()
     if action is not None:
         since = next((gate.closed_since for gate in pod.gates), None) or ctx.now

@@ -30,7 +30,7 @@ def begin_work(ctx: StepContext) -> None:
     """Begin the current node's work if the run has any, or restart its timeout after a second drain."""
     node = ctx.node
     if node.work is None and ctx.run.plan.options.has_work:
-        ctx.update_node(work=NodeWork(node.health.after.boot_id if node.health is not None else ""))
+        ctx.update_node(work=NodeWork(boot_id=node.health.after.boot_id if node.health is not None else ""))
         if node.health is not None and ctx.run.plan.options.exec is None:
             # Without a command, someone else may have rebooted the node as soon as it was empty.
             ctx.update_work(boot_id=node.health.before.boot_id)
@@ -43,6 +43,7 @@ def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
     ctx.start_wait_once(_get_wait_key(ctx))
     if exec_steps.is_start_due(ctx.state) and _advance_start(ctx, has_leases=has_leases):
         return
+
     work = ctx.work
     if work.is_running:
         _wait(ctx, WaitReason(f"Running the command for {ctx.node.name}"), journal=False)
@@ -99,27 +100,32 @@ def _is_new_command_pending(ctx: StepContext) -> bool:
 
 def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
     """Try to start the command. Return False once it has started, or has become unnecessary or impossible."""
-    work, name = ctx.work, ctx.node.name
+    work = ctx.work
+    name = ctx.node.name
     if is_node_gone(ctx) or (work.is_settled_by_until(ctx.run.plan.options) and until.has_taken_effect(ctx, work)):
         ctx.update(intent=None)
         ctx.update_work(retry_requested=False)
         return False
+
     node = find_node(ctx.snapshot, name)
     if node is not None and not node.unschedulable:
         on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else, so its command was not started")
         return True
+
     if check_waits.wait_before_command(ctx):
         ctx.update(intent=None)
         if ctx.run.check_wait is not None:
             ctx.update_work(problem="", waiting_for=ctx.run.check_wait.message, choices=())
             ctx.start_wait(_get_wait_key(ctx))  # the check has a time limit of its own
         return True
+
     blocker = exec_steps.start_command(ctx, work, has_leases=has_leases)
     if ctx.node.step is not NodeStep.HOLD:
         return True
     if ctx.work.is_running:
         ctx.start_wait(_get_wait_key(ctx))  # a wait for its checks must not cut the command short
         return False
+
     reason = f"Waiting to start the command for {name}: {blocker}" if blocker else f"Starting the command for {name}"
     _wait(ctx, WaitReason(reason), journal=bool(blocker))
     return True
@@ -144,14 +150,21 @@ def _find_problem(ctx: StepContext, work: NodeWork) -> str:
 
 
 def _list_choices(ctx: StepContext, work: NodeWork) -> tuple[WorkChoice, ...]:
-    options, gone = ctx.run.plan.options, is_node_gone(ctx)
+    options = ctx.run.plan.options
+    is_gone = is_node_gone(ctx)
     is_settled = work.is_settled_by_until(options) and until.has_taken_effect(ctx, work)
     has_failed = work.result.status in (ExecStatus.FAILED, ExecStatus.UNKNOWN) and not is_settled
-    can_retry = has_failed and not gone and options.exec is not None and bool(options.exec.template)
+    can_retry = has_failed and not is_gone and options.exec is not None and bool(options.exec.template)
     # No later member could be evicted while one of this node's members waits for the uncordon.
     is_needed = not ctx.run.is_on_last_node and any(pod.member and pod.step.is_down for pod in ctx.node.pods)
-    allowed = {WorkChoice.RETRY: can_retry, WorkChoice.CONTINUE: True, WorkChoice.LEAVE: not gone and not is_needed}
-    return tuple(choice for choice, is_allowed in allowed.items() if is_allowed)
+
+    choices: list[WorkChoice] = []
+    if can_retry:
+        choices.append(WorkChoice.RETRY)
+    choices.append(WorkChoice.CONTINUE)
+    if not is_gone and not is_needed:
+        choices.append(WorkChoice.LEAVE)
+    return tuple(choices)
 
 
 def _ask_user(ctx: StepContext, problem: str) -> None:
@@ -197,31 +210,49 @@ def get_time_left(ctx: StepContext) -> float | None:
 
 
 def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
-    name, condition, health = ctx.node.name, ctx.run.plan.options.until, ctx.node.health
-    upgrades = describe_versions(health.before, health.after, only_changed=True) if health is not None else ()
-    completions = {
-        None: f"The command for {name} is complete",
-        Until.REBOOTED: ", ".join((f"{name} has been rebooted", *upgrades)),
-        Until.REPLACED: f"{name} has been deleted, and no member is waiting for a node",
-    }
-    texts = {
-        WorkOutcome.COMPLETED: completions[condition],
-        WorkOutcome.OVERRIDDEN: f"Continuing without confirmation that the work on {name} is complete",
-        WorkOutcome.LEFT_CORDONED: f"{name} stays cordoned; its work is incomplete",
-        WorkOutcome.NODE_GONE: f"{name} no longer exists; the command was not run",
-    }
-    data = {"outcome": outcome.value, "until": condition and condition.value}
-    ctx.record(JournalKind.WORK, texts[outcome], data=data)
+    text = _describe_outcome(ctx, outcome)
+    condition = ctx.run.plan.options.until
+    data = {"outcome": outcome.value, "until": condition.value if condition is not None else None}
+    ctx.record(JournalKind.WORK, text, data=data)
+
     ctx.update(intent=None)
     ctx.update_work(outcome=outcome, problem="", waiting_for="", choices=(), retry_requested=False)
     ctx.enter_node_step(NodeStep.HOLD, ctx.node.note)  # the hold itself begins now
-    ctx.set_message(texts[outcome])
+    ctx.set_message(text)
+
+
+def _describe_outcome(ctx: StepContext, outcome: WorkOutcome) -> str:
+    name = ctx.node.name
+    match outcome:
+        case WorkOutcome.COMPLETED:
+            return _describe_completion(ctx)
+        case WorkOutcome.OVERRIDDEN:
+            return f"Continuing without confirmation that the work on {name} is complete"
+        case WorkOutcome.LEFT_CORDONED:
+            return f"{name} stays cordoned; its work is incomplete"
+        case WorkOutcome.NODE_GONE:
+            return f"{name} no longer exists; the command was not run"
+
+
+def _describe_completion(ctx: StepContext) -> str:
+    name = ctx.node.name
+    match ctx.run.plan.options.until:
+        case None:
+            return f"The command for {name} is complete"
+        case Until.REBOOTED:
+            health = ctx.node.health
+            upgrades = describe_versions(health.before, health.after, only_changed=True) if health is not None else ()
+            return ", ".join((f"{name} has been rebooted", *upgrades))
+        case Until.REPLACED:
+            return f"{name} has been deleted, and no member is waiting for a node"
 
 
 def apply_choice(ctx: StepContext, command: RunCommand) -> None:
     """Apply the user's choice if it is on offer for the node that the command names."""
-    node, choice = ctx.run.node, command.choice
+    node = ctx.run.node
+    choice = command.choice
     work = node.active_work if node is not None and node.name == command.node else None
+
     if work is not None and work.problem and choice is WorkChoice.STOP:
         ctx.update_run(blocked=work.result.status is not ExecStatus.FAILED or work.failure_accepted)
         fail_run(ctx, "work-problem", work.problem)
@@ -245,4 +276,5 @@ def _carry_out_choice(ctx: StepContext, work: NodeWork, choice: WorkChoice) -> N
         ctx.update_work(retry_requested=is_retry, failure_accepted=not is_retry, problem="", choices=())
         ctx.update_work(wait_kind=WaitKind.ORDINARY)
         ctx.start_wait(_get_wait_key(ctx))
-        ctx.set_message(f"{'Retrying' if is_retry else 'Continuing after'} the command for {ctx.node.name}")
+        verb = "Retrying" if is_retry else "Continuing after"
+        ctx.set_message(f"{verb} the command for {ctx.node.name}")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod, PodKey
 from zktui.core.kube.pdb import find_pod_budgets
-from zktui.core.zookeeper.types import Ensemble, EnsembleKey
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, MemberReport
 from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.engine.cordon_ahead import disown_cordon, track_other_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
@@ -23,10 +23,10 @@ from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, tr
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
+from zktui.maintenance.snapshot.cluster_snapshot import Pods
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 from zktui.maintenance.state.waits import Awaited, WaitKey
-from zktui.util.structs import replace
 
 UNSCHEDULABLE_AFTER = 5.0
 """Seconds that a successor may remain unscheduled before it counts as UNSCHEDULABLE."""
@@ -41,13 +41,16 @@ def observe(ctx: StepContext) -> None:
     causes = {ensemble.key: find_election_cause(ctx, ensemble) for ensemble in ctx.state.ensembles}
     _record_leaders(ctx, causes)
     _record_budgets(ctx)
+
     _track_cordon(ctx)
     track_other_cordons(ctx)
     track_foreign_cordons(ctx)
-    node = ctx.run.node
-    for pod in node.pods if node is not None else ():
-        _track_pod(ctx, pod)
+
+    if ctx.run.node is not None:
+        for pod in ctx.node.pods:
+            _track_pod(ctx, pod)
     unknown_servers.track_servers(ctx)
+
     track_quorum(ctx, causes)
     track_unplanned(ctx)
 
@@ -81,36 +84,64 @@ def _record_leaders(ctx: StepContext, causes: Mapping[EnsembleKey, str]) -> None
             continue
         leaders[ensemble.key] = leader.pod
         if old is not None:
-            if old.uid in ctx.state.drain.evicted:
-                record_succession(ctx, ensemble)
-            epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
-            previous, name = ctx.name_pod(old), ctx.name_pod(leader.pod)
-            change = f"Leader re-elected: {name}" if name == previous else f"Leader changed: {previous} → {name}"
-            text = ctx.label_ensemble(ensemble, f"{change}{epoch}")
-            if update := causes[ensemble.key]:
-                text += f", because of the rolling update of {update}"
-                add_unplanned(ctx, UnplannedEvent(UnplannedKind.UPDATE, update, count=1))
-            ctx.note("leader-changed", text, leader.pod)
+            _record_leader_change(ctx, ensemble, old, leader, update=causes[ensemble.key])
     ctx.update_observed(leaders=leaders)
+
+
+def _record_leader_change(
+    ctx: StepContext, ensemble: Ensemble, old: PodKey, leader: MemberReport, *, update: str
+) -> None:
+    """Journal the election. `update` names the workload whose rolling update has caused it, if any."""
+    if old.uid in ctx.state.drain.evicted:
+        record_succession(ctx, ensemble)
+
+    previous = ctx.name_pod(old)
+    name = ctx.name_pod(leader.pod)
+    text = f"Leader re-elected: {name}" if name == previous else f"Leader changed: {previous} → {name}"
+    if leader.zxid is not None:
+        text += f" (epoch {leader.zxid.epoch})"
+    if update:
+        text += f", because of the rolling update of {update}"
+        add_unplanned(ctx, UnplannedEvent(UnplannedKind.UPDATE, update, count=1))
+    ctx.note("leader-changed", ctx.label_ensemble(ensemble, text), leader.pod)
 
 
 def _record_budgets(ctx: StepContext) -> None:
     budget_counts = dict(ctx.state.observed.budget_counts)
     for ensemble in ctx.state.ensembles:
-        namespaces = sorted({part.namespace for part in ensemble.parts})
-        budgets = [budget for namespace in namespaces for budget in ctx.snapshot.get_budgets(namespace).value or ()]
-        covering = {b.uid: b for pod in ctx.snapshot.get_member_pods(ensemble) for b in find_pod_budgets(pod, budgets)}
-        for uid, budget in covering.items():
+        for budget in _list_covering_budgets(ctx, ensemble):
             counts = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
-            if budget_counts.get(uid) != counts:
-                budget_counts[uid] = counts
-                allowed = f"{budget.disruptions_allowed} disruption{'' if budget.disruptions_allowed == 1 else 's'}"
-                name = ctx.qualify_name(budget.namespace, budget.name)
-                health = f"{budget.current_healthy} healthy, minimum {budget.desired_healthy}"
-                text = f"PDB {name} allows {allowed} ({health})"
-                data = dict(zip(("allowed", "current", "desired", "expected"), counts, strict=True))
-                ctx.record(JournalKind.BUDGET, text, data=data | {"budget": budget.name, "namespace": budget.namespace})
+            if budget_counts.get(budget.uid) != counts:
+                budget_counts[budget.uid] = counts
+                _journal_budget(ctx, budget)
     ctx.update_observed(budget_counts=budget_counts)
+
+
+def _list_covering_budgets(ctx: StepContext, ensemble: Ensemble) -> list[DisruptionBudget]:
+    budgets: list[DisruptionBudget] = []
+    for namespace in sorted({part.namespace for part in ensemble.parts}):
+        budgets += ctx.snapshot.get_budgets(namespace).value or ()
+
+    covering: dict[str, DisruptionBudget] = {}
+    for pod in ctx.snapshot.get_member_pods(ensemble):
+        for budget in find_pod_budgets(pod, budgets):
+            covering[budget.uid] = budget
+    return list(covering.values())
+
+
+def _journal_budget(ctx: StepContext, budget: DisruptionBudget) -> None:
+    name = ctx.qualify_name(budget.namespace, budget.name)
+    noun = "disruption" if budget.disruptions_allowed == 1 else "disruptions"
+    health = f"{budget.current_healthy} healthy, minimum {budget.desired_healthy}"
+    data = {
+        "allowed": budget.disruptions_allowed,
+        "current": budget.current_healthy,
+        "desired": budget.desired_healthy,
+        "expected": budget.expected_pods,
+        "budget": budget.name,
+        "namespace": budget.namespace,
+    }
+    ctx.record(JournalKind.BUDGET, f"PDB {name} allows {budget.disruptions_allowed} {noun} ({health})", data=data)
 
 
 def _track_cordon(ctx: StepContext) -> None:
@@ -123,18 +154,15 @@ def _track_cordon(ctx: StepContext) -> None:
         ctx.note("node-gone", f"{describe_gone_node(ctx)}; nothing to uncordon", routine=is_expected)
         ctx.update_node(cordoned_by_us=False, note=describe_gone_node(ctx))
         return
+
     observed = find_node(ctx.snapshot, node.name)
-    in_flight = node.step is NodeStep.CORDON or (
-        node.step is NodeStep.ACQUIRE and node.name in ctx.state.cordon.unconfirmed
-    )
-    if observed is None or in_flight:
+    is_unconfirmed = node.step is NodeStep.ACQUIRE and node.name in ctx.state.cordon.unconfirmed
+    may_be_in_flight = node.step is NodeStep.CORDON or is_unconfirmed
+    if observed is None or may_be_in_flight:
         return
+
     if observed.uid == node.uid and not observed.unschedulable:
-        # This run's uncordon removes the run's id in the same request, while kubectl uncordon leaves it.
-        is_releasing = node.step is NodeStep.UNCORDON or ctx.state.drain.give_back_reason
-        by_us = is_releasing and ctx.state.cordon.attempts and RUN_ANNOTATION not in observed.annotations
-        author = "by this run (the reply was lost)" if by_us else "by someone else"
-        ctx.note("uncordon-confirmed" if by_us else "foreign-uncordon", f"{node.name} was uncordoned {author}")
+        _journal_uncordon(ctx, observed)
         ctx.update_node(cordoned_by_us=False)
     elif not ctx.has_own_cordon(observed):
         text = f"{node.name} was uncordoned and cordoned again by someone else"
@@ -142,37 +170,59 @@ def _track_cordon(ctx: StepContext) -> None:
         ctx.update_drain(pods_listed=False)  # pods may have landed in between
 
 
+def _journal_uncordon(ctx: StepContext, observed: Node) -> None:
+    node = ctx.node
+    is_releasing = node.step is NodeStep.UNCORDON or ctx.state.drain.give_back_reason
+    # This run's uncordon removes the run's id in the same request, while kubectl uncordon leaves it.
+    if is_releasing and ctx.state.cordon.attempts and RUN_ANNOTATION not in observed.annotations:
+        ctx.note("uncordon-confirmed", f"{node.name} was uncordoned by this run (the reply was lost)")
+    else:
+        ctx.note("foreign-uncordon", f"{node.name} was uncordoned by someone else")
+
+
 def _track_pod(ctx: StepContext, pod: PodRun) -> None:
-    node = ctx.node.name
-    node_pods = ctx.snapshot.pods_by_node.get(node)
-    ensemble_pods = ctx.snapshot.pods.get(pod.ensemble) if pod.ensemble is not None else None
-    # Both lists are needed, because a relabeled pod leaves the ensemble's list but still runs on the node.
-    lists_known = (
-        node_pods is not None
-        and node_pods.value is not None
-        and (not pod.member or (ensemble_pods is not None and bool(ensemble_pods.value)))
-    )
-    observed = find_pod(ctx.snapshot, pod.pod.uid, node)
-    if (
-        pod.tracker is not None
-        and observed is not None
-        and not observed.is_terminating
-        and ensemble_pods is not None
-        and ensemble_pods.value
-    ):
-        pod = ctx.update_pod(pod.pod.uid, tracker=record_siblings(pod.tracker, pod.pod, ensemble_pods.value))
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    ensemble_pods = _get_ensemble_pods(ctx, pod)
+    is_running = observed is not None and not observed.is_terminating
+    if pod.tracker is not None and is_running and ensemble_pods:
+        pod = ctx.update_pod(pod.pod.uid, tracker=record_siblings(pod.tracker, pod.pod, ensemble_pods))
+
     if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING):
-        if observed is None and lists_known:
-            by_us = pod.pod.uid in ctx.state.drain.evicted
-            text = f"Pod {ctx.name_pod(pod.pod)} deleted{'' if by_us else ', not by this run'}"
-            ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": by_us}, routine=by_us or not pod.is_server)
-            pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
+        if observed is None and _can_prove_deletion(ctx, pod):
+            pod = _mark_deleted(ctx, pod)
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
             text = f"{ctx.name_pod(pod.pod)} is already terminating; no eviction needed"
             ctx.note("already-terminating", text, pod.pod, routine=not pod.is_server)
             ctx.update_pod(pod.pod.uid, step=PodStep.TERMINATING, gates=(), note="terminating")
+
     if pod.member and pod.step.is_deleted and pod.step is not PodStep.REJOINED:
         _track_successor(ctx, pod)
+
+
+def _get_ensemble_pods(ctx: StepContext, pod: PodRun) -> Pods | None:
+    """Return the pods of this pod's ensemble, or None if it has no ensemble or they were not read."""
+    read = ctx.snapshot.pods.get(pod.ensemble) if pod.ensemble is not None else None
+    return read.value if read is not None else None
+
+
+def _can_prove_deletion(ctx: StepContext, pod: PodRun) -> bool:
+    """Return whether the snapshot has every list that would show the pod.
+
+    A member needs two, because a relabeled pod leaves the ensemble's list but still runs on the node.
+    """
+    node_pods = ctx.snapshot.pods_by_node.get(ctx.node.name)
+    if node_pods is None or node_pods.value is None:
+        return False
+    return not pod.member or bool(_get_ensemble_pods(ctx, pod))
+
+
+def _mark_deleted(ctx: StepContext, pod: PodRun) -> PodRun:
+    was_evicted = pod.pod.uid in ctx.state.drain.evicted
+    text = f"Pod {ctx.name_pod(pod.pod)} deleted"
+    if not was_evicted:
+        text += ", not by this run"
+    ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": was_evicted}, routine=was_evicted or not pod.is_server)
+    return ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
 
 
 def _track_successor(ctx: StepContext, pod: PodRun) -> None:
@@ -180,44 +230,66 @@ def _track_successor(ctx: StepContext, pod: PodRun) -> None:
     ensemble = ctx.state.get_ensemble(pod.ensemble)
     if ensemble is None or ctx.snapshot.pods[ensemble.key].value is None:
         return
-    candidates = find_successors(pod.pod, pod.tracker, ctx.snapshot.get_member_pods(ensemble))
-    # Keep the previously chosen successor for as long as it exists.
-    candidates.sort(
-        key=lambda p: (pod.successor is None or p.uid != pod.successor.uid, p.is_terminating, p.created_at or 0.0)
-    )
-    if not candidates:
-        note = "not recreated yet"
-        ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, successor=None, successor_node="", note=note)
-        return
-    # No other pod can have this name while one is terminating.
-    successor = candidates[0]
-    if not successor.node:
+
+    successor = _choose_successor(ctx, pod, ensemble)
+    if successor is None:
+        ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, successor=None, successor_node="", note="not recreated yet")
+    elif not successor.node:
         _track_unscheduled(ctx, pod, successor)
     elif successor.node == ctx.node.name and ctx.node.step in _EMPTYING_STEPS and not is_node_gone(ctx):
-        text = f"{ctx.name_pod(successor)} was recreated on {successor.node} and will be evicted again"
-        ctx.note("recreated", text, successor.key)
-        requeued = PodRun(
-            successor.key, True, PodStep.PENDING, pod.ensemble, attempts=pod.attempts, note="recreated on the same node"
-        )
-        requeued = replace(requeued, tracker=build_replacement_tracker(successor))
-        pods = tuple(requeued if p.pod == pod.pod else p for p in ctx.node.pods)
-        ctx.update_node(pods=pods)
-        ctx.start_wait(WaitKey(Awaited.POD_STEP, successor.uid))
+        _queue_for_eviction(ctx, pod, successor)
     else:
         _track_scheduled(ctx, pod, successor, ensemble)
 
 
+def _choose_successor(ctx: StepContext, pod: PodRun, ensemble: Ensemble) -> Pod | None:
+    """Return the previously chosen successor for as long as it exists, or else the oldest candidate.
+
+    A terminating pod comes last, but counts, because no other pod can have its name meanwhile.
+    """
+
+    def rank(candidate: Pod) -> tuple[bool, bool, float]:
+        was_chosen = pod.successor is not None and candidate.uid == pod.successor.uid
+        return not was_chosen, candidate.is_terminating, candidate.created_at or 0.0
+
+    candidates = find_successors(pod.pod, pod.tracker, ctx.snapshot.get_member_pods(ensemble))
+    return min(candidates, key=rank, default=None)
+
+
+def _queue_for_eviction(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
+    """Put the successor in the member's place among the pods that the current node has to lose."""
+    text = f"{ctx.name_pod(successor)} was recreated on {successor.node} and will be evicted again"
+    ctx.note("recreated", text, successor.key)
+
+    requeued = PodRun(
+        successor.key,
+        member=True,
+        step=PodStep.PENDING,
+        ensemble=pod.ensemble,
+        attempts=pod.attempts,
+        note="recreated on the same node",
+        tracker=build_replacement_tracker(successor),
+    )
+    ctx.update_node(pods=tuple(requeued if other.pod == pod.pod else other for other in ctx.node.pods))
+    ctx.start_wait(WaitKey(Awaited.POD_STEP, successor.uid))
+
+
 def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
     planned = ctx.state.find_planned_member(pod, ctx.node.name)
-    expected = planned is not None and planned.placement.needs_uncordon
-    step = pod.step if pod.step is PodStep.UNSCHEDULABLE else PodStep.DELETED
+    is_expected = planned is not None and planned.placement.needs_uncordon
     waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
-    if expected or (successor.is_unschedulable and waited >= UNSCHEDULABLE_AFTER):
+    is_stuck = successor.is_unschedulable and waited >= UNSCHEDULABLE_AFTER
+
+    if pod.step is PodStep.UNSCHEDULABLE:
+        step = pod.step
+    elif is_expected or is_stuck:
         step = PodStep.UNSCHEDULABLE
-    note = f"Pending{': ' + successor.message if successor.message else ''}"
-    if step is PodStep.UNSCHEDULABLE and pod.step is not PodStep.UNSCHEDULABLE:
         text = f"{ctx.name_pod(successor)} is Pending: no node can take it until one is uncordoned"
         ctx.note("unschedulable", text, successor.key)
+    else:
+        step = PodStep.DELETED
+
+    note = f"Pending: {successor.message}" if successor.message else "Pending"
     ctx.update_pod(pod.pod.uid, step=step, successor=successor.key, successor_node="", note=note)
 
 
@@ -228,6 +300,7 @@ def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: En
         pod = ctx.update_pod(
             pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
         )
+
     period = ctx.state.observed.stable_periods.get(successor.uid)
     stabilization = get_stabilization_period(ctx, ensemble)
     if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):

@@ -22,39 +22,32 @@ _DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.L
 
 def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
     """Return what is true now. `reason` is a clause on why the run ends, and `state.closing` tells how."""
-    run, is_done = state.run, state.closing is RunStatus.DONE
+    run = state.run
+    is_done = state.closing is RunStatus.DONE
     if run.reason_code == TAKEN_OVER_CODE:
         # The cordons and the remaining nodes belong to the new owner.
-        left = f"{_describe_members_down(run)} {_describe_command(run)}".strip()
-        return RunOutcome(
-            f"{reason}.", leftovers=left, sessions=tuple(replace(c, is_partial=True) for c in run.sessions)
-        )
+        leftovers = f"{_describe_members_down(run)} {_describe_command(run)}".strip()
+        sessions = tuple(replace(count, is_partial=True) for count in run.sessions)
+        return RunOutcome(f"{reason}.", leftovers=leftovers, sessions=sessions)
+
     conditions = _list_conditions(state, now)
     degraded = [condition.name for condition in conditions if condition.is_degraded] if is_done else []
-    is_clean = run.node is None and not run.cordoned and all(node.uncordoned for node in run.nodes)
-    headline = f"{reason}, all uncordoned" if is_clean else reason
+    headline = f"{reason}, all uncordoned" if _is_all_uncordoned(run) else reason
     if degraded:
-        headline += f", but {summarize_names(degraded)} {'are' if degraded[1:] else 'is'} degraded"
-    leftovers = (
-        "" if is_clean else describe_cordons(run, now),
-        _describe_foreign_cordons(state),
-        _describe_members_down(run),
-        _describe_command(run),
-        _describe_protection(state),
-    )
+        verb = "are" if len(degraded) > 1 else "is"
+        headline += f", but {summarize_names(degraded)} {verb} degraded"
+
     remaining = tuple(node.name for node in run.nodes if not node.step.is_finished)
-    has_record = state.start.part > 1 or bool(state.leases.acquired)
-    can_continue = has_record and not state.start.abandoning and run.reason_code not in _NEEDS_NEW_PLAN
     return RunOutcome(
         f"{headline}.",
         finished=tuple(node.name for node in run.nodes if node.is_maintained),
         remaining=remaining,
         cordoned=run.cordoned,
-        leftovers=" ".join(filter(None, leftovers)),
+        leftovers=_describe_leftovers(state, now),
         ensembles=conditions,
         unplanned=run.unplanned,
         is_degraded=bool(degraded),
-        is_resumable=can_continue and (bool(remaining) or state.closing is None),
+        is_resumable=_is_resumable(state, has_nodes_left=bool(remaining)),
         namespace=state.primary_namespace,
         not_back=_list_not_back(run) if is_done else (),
         crowded=tuple(node for condition in conditions for node in condition.crowded),
@@ -62,9 +55,36 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
     )
 
 
+def _is_all_uncordoned(run: Run) -> bool:
+    return run.node is None and not run.cordoned and all(node.uncordoned for node in run.nodes)
+
+
+def _is_resumable(state: MachineState, *, has_nodes_left: bool) -> bool:
+    has_record = state.start.part > 1 or bool(state.leases.acquired)
+    if not has_record or state.start.abandoning or state.run.reason_code in _NEEDS_NEW_PLAN:
+        return False
+    return has_nodes_left or state.closing is None
+
+
+def _describe_leftovers(state: MachineState, now: float) -> str:
+    run = state.run
+    sentences = (
+        "" if _is_all_uncordoned(run) else describe_cordons(run, now),
+        _describe_foreign_cordons(state),
+        _describe_members_down(run),
+        _describe_command(run),
+        _describe_protection(state),
+    )
+    return " ".join(filter(None, sentences))
+
+
 def _list_not_back(run: Run) -> tuple[str, ...]:
-    results = (r for node in run.nodes for r in node.checks if r.check.spec.phase is CheckPhase.BEFORE_NEXT_NODE)
-    return tuple(f"Not back yet: {result.detail}." for result in results if result.status is CheckStatus.UNMET)
+    sentences: list[str] = []
+    for node in run.nodes:
+        for result in node.checks:
+            if result.check.spec.phase is CheckPhase.BEFORE_NEXT_NODE and result.status is CheckStatus.UNMET:
+                sentences.append(f"Not back yet: {result.detail}.")
+    return tuple(sentences)
 
 
 def _describe_protection(state: MachineState) -> str:
@@ -82,25 +102,29 @@ def _list_conditions(state: MachineState, now: float) -> tuple[EnsembleCondition
 
 def describe_cordons(run: Run, now: float) -> str:
     nodes = [f"{node.name} ({_describe_node(node, now)})" for node in run.nodes if node.cordoned_by_us]
-    return (
-        f"Still cordoned: {summarize_names(nodes, MAX_LISTED_NODES)}."
-        if nodes
-        else "No nodes left cordoned by this run."
-        if not any(node.has_unknown_cordon for node in run.nodes)
-        else ""
-    )
+    if nodes:
+        return f"Still cordoned: {summarize_names(nodes, MAX_LISTED_NODES)}."
+    if any(node.has_unknown_cordon for node in run.nodes):
+        return ""
+    return "No nodes left cordoned by this run."
 
 
 def _describe_node(node: NodeRun, now: float) -> str:
-    step = node.durations[-1][0] if node.step is NodeStep.STOPPED and node.durations else node.step
-    parts, health = ["drained" if step in _DRAINED_STEPS else "not drained"], node.health
+    step = node.step
+    if step is NodeStep.STOPPED and node.durations:
+        step, _ = node.durations[-1]
+    parts = ["drained" if step in _DRAINED_STEPS else "not drained"]
+
+    health = node.health
     if health is not None and health.read_error:
         parts.append("state unknown")
     elif health is not None and (step in (NodeStep.HOLD, NodeStep.UNCORDON) or health.ready is not True):
-        parts += ["rebooted"] if health.has_rebooted else []
+        if health.has_rebooted:
+            parts.append("rebooted")
         parts.append("Ready" if health.ready else "NotReady")
         if health.heartbeat_at is not None:
-            parts.append(f"last heartbeat {format_duration(max(1, round(now - health.heartbeat_at)))} earlier")
+            age = max(1, round(now - health.heartbeat_at))
+            parts.append(f"last heartbeat {format_duration(age)} earlier")
     return ", ".join(parts)
 
 
@@ -108,19 +132,28 @@ def _describe_foreign_cordons(state: MachineState) -> str:
     foreign = state.cordon.foreign | (state.cordon.initial or frozenset())
     unknown = [node.name for node in state.run.nodes if node.has_unknown_cordon]
     others = [n.name for n in state.run.nodes if n.name in foreign and not n.cordoned_by_us and n.name not in unknown]
-    groups = (("Cordoned by someone else", others), ("Still cordoned, owner unknown", unknown))
-    return " ".join(f"{label}: {summarize_names(names, MAX_LISTED_NODES)}." for label, names in groups if names)
+
+    sentences: list[str] = []
+    if others:
+        sentences.append(f"Cordoned by someone else: {summarize_names(others, MAX_LISTED_NODES)}.")
+    if unknown:
+        sentences.append(f"Still cordoned, owner unknown: {summarize_names(unknown, MAX_LISTED_NODES)}.")
+    return " ".join(sentences)
 
 
 def _describe_members_down(run: Run) -> str:
-    pods = [p for n in run.nodes for p in n.pods if p.member and p.step.is_possibly_down]
-    # A scheduled member may already be up, but still in its stabilization period. Its note shows that.
-    names = [run.plan.name_pod(p.pod) + (f" ({p.note})" if _is_note_useful(p) else "") for p in pods]
+    names: list[str] = []
+    for node in run.nodes:
+        names += [_describe_member(run, pod) for pod in node.pods if pod.member and pod.step.is_possibly_down]
     return f"Not rejoined: {', '.join(names)}." if names else ""
 
 
-def _is_note_useful(pod: PodRun) -> bool:
-    return bool(pod.note) and (pod.step is PodStep.SCHEDULED or bool(pod.cause))
+def _describe_member(run: Run, pod: PodRun) -> str:
+    name = run.plan.name_pod(pod.pod)
+    # A scheduled member may already be up, but still in its stabilization period. Its note shows that.
+    if pod.note and (pod.step is PodStep.SCHEDULED or pod.cause):
+        return f"{name} ({pod.note})"
+    return name
 
 
 def _describe_command(run: Run) -> str:

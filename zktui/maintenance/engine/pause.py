@@ -21,7 +21,8 @@ _PAUSE_WAIT_KEY = WaitKey(Awaited.RESUME)
 
 def pause_run(ctx: StepContext, cause: PauseReason, next_action: str, code: str = "") -> None:
     """Pause the run, and explain how to continue. `code` identifies the pause, and defaults to that of its cause."""
-    message, code = f"{cause.text}. {next_action}", code or cause.code
+    message = f"{cause.text}. {next_action}"
+    code = code or cause.code
     ctx.record(JournalKind.PAUSE, f"Paused. {message}", data={"code": code})
     ctx.update_run(status=RunStatus.PAUSED, message=f"Paused. {message}", reason=message, reason_code=code)
     ctx.update_pause(cause=cause)
@@ -41,8 +42,10 @@ def resume_run(ctx: StepContext, text: str) -> None:
 
 def advance_pause(ctx: StepContext) -> None:
     """End the pause if that needs no user, or fail the run at --timeout if there is none."""
-    cause, limit = ctx.state.pause.cause, ctx.run.plan.options.timeout
+    cause = ctx.state.pause.cause
+    limit = ctx.run.plan.options.timeout
     ctx.start_wait_once(_PAUSE_WAIT_KEY)
+
     if cause is not None and cause.code == _UPDATE_CODE and _has_waiting_member(ctx):
         _resume_by_itself(ctx, cause, f"a member is waiting for {ctx.node.name}, so that node is finished first")
     elif ctx.state.pause.has_terminal:
@@ -66,6 +69,7 @@ def _is_gone(ctx: StepContext, cause: PauseReason) -> bool:
     snapshot = ctx.snapshot
     if snapshot.nodes.value is None or any(pods.value is None for pods in snapshot.pods.values()):
         return False
+
     if cause.code == FOREIGN_UNCORDON_CODE:
         # The run does not overrule a person who has decided that the node should take pods.
         node = find_node(snapshot, ctx.node.name)
@@ -89,11 +93,12 @@ def pause_for_disruption(ctx: StepContext) -> bool:
     node = ctx.run.node
     if node is None or node.step is NodeStep.HOLD or node.step.is_releasing:
         return False
+
     # An update can deadlock on a member that only this node can take.
     updates = _list_updates(ctx) if _is_change_ahead(ctx) and not _has_waiting_member(ctx) else []
     for reason in (*updates, *_list_disruptions(ctx)):
         if ctx.mark_reported(reason):
-            pause_run(ctx, reason, "Resume when that disruption is over", "disruption")
+            pause_run(ctx, reason, "Resume when that disruption is over", code="disruption")
             return True
     return False
 
@@ -104,10 +109,14 @@ def _list_updates(ctx: StepContext) -> list[PauseReason]:
 
 
 def _list_disruptions(ctx: StepContext) -> list[PauseReason]:
-    node, evicted = ctx.run.node, ctx.state.drain.evicted
+    node = ctx.run.node
+    evicted = ctx.state.drain.evicted
     is_drained = node is not None and node.step is not NodeStep.CORDON and not _is_change_ahead(ctx)
     drained = ctx.node.name if is_drained else ""
-    disruptions = [r for e in ctx.state.ensembles for r in find_foreign_disruptions(ctx.snapshot, e, evicted, drained)]
+
+    disruptions: list[PauseReason] = []
+    for ensemble in ctx.state.ensembles:
+        disruptions += find_foreign_disruptions(ctx.snapshot, ensemble, evicted, drained)
     return [*disruptions, *find_foreign_drains(ctx)]
 
 
@@ -120,8 +129,7 @@ def _is_change_ahead(ctx: StepContext) -> bool:
 
 def _has_waiting_member(ctx: StepContext) -> bool:
     """Return whether a member cannot be scheduled while the run has the current node cordoned."""
-    pods = (pod for ensemble in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(ensemble))
-    return ctx.node.cordoned_by_us and any(pod.is_unschedulable for pod in pods)
+    return ctx.node.cordoned_by_us and any(pod.is_unschedulable for pod in ctx.list_member_pods())
 
 
 def on_foreign_uncordon(ctx: StepContext, text: str) -> None:

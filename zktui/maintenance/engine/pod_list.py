@@ -50,29 +50,38 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     node_pods = snapshot.pods_by_node.get(node.name, Observation[Pods]())
     if node_pods.value is None:
         return ListingError(ListingFailure.UNREAD, f"Cannot list the pods on {node.name}: {node_pods.reason}")
+
     options = without_zero_grace(_acknowledge_successors(state, node_pods.value))
     selected = classify_pods(snapshot, node.name, state.ensembles, options)
-    error = _find_unreviewed_pod(state, snapshot, node.name, selected)
-    if error := error or _find_refused_pod(snapshot, node.name, selected):
+    if error := _find_unreviewed_pod(state, snapshot, node.name, selected):
         return error
+    if error := _find_refused_pod(snapshot, node.name, selected):
+        return error
+
     previous = {pod.pod.uid: pod for pod in node.pods}
     is_continued = node.name == state.start.continued_node
     others = [
         _build_other_run(previous, pod, verdict, is_continued=is_continued)
         for pod, verdict in sorted(selected.others, key=lambda item: item[0].key)
     ]
-    # Unknown servers can wait for each other's successors, so they follow the other pods. Bare ones go last.
-    others.sort(
-        key=lambda pod: (
-            pod.unknown_server is not None,
-            pod.unknown_server is not None and not pod.unknown_server.owner_uid,
-        )
-    )
-    members = [_build_member_run(previous, e.key, pod, verdict) for e, pod, verdict in selected.members]
+    others.sort(key=_rank_other_pod)
+    members = [_build_member_run(previous, ensemble.key, pod, verdict) for ensemble, pod, verdict in selected.members]
+
     present = {pod.pod.uid for pod in (*others, *members)}
     deleted = [pod for pod in node.pods if pod.pod.uid not in present]  # deleted in the meantime, but still tracked
-    pods = (*(p for p in deleted if not p.member), *others, *(p for p in deleted if p.member), *members)
-    return PodListing(tuple(pods), _find_new_pods(state, node, (*others, *members), previous))
+    deleted_others = [pod for pod in deleted if not pod.member]
+    deleted_members = [pod for pod in deleted if pod.member]
+    return PodListing(
+        pods=(*deleted_others, *others, *deleted_members, *members),
+        new_pods=_find_new_pods(state, node, (*others, *members), previous),
+    )
+
+
+def _rank_other_pod(pod: PodRun) -> tuple[bool, bool]:
+    """Rank unknown servers after the other pods, since they can wait for each other's successors. Bare ones go last."""
+    is_server = pod.unknown_server is not None
+    is_bare_server = pod.unknown_server is not None and not pod.unknown_server.owner_uid
+    return is_server, is_bare_server
 
 
 def _find_unreviewed_pod(
@@ -81,6 +90,7 @@ def _find_unreviewed_pod(
     """Return an error if a pod is, or may be, a member of an ensemble that the plan does not have."""
     known_keys = {group.key for ensemble in state.ensembles for group in ensemble.parts}
     unreviewed = {e.key.uid for e in discover_ensembles(snapshot) if e.key not in known_keys}
+
     for pod, verdict in selected.others:
         if pod.owner is None:
             continue
@@ -95,48 +105,52 @@ def _find_unreviewed_pod(
 
 
 def _find_refused_pod(snapshot: ClusterSnapshot, node: str, selected: DrainSelection) -> ListingError | None:
-    verdicts = (entry[-1] for entry in (*selected.others, *selected.members))
-    if (refused := next((v for v in verdicts if v.action is DrainAction.REFUSE), None)) is None:
+    verdicts = [verdict for _, verdict in selected.others] + [verdict for _, _, verdict in selected.members]
+    refused = next((verdict for verdict in verdicts if verdict.action is DrainAction.REFUSE), None)
+    if refused is None:
         return None
+
     finding = next(iter(refused.findings), None)
     # A failed read may succeed next time, so involve the user only if they can change something.
     read_failed = finding is not None and finding.code == DAEMONSET_UNKNOWN_CODE
     needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
-    text = f"Cannot evict {refused.pod.name} from {node}: {finding.text if finding else 'not allowed'}"
+    reason = finding.text if finding else "not allowed"
+    text = f"Cannot evict {refused.pod.name} from {node}: {reason}"
     return ListingError(ListingFailure.NEEDS_USER if needs_user else ListingFailure.UNREAD, text)
 
 
 def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:
     """Return the options with each evicted unknown server's acknowledgment extended to its successors of any name."""
-    evicted = [
-        p for n in state.run.nodes for p in n.pods if p.unknown_server is not None and not p.step.awaits_eviction
-    ]
-    successor_codes = {
-        format_unknown_server_code(pod)
-        for pod in pods
-        for p in evicted
-        if p.unknown_server is not None
-        and pod.uid not in p.unknown_server.siblings
-        and is_related(p.pod, p.unknown_server, pod)
-    }
+    successor_codes: set[str] = set()
+    for server in state.iter_pods():
+        tracker = server.unknown_server
+        if tracker is not None and not server.step.awaits_eviction:
+            for pod in pods:
+                if pod.uid not in tracker.siblings and is_related(server.pod, tracker, pod):
+                    successor_codes.add(format_unknown_server_code(pod))
+
     options = state.run.plan.options
     return replace(options, acknowledged=options.acknowledged | successor_codes)
 
 
 def _build_other_run(previous: dict[str, PodRun], pod: Pod, verdict: PodDrainVerdict, *, is_continued: bool) -> PodRun:
     run = previous.get(pod.uid) or _apply_verdict(PodRun(verdict.pod, member=False, is_late=is_continued), verdict)
-    if verdict.action is DrainAction.EVICT and pod.spec.tolerates_cordon:
+    if verdict.action is not DrainAction.EVICT:
+        return run
+
+    if pod.spec.tolerates_cordon:
         run = replace(run, tracker=create_tracker(pod))  # its replacement may land on the same node
-    is_server = verdict.action is DrainAction.EVICT and any(
-        f.code == format_unknown_server_code(pod) for f in verdict.findings
-    )
-    return replace(run, unknown_server=create_tracker(pod)) if is_server and run.unknown_server is None else run
+    is_server = any(finding.code == format_unknown_server_code(pod) for finding in verdict.findings)
+    if is_server and run.unknown_server is None:
+        run = replace(run, unknown_server=create_tracker(pod))
+    return run
 
 
 def _build_member_run(previous: dict[str, PodRun], ensemble: EnsembleKey, pod: Pod, verdict: PodDrainVerdict) -> PodRun:
-    return previous.get(pod.uid) or _apply_verdict(
-        PodRun(verdict.pod, True, ensemble=ensemble, tracker=build_replacement_tracker(pod)), verdict
-    )
+    if pod.uid in previous:
+        return previous[pod.uid]
+    run = PodRun(verdict.pod, member=True, ensemble=ensemble, tracker=build_replacement_tracker(pod))
+    return _apply_verdict(run, verdict)
 
 
 def _apply_verdict(pod: PodRun, verdict: PodDrainVerdict) -> PodRun:
@@ -149,9 +163,8 @@ def _find_new_pods(
     state: MachineState, node: NodeRun, pods: tuple[PodRun, ...], previous: dict[str, PodRun]
 ) -> tuple[PodRun, ...]:
     """Return the pods that the review did not list and that have not been reported yet."""
-    plan = next((p for p in state.run.plan.nodes if p.name == node.name), None)
-    planned_uids = (
-        {m.pod.uid for m in plan.members} | {o.pod.uid for o in plan.others} if plan is not None else set[str]()
-    )
-    known_uids = planned_uids | previous.keys()
-    return tuple(p for p in pods if p.pod.uid not in known_uids and p.step is not PodStep.IGNORED)
+    known_uids = set(previous)
+    plan = next((plan for plan in state.run.plan.nodes if plan.name == node.name), None)
+    if plan is not None:
+        known_uids.update(planned.pod.uid for planned in (*plan.members, *plan.others))
+    return tuple(pod for pod in pods if pod.pod.uid not in known_uids and pod.step is not PodStep.IGNORED)

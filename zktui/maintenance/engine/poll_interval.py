@@ -33,25 +33,41 @@ def compute_poll_delay(ctx: StepContext) -> float:
 
 
 def _iter_delays(ctx: StepContext) -> Iterator[float]:
-    node, wait = ctx.run.node, ctx.run.check_wait
+    node = ctx.run.node
+    wait = ctx.run.check_wait
     if wait is not None:
         yield IDLE_POLL_INTERVAL if wait.is_overdue else ACTIVE_POLL_INTERVAL
-        return
-    if node is not None and node.active_work is not None:
-        yield ACTIVE_POLL_INTERVAL if exec_steps.is_start_due(ctx.state) else WORK_POLL_INTERVAL
-        if (time_left := node_work.get_time_left(ctx)) is not None and time_left > 0:
-            yield time_left
-        return
-    if node is not None and node.step is NodeStep.HOLD:
-        yield min(IDLE_POLL_INTERVAL, get_release_delay(ctx) or IDLE_POLL_INTERVAL)
-        hold = ctx.run.plan.options.hold
-        if hold.kind is HoldKind.SECONDS and node.since is not None:
-            yield node.since + hold.seconds - ctx.now
-        return
+    elif node is not None and node.active_work is not None:
+        yield from _iter_work_delays(ctx)
+    elif node is not None and node.step is NodeStep.HOLD:
+        yield from _iter_hold_delays(ctx)
+    else:
+        yield from _iter_move_delays(ctx)
+
+
+def _iter_work_delays(ctx: StepContext) -> Iterator[float]:
+    yield ACTIVE_POLL_INTERVAL if exec_steps.is_start_due(ctx.state) else WORK_POLL_INTERVAL
+    time_left = node_work.get_time_left(ctx)
+    if time_left is not None and time_left > 0:
+        yield time_left
+
+
+def _iter_hold_delays(ctx: StepContext) -> Iterator[float]:
+    yield IDLE_POLL_INTERVAL
+    if release_delay := get_release_delay(ctx):
+        yield release_delay
+    hold = ctx.run.plan.options.hold
+    if hold.kind is HoldKind.SECONDS and ctx.node.since is not None:
+        yield ctx.node.since + hold.seconds - ctx.now
+
+
+def _iter_move_delays(ctx: StepContext) -> Iterator[float]:
     yield ACTIVE_POLL_INTERVAL
-    for pod in node.pods if node is not None else ():
-        if pod.member:
-            yield from _iter_member_delays(ctx, pod)
+    if ctx.run.node is not None:
+        for pod in ctx.node.pods:
+            if pod.member:
+                yield from _iter_member_delays(ctx, pod)
+
     for gate in ctx.run.gates:
         if gate.progress is not None and not gate.is_open:
             elapsed, required = gate.progress
@@ -65,6 +81,7 @@ def _iter_member_delays(ctx: StepContext, pod: PodRun) -> Iterator[float]:
     awaits_scheduling = pod.step is PodStep.UNSCHEDULABLE and ctx.node.step is NodeStep.REJOIN
     if pod.step not in _MOVING_STEPS and not awaits_scheduling:
         return
+
     if period is not None and ensemble is not None:
         remaining = period.since + get_stabilization_period(ctx, ensemble) - ctx.now
         yield remaining if remaining > 0 else FAST_POLL_INTERVAL

@@ -7,6 +7,7 @@ that stays cordoned after its reboot or after the run's end, and a resumed run t
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from zktui.core import command_hints
 from zktui.core.interfaces import Reply, Success, failure_reason
@@ -19,50 +20,64 @@ from zktui.maintenance.state.node_annotations import build_protection, build_pro
 from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
 
 
+class ProtectionChange(NamedTuple):
+    request: AnnotateNode
+    mark: PauseReason
+    """Marked as reported when the request is sent, so that it is not tried twice."""
+
+
 def is_temporary(options: Options) -> bool:
     return options.protects_nodes and not options.keep_node
 
 
 def _is_needed(ctx: StepContext, node: NodeRun) -> bool:
-    is_back = (
-        node.step.is_finished or node.step.is_releasing or (node.work is not None and node.work.outcome is not None)
-    )
+    is_work_over = node.work is not None and node.work.outcome is not None
+    is_back = node.step.is_finished or node.step.is_releasing or is_work_over
     return is_temporary(ctx.run.plan.options) and ctx.state.closing is None and not is_back
 
 
-def find_change(ctx: StepContext) -> tuple[AnnotateNode, PauseReason] | None:
-    """Return the next change of a node's protection, and the mark that keeps it from being tried twice."""
-    return next(((c, mark) for c, mark in _iter_changes(ctx) if mark not in ctx.state.pause.reported_reasons), None)
+def find_change(ctx: StepContext) -> ProtectionChange | None:
+    """Return the next change of a node's protection that has not been tried yet."""
+    tried = ctx.state.pause.reported_reasons
+    return next((change for change in _iter_changes(ctx) if change.mark not in tried), None)
 
 
-def _iter_changes(ctx: StepContext) -> Iterator[tuple[AnnotateNode, PauseReason]]:
-    options, run = ctx.run.plan.options, ctx.run
+def _iter_changes(ctx: StepContext) -> Iterator[ProtectionChange]:
+    options = ctx.run.plan.options
     if options.keep_node or options.until is None:  # a resume can change "rebooted" to "replaced"
         return
+
     listed = {node.name: node for node in ctx.snapshot.nodes.value or ()}
-    for node in (node for node in run.nodes if node.cordoned_by_us):
-        observed, is_needed = find_node(ctx.snapshot, node.name) or listed.get(node.name), _is_needed(ctx, node)
-        is_overdue = run.check_wait is not None and run.check_wait.is_overdue
-        is_waiting = is_overdue or bool(run.awaiting_node) or ctx.state.closing is not None
-        if observed is None or not ctx.has_own_cordon(observed) or (node.step is NodeStep.UNCORDON and not is_waiting):
+    for node in ctx.run.nodes:
+        if not node.cordoned_by_us or _is_uncordon_imminent(ctx, node):
             continue
-        if is_needed != (SAVED_AUTOSCALER_ANNOTATION in observed.annotations):
+        observed = find_node(ctx.snapshot, node.name) or listed.get(node.name)
+        if observed is None or not ctx.has_own_cordon(observed):
+            continue
+
+        is_needed = _is_needed(ctx, node)
+        is_protected = SAVED_AUTOSCALER_ANNOTATION in observed.annotations
+        if is_needed != is_protected:
             patch = build_protection(observed) if is_needed else build_protection_removal(observed)
-            yield (
-                AnnotateNode(observed, patch),
-                PauseReason("protection", f"{node.uid} {is_needed} {ctx.state.closing}", ""),
-            )
+            mark = PauseReason("protection", f"{node.uid} {is_needed} {ctx.state.closing}", text="")
+            yield ProtectionChange(AnnotateNode(observed, patch), mark)
 
 
-def send_change(ctx: StepContext, change: AnnotateNode, mark: PauseReason) -> None:
-    ctx.mark_reported(mark)
-    name = change.node.name
-    text = (
-        f"Protecting {name} from autoscalers"
-        if _is_adding(change)
-        else f"Ending the protection of {name} from autoscalers"
-    )
-    ctx.send(change, JournalKind.NOTE, text, data={"code": "protection"}, routine=True)
+def _is_uncordon_imminent(ctx: StepContext, node: NodeRun) -> bool:
+    run = ctx.run
+    is_overdue = run.check_wait is not None and run.check_wait.is_overdue
+    is_held_up = is_overdue or bool(run.awaiting_node) or ctx.state.closing is not None
+    return node.step is NodeStep.UNCORDON and not is_held_up
+
+
+def send_change(ctx: StepContext, change: ProtectionChange) -> None:
+    ctx.mark_reported(change.mark)
+    name = change.request.node.name
+    if _is_adding(change.request):
+        text = f"Protecting {name} from autoscalers"
+    else:
+        text = f"Ending the protection of {name} from autoscalers"
+    ctx.send(change.request, JournalKind.NOTE, text, data={"code": "protection"}, routine=True)
 
 
 def _is_adding(change: AnnotateNode) -> bool:

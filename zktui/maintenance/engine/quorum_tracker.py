@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zktui.core.crowding import find_crowded_nodes
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.outcome import EnsembleCondition
-from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
+from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep, PodRun
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
@@ -27,15 +28,24 @@ ANNOUNCE_AFTER = 5.0
 
 def track_quorum(ctx: StepContext, election_causes: Mapping[EnsembleKey, str]) -> None:
     """Fold the latest snapshot into the run, and journal any change with the update that stopped the leader, if any."""
-    configs = {e.key: config for e in ctx.state.ensembles if (config := ctx.snapshot.get_config(e)) is not None}
-    ctx.update_observed(configs={**ctx.state.observed.configs, **configs})
+    _record_configs(ctx)
     quorums = [(ensemble, _evaluate_quorum(ctx, ensemble)) for ensemble in ctx.state.ensembles]
     for ensemble, quorum in quorums:
         _record_quorum(ctx, ensemble, quorum, election_causes[ensemble.key])
     ctx.update_observed(conditions=tuple(_assess_ensemble(ctx, ensemble, quorum) for ensemble, quorum in quorums))
+
     degraded = any(_has_member_down(ctx, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
     since = ctx.run.degraded_since if ctx.run.degraded_since is not None else ctx.now
     ctx.update_run(spare=_compute_spare([quorum for _, quorum in quorums]), degraded_since=since if degraded else None)
+
+
+def _record_configs(ctx: StepContext) -> None:
+    configs = dict(ctx.state.observed.configs)
+    for ensemble in ctx.state.ensembles:
+        config = ctx.snapshot.get_config(ensemble)
+        if config is not None:
+            configs[ensemble.key] = config
+    ctx.update_observed(configs=configs)
 
 
 def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
@@ -45,7 +55,8 @@ def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
     if ensemble_pods is None or ensemble_pods.value is None:
         voters = len(config.voters) if config is not None else 0
         problem = QuorumReason(QuorumCause.PODS_UNREAD, error=ensemble_pods.reason if ensemble_pods else "not read")
-        return QuorumStatus(QuorumHealth.UNKNOWN, voters, 0, problem=problem)
+        return QuorumStatus(QuorumHealth.UNKNOWN, voters, serving=0, problem=problem)
+
     pods = ctx.snapshot.get_member_pods(ensemble)
     return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)
 
@@ -59,24 +70,25 @@ def _compute_spare(quorums: list[QuorumStatus]) -> int | None:
 
 def _has_member_down(ctx: StepContext, ensemble: Ensemble) -> bool:
     """Return whether a member is down, or may be, because this run evicted it."""
-    pods = (pod for node in ctx.run.nodes for pod in node.pods if pod.member and pod.ensemble == ensemble.key)
+    pods = (pod for pod in ctx.state.iter_pods() if pod.member and pod.ensemble == ensemble.key)
     return any(pod.step.is_possibly_down for pod in pods)
 
 
 def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -> EnsembleCondition:
     """Compare the ensemble with its state at the start. A member that waits for a cordon left on request is excused."""
-    pods, reports = ctx.snapshot.get_member_pods(ensemble), ctx.snapshot.reports
-    names = {f"{pod.namespace}/{pod.name}": pod for pod in pods}
-    up = {n for n, p in names.items() if not p.is_terminating and p.uid in reports and reports[p.uid].has_serving_role}
-    at_start = _update_start_state(ctx, ensemble, up)
-    left_cordoned = (node for node in ctx.run.nodes if node.step is NodeStep.LEFT_CORDONED)
-    waiting = [p for node in left_cordoned for p in node.pods if p.ensemble == ensemble.key and p.step.is_down]
-    expected = len(at_start - {f"{p.pod.namespace}/{p.pod.name}" for p in waiting})
-    if ensemble.is_statefulset and (statefulset := ctx.snapshot.get_statefulset(ensemble).value) is not None:
-        expected = min(expected, statefulset.replicas - len(waiting))  # it may have been scaled down since
+    pods = ctx.snapshot.get_member_pods(ensemble)
+    by_name = {pod.key.qualified_name: pod for pod in pods}
+    up = {name for name, pod in by_name.items() if _is_up(ctx, pod)}
+    up_at_start = _update_start_state(ctx, ensemble, up)
+    down = by_name.keys() - up
+    if ensemble.is_statefulset:  # only its pods keep their names
+        down |= up_at_start - up
+
+    excused = _list_excused_members(ctx, ensemble)
+    expected = _count_expected_members(ctx, ensemble, up_at_start, excused)
     has_no_quorum = quorum.health is QuorumHealth.NO_QUORUM
-    is_accepted = quorum.health is not QuorumHealth.QUORUM and any(pod.outage_accepted for pod in waiting)
-    down = (names.keys() | at_start if ensemble.is_statefulset else names.keys()) - up
+    is_accepted = quorum.health is not QuorumHealth.QUORUM and any(pod.outage_accepted for pod in excused)
+
     config = ctx.state.observed.configs.get(ensemble.key)
     is_spread = len({pod.node for pod in pods}) == len(pods)
     return EnsembleCondition(
@@ -84,14 +96,38 @@ def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus)
         _describe_condition(quorum, down),
         is_degraded=not is_accepted and (has_no_quorum or len(up) < expected),
         has_accepted_outage=is_accepted,
-        crowded=() if is_spread else find_crowded_nodes(assemble_members(pods, reports, config), config),
+        crowded=() if is_spread else find_crowded_nodes(assemble_members(pods, ctx.snapshot.reports, config), config),
     )
+
+
+def _is_up(ctx: StepContext, pod: Pod) -> bool:
+    report = ctx.snapshot.reports.get(pod.uid)
+    return not pod.is_terminating and report is not None and report.has_serving_role
+
+
+def _list_excused_members(ctx: StepContext, ensemble: Ensemble) -> list[PodRun]:
+    excused: list[PodRun] = []
+    for node in ctx.run.nodes:
+        if node.step is NodeStep.LEFT_CORDONED:
+            excused += [pod for pod in node.pods if pod.ensemble == ensemble.key and pod.step.is_down]
+    return excused
+
+
+def _count_expected_members(
+    ctx: StepContext, ensemble: Ensemble, up_at_start: frozenset[str], excused: list[PodRun]
+) -> int:
+    expected = len(up_at_start - {pod.pod.qualified_name for pod in excused})
+    statefulset = ctx.snapshot.get_statefulset(ensemble).value if ensemble.is_statefulset else None
+    if statefulset is None:
+        return expected
+    return min(expected, statefulset.replicas - len(excused))  # it may have been scaled down since
 
 
 def _describe_condition(quorum: QuorumStatus, down: set[str]) -> str:
     if not down or quorum.health is QuorumHealth.UNKNOWN or quorum.is_fully_serving:
         return describe_quorum(quorum)
-    return f"{describe_quorum(quorum)}; not up: {summarize_names(name.partition('/')[2] for name in sorted(down))}"
+    pod_names = (qualified_name.partition("/")[2] for qualified_name in sorted(down))
+    return f"{describe_quorum(quorum)}; not up: {summarize_names(pod_names)}"
 
 
 def _update_start_state(ctx: StepContext, ensemble: Ensemble, up: set[str]) -> frozenset[str]:
@@ -106,25 +142,54 @@ def _update_start_state(ctx: StepContext, ensemble: Ensemble, up: set[str]) -> f
 
 def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, update: str) -> None:
     old = ctx.state.observed.quorums.get(ensemble.key)
-    poll_window = (ctx.snapshot.at, ctx.now)
-    # A run acts on timeouts as on a loss, which is the safe side. Its report tells them apart by `late`.
-    health = QuorumHealth.NO_QUORUM if quorum.late else quorum.health
-    new = QuorumObservation(health.value, quorum.serving, quorum.leader, poll_window, bool(quorum.late), ctx.now)
-    if health is not QuorumHealth.QUORUM:
-        since = old.missing_since if old is not None and old.missing_since is not None else ctx.now
-        new = replace(new, missing_since=since, is_announced=ctx.now - since >= ANNOUNCE_AFTER)
-    text = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
-    text, routine = ctx.label_ensemble(ensemble, text), old is None or not _is_news(ctx, ensemble, old, new)
-    if old and replace(old, poll_window=poll_window, journaled_at=ctx.now, is_announced=new.is_announced) == new:
+    new = _build_observation(ctx, quorum, old)
+    description = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
+    text = ctx.label_ensemble(ensemble, description)
+    routine = old is None or not _is_news(ctx, ensemble, old, new)
+
+    if old is None or _has_changed(old, new):
+        data = _change_to_json(ensemble, quorum, old, new)
+        if update:
+            data["update"] = update
+        ctx.record(JournalKind.QUORUM, text, data=data, routine=routine)
+    else:
         is_due = quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL
         if is_due or not routine:
-            ctx.record(JournalKind.POLL, text, data={"polled": [*poll_window]}, routine=routine)
+            ctx.record(JournalKind.POLL, text, data={"polled": [*new.poll_window]}, routine=routine)
         else:
             new = replace(new, journaled_at=old.journaled_at)
-        ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})
-        return
+
     ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})
-    data: dict[str, JsonValue] = {
+
+
+def _build_observation(ctx: StepContext, quorum: QuorumStatus, old: QuorumObservation | None) -> QuorumObservation:
+    # A run acts on timeouts as on a loss, which is the safe side. Its report tells them apart by `late`.
+    health = QuorumHealth.NO_QUORUM if quorum.late else quorum.health
+    new = QuorumObservation(
+        health=health.value,
+        serving=quorum.serving,
+        leader=quorum.leader,
+        poll_window=(ctx.snapshot.at, ctx.now),
+        late=bool(quorum.late),
+        journaled_at=ctx.now,
+    )
+    if health is QuorumHealth.QUORUM:
+        return new
+
+    since = old.missing_since if old is not None and old.missing_since is not None else ctx.now
+    return replace(new, missing_since=since, is_announced=ctx.now - since >= ANNOUNCE_AFTER)
+
+
+def _has_changed(old: QuorumObservation, new: QuorumObservation) -> bool:
+    """Return whether the observations differ in more than the passage of time."""
+    aged = replace(old, poll_window=new.poll_window, journaled_at=new.journaled_at, is_announced=new.is_announced)
+    return aged != new
+
+
+def _change_to_json(
+    ensemble: Ensemble, quorum: QuorumStatus, old: QuorumObservation | None, new: QuorumObservation
+) -> dict[str, JsonValue]:
+    return {
         "ensemble": f"{ensemble.namespace}/{ensemble.name}",
         "health": new.health,
         "serving": quorum.serving,
@@ -133,12 +198,9 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
         "late": new.late,
         "leader": quorum.leader,
         "epoch": quorum.epoch,
-        "reading": [*poll_window],
+        "reading": [*new.poll_window],
         "before": [*old.poll_window] if old is not None else None,
     }
-    if update:
-        data["update"] = update
-    ctx.record(JournalKind.QUORUM, text, data=data, routine=routine)
 
 
 def _is_news(ctx: StepContext, ensemble: Ensemble, old: QuorumObservation, new: QuorumObservation) -> bool:

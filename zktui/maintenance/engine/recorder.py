@@ -61,22 +61,26 @@ class RunRecorder:
         if self._last_snapshot_at is not None:
             self._longest_poll_gap = max(self._longest_poll_gap, snapshot.at - self._last_snapshot_at)
         self._last_snapshot_at = snapshot.at
+
         if self._probe is None or self._finished:
             return
         for ensemble in ensembles:
             pods = snapshot.pods.get(ensemble.key)
             if pods is not None and pods.value is not None:
                 self._probe.start(ensemble, snapshot.get_member_pods(ensemble))
+
         if not self._probe_off_reason and (reason := self._probe.summarize().off):
             self._probe_off_reason = reason
-            self._append(JournalEvent(0, 0.0, JournalKind.NOTE, reason, data={"code": "probe-off"}))
+            self._append(
+                JournalEvent(seq=0, timestamp=0.0, kind=JournalKind.NOTE, text=reason, data={"code": "probe-off"})
+            )
 
     def on_transition(self, before: MachineState, after: MachineState) -> None:
         """Write the Events for a state transition in the background."""
         self._resumed = after.start.part > 1
-        self._last_poll = max(
-            (observation.poll_window for observation in after.observed.quorums.values()), default=None
-        )
+        poll_windows = (observation.poll_window for observation in after.observed.quorums.values())
+        self._last_poll = max(poll_windows, default=None)
+
         if self._event_recorder is None:
             return
         for event in build_events(before, after):
@@ -98,7 +102,9 @@ class RunRecorder:
             self._reported_errors.add(reason)
             target = f"{event.kind} {event.name}"
             text = f"Cannot write Event {event.reason} on {target}: {reason}"
-            self._append(JournalEvent(0, 0.0, JournalKind.NOTE, text, data={"code": "event-failed"}))
+            self._append(
+                JournalEvent(seq=0, timestamp=0.0, kind=JournalKind.NOTE, text=text, data={"code": "event-failed"})
+            )
 
     async def finish(self) -> None:
         """Stop the probe and journal its results, once the run has ended or is left unattended. Never raises."""
@@ -107,27 +113,36 @@ class RunRecorder:
         if self._probe is not None:
             with contextlib.suppress(TimeoutError):
                 summary = await asyncio.wait_for(self._probe.stop(), SHUTDOWN_TIMEOUT)
+
         if self._event_tasks:
             _, pending = await asyncio.wait(self._event_tasks, timeout=SHUTDOWN_TIMEOUT)
             for task in pending:
                 task.cancel()
+        self._journal_totals(summary)
+
+    def _journal_totals(self, summary: ProbeSummary | None) -> None:
         data: dict[str, JsonValue] = {"readings": self._snapshot_count, "widest": round(self._longest_poll_gap, 3)}
         if self._last_poll is not None:
             data["polled"] = [*self._last_poll]
         if summary is not None:
             data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(summary))))
+
         text = describe_client_impact(summary, resumed=self._resumed)
+        has_results = summary is not None and bool(summary.sessions)
         self._append(
-            JournalEvent(0, 0.0, JournalKind.TOTALS, text, data=data, is_routine=not (summary and summary.sessions))
+            JournalEvent(
+                seq=0, timestamp=0.0, kind=JournalKind.TOTALS, text=text, data=data, is_routine=not has_results
+            )
         )
 
 
 def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = False) -> str:
     """Describe this process's probe results in one line. They do not cover a resumed run's earlier parts."""
-    if summary is not None and summary.off and not summary.sessions:
-        return summary.off
-    if summary is None or not summary.sessions:
+    if summary is None:
         return "No client probe"
+    if not summary.sessions:
+        return summary.off or "No client probe"
+
     failed = f"{summary.failures}/{summary.operations} operations failed"
     sessions = format_count(len(summary.sessions), "session")
     since = " since the run was resumed" if resumed else ""

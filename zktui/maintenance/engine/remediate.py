@@ -30,7 +30,7 @@ from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.out_of_service import find_in_service_action
-from zktui.maintenance.state.run_state import MachineState, PauseReason, StepContext, find_node
+from zktui.maintenance.state.run_state import MachineState, PauseReason, RequestedAction, StepContext, find_node
 from zktui.util.structs import replace
 
 REMEDIATION_KINDS = (
@@ -55,6 +55,13 @@ def has_pending_remediation(state: MachineState) -> bool:
     return state.requests.action is not None or bool(state.requests.remediations)
 
 
+def get_requested_action(state: MachineState) -> Action | None:
+    if state.requests.action is None:
+        return None
+    action, _ = state.requests.action
+    return action
+
+
 async def send_remediation(cluster: KubeClient, change: Remediation) -> Reply[object]:
     """Send the change as a single request."""
     match change:
@@ -77,7 +84,7 @@ def request_remediation(ctx: StepContext, command: RunCommand) -> None:
         ctx.update_run(message=f'Nothing was changed. Type "{action.confirmation}" to confirm')
     else:
         ctx.record(JournalKind.REMEDIATE, f"Requested by {ctx.user}: {action.text}")
-        ctx.update_requests(action=(action, command.confirmation))
+        ctx.update_requests(action=RequestedAction(action, command.confirmation))
 
 
 def _find_automatic_untaint(ctx: StepContext) -> Action | None:
@@ -87,13 +94,20 @@ def _find_automatic_untaint(ctx: StepContext) -> Action | None:
     the node becomes Ready only after its hold, the action is requested once.
     """
     node = ctx.run.node
-    observed = find_node(ctx.snapshot, node.name) if node is not None else None
-    action = find_in_service_action(observed, ctx.run.id) if observed is not None and observed.ready is True else None
-    if node is None or action is None:
+    if node is None:
         return None
+    observed = find_node(ctx.snapshot, node.name)
+    if observed is None or observed.ready is not True:
+        return None
+    action = find_in_service_action(observed, ctx.run.id)
+    if action is None:
+        return None
+
     if ctx.run.awaiting_node:
-        return action if ctx.mark_reported(PauseReason("in-service", node.name, action.text)) else None
-    return action if node.step is NodeStep.HOLD and ctx.run.plan.options.hold.kind is HoldKind.SECONDS else None
+        is_first_request = ctx.mark_reported(PauseReason("in-service", node.name, action.text))
+        return action if is_first_request else None
+    is_timed_hold = node.step is NodeStep.HOLD and ctx.run.plan.options.hold.kind is HoldKind.SECONDS
+    return action if is_timed_hold else None
 
 
 def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
@@ -102,24 +116,38 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
     A snapshot that was in flight during the request may lack the necessary data, so the action waits for the next one.
     """
     if not has_pending_remediation(ctx.state) and (untaint := _find_automatic_untaint(ctx)) is not None:
-        ctx.update_requests(action=(untaint, untaint.confirmation))
-    scope = ctx.state.scope
-    if ctx.state.requests.action is not None and has_leases and scope is not None and scope.for_gates:
-        action, confirmation = ctx.state.requests.action
-        ctx.update_requests(action=None)
-        try:
-            changes = plan_remediation(
-                action, confirmation, ctx.snapshot, ctx.state.ensembles, ctx.now, ctx.state.holder
-            )
-            if needs_quorum(action):
-                _require_open_gates(ctx, action)
-        except RemediationRejectedError as error:
-            ctx.record(JournalKind.REMEDIATE, f"Nothing was changed: {error}", data={"code": error.code})
-            ctx.set_message(f"Nothing was changed: {error}")
-            return False
-        ctx.update_requests(remediations=changes)
-    if not ctx.state.requests.remediations or not has_leases:
+        ctx.update_requests(action=RequestedAction(untaint, untaint.confirmation))
+    if not has_leases:
         return False
+
+    request = ctx.state.requests.action
+    has_gate_data = ctx.state.scope is not None and ctx.state.scope.for_gates
+    if request is not None and has_gate_data and not _prepare_changes(ctx, request):
+        return False
+
+    if not ctx.state.requests.remediations:
+        return False
+    _send_next_change(ctx)
+    return True
+
+
+def _prepare_changes(ctx: StepContext, request: RequestedAction) -> bool:
+    """Replace the request with the changes that carry it out. Return False if it is rejected."""
+    action, confirmation = request
+    ctx.update_requests(action=None)
+    try:
+        changes = plan_remediation(action, confirmation, ctx.snapshot, ctx.state.ensembles, ctx.now, ctx.state.holder)
+        if needs_quorum(action):
+            _require_open_gates(ctx, action)
+    except RemediationRejectedError as error:
+        ctx.record(JournalKind.REMEDIATE, f"Nothing was changed: {error}", data={"code": error.code})
+        ctx.set_message(f"Nothing was changed: {error}")
+        return False
+    ctx.update_requests(remediations=changes)
+    return True
+
+
+def _send_next_change(ctx: StepContext) -> None:
     change, *rest = ctx.state.requests.remediations
     if lease_renewal.announce_intent(ctx, IntentVerb.REMEDIATE, describe_remediation(change)):
         ctx.update_requests(remediations=tuple(rest))
@@ -127,7 +155,6 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
             # Keep this run's own taint from being reported as a foreign disruption.
             ctx.mark_reported(build_taint_reason(change.node.name, change.taint.key))
         ctx.send(change, JournalKind.REMEDIATE, f"Sending the request to {describe_remediation(change)}")
-    return True
 
 
 def _require_open_gates(ctx: StepContext, action: Action) -> None:
@@ -189,9 +216,11 @@ async def run_remediation(
         namespace: LeaseLock(cluster, clock, namespace, holder)
         for namespace in list_affected_namespaces(action, snapshot, ensembles)
     }
+
     try:
         for lease in leases.values():
             await lease.acquire()
+
         if needs_quorum(action):
             ensemble, _ = find_member(action.target, snapshot, ensembles)
             monitor = MemberMonitor(cluster, members, clock, ensemble)
@@ -199,9 +228,9 @@ async def run_remediation(
             snapshot = monitor.snapshot
         elif leases:
             snapshot = await read_snapshot(cluster, members, clock, scope)
-        snapshot = replace(
-            snapshot, leases={n: observation for n, observation in snapshot.leases.items() if n in leases}
-        )
+
+        own_lease_reads = {namespace: read for namespace, read in snapshot.leases.items() if namespace in leases}
+        snapshot = replace(snapshot, leases=own_lease_reads)
         changes = plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), holder)
         return await _apply_changes(cluster, clock, journal, changes)
     except RemediationRejectedError as error:
@@ -220,9 +249,11 @@ async def _wait_for_gates(
     """
 
     async def read_gates() -> Sequence[Gate]:
-        snapshot, ensembles = await monitor.poll(), (monitor.ensemble,)
+        snapshot = await monitor.poll()
+        ensembles = (monitor.ensemble,)
         plan_remediation(action, confirmation, snapshot, ensembles, clock.now())  # fail now if it would be rejected
-        return monitor.evaluate_gates(find_member(action.target, snapshot, ensembles)[1], None, lease)
+        _, pod = find_member(action.target, snapshot, ensembles)
+        return monitor.evaluate_gates(pod, options=None, lease=lease)
 
     await monitor.wait_for_gates(lease, read_gates)
 
@@ -233,12 +264,14 @@ def list_affected_namespaces(
     """Return the namespaces whose members the action removes."""
     match action.kind:
         case ActionKind.OUT_OF_SERVICE:
-            namespaces = {
-                e.namespace for e in ensembles if any(p.node == action.target for p in snapshot.get_member_pods(e))
-            }
+            namespaces: set[str] = set()
+            for ensemble in ensembles:
+                if any(pod.node == action.target for pod in snapshot.get_member_pods(ensemble)):
+                    namespaces.add(ensemble.namespace)
             return tuple(sorted(namespaces))
         case ActionKind.DISCARD_MEMBER:
-            return (action.target.partition("/")[0],)
+            namespace, _, _ = action.target.partition("/")
+            return (namespace,)
         case _:
             return ()
 
@@ -247,9 +280,9 @@ async def _apply_changes(cluster: KubeClient, clock: Clock, journal: Journal, ch
     done: list[str] = []
     for change in changes:
         text = f"Sending the request to {describe_remediation(change)}"
-        journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REMEDIATE, text))
+        journal.append(JournalEvent(seq=0, timestamp=clock.timestamp(), kind=JournalKind.REMEDIATE, text=text))
         result, succeeded = interpret_reply(change, await send_remediation(cluster, change))
-        journal.append(JournalEvent(0, clock.timestamp(), JournalKind.REPLY, result))
+        journal.append(JournalEvent(seq=0, timestamp=clock.timestamp(), kind=JournalKind.REPLY, text=result))
         if not succeeded:
             before = f" Already done: {'; '.join(done)}." if done else ""
             raise RunStartError(f"{result}.{before}", "Check the cluster before you try again.")

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Sequence
 from zktui.core.interfaces import ClientProbe, Clock, LogSource, MemberClient
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.model.client_sessions import JSON_KEY, ExpiryStep, SessionCount
-from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeStep, PodStep, Run
+from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, NodeStep, PodStep, Run
 from zktui.maintenance.report.session_counts import collect_session_counts
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState
@@ -43,12 +43,13 @@ class RunSessions:
         probe: ClientProbe | None = None,
         earlier_events: Sequence[JournalEvent] = (),
     ) -> None:
-        """`earlier_events` are those of a resumed run's earlier parts on this machine."""
+        """Create the counters. `earlier_events` is the journal of a resumed run's earlier parts on this machine."""
         self._clock = clock
         self._probe = probe
         self._counters: list[SessionCounter] = []
         self._journaled: dict[str, tuple[float, SessionCount]] = {}
         """The time and the count of the last journal entry, by ensemble."""
+
         earlier = {count.ensemble: count for count in collect_session_counts(earlier_events)}
         for ensemble in state.ensembles:
             name = f"{ensemble.namespace}/{ensemble.name}"
@@ -58,13 +59,16 @@ class RunSessions:
             )
             if so_far is not None:
                 self._journaled[name] = -math.inf, so_far
+
             if state.run.plan.options.probe and (killed_at := _find_kill_time(earlier_events)) is not None:
                 lost_at = clock.now() - max(0.0, clock.timestamp() - killed_at - LEASE_RENEWAL_MARGIN)
                 counter.ledger.inherit_abandoned(ensemble.statefulset.replicas, lost_at)
             self._counters.append(counter)
 
     def update(self, snapshot: ClusterSnapshot, state: MachineState) -> None:
-        for counter in () if state.start.abandoning else self._counters:
+        if state.start.abandoning:
+            return
+        for counter in self._counters:
             counter.update(snapshot, state.drain.evicted)
 
     def start_reads(self) -> None:
@@ -80,13 +84,17 @@ class RunSessions:
     def count(self, run: Run, append: Callable[[JournalEvent], object]) -> tuple[SessionCount, ...]:
         """Return the counts, with the new expiries in the run's current step. `append` journals what has changed."""
         node = run.node
-        step, name = (
-            (ExpiryStep.END, "") if node is None else (_EXPIRY_STEPS.get(node.step, ExpiryStep.WAIT), node.name)
-        )
-        is_stopping = node is not None and any(pod.step in (PodStep.EVICT, PodStep.TERMINATING) for pod in node.pods)
-        if is_stopping or (node is not None and node.active_work is not None):  # A reboot stops the DaemonSets' pods.
+        if node is None:
+            step = ExpiryStep.END
+            name = ""
+        else:
+            step = _EXPIRY_STEPS.get(node.step, ExpiryStep.WAIT)
+            name = node.name
+
+        if node is not None and _may_be_stopping_pods(node):
             for counter in self._counters:
                 counter.ledger.record_disruption(self._clock.now())
+
         counts = tuple(counter.count(step, name) for counter in self._counters)
         for count in counts:
             self._journal(count, name, append)
@@ -98,24 +106,30 @@ class RunSessions:
         journaled_at, journaled = self._journaled.get(count.ensemble, (-math.inf, None))
         if not count.has_source or now - journaled_at < JOURNAL_INTERVAL:
             return
-        changed = replace(count, steps=tuple(s for s in count.steps if journaled is None or s not in journaled.steps))
+
+        journaled_steps = journaled.steps if journaled is not None else ()
+        changed = replace(count, steps=tuple(step for step in count.steps if step not in journaled_steps))
         if changed.steps:
-            text = "; ".join(step.describe() for step in changed.steps)
-            if own := count.maybe_own - (journaled.maybe_own if journaled is not None else 0):
-                text += f". {own} may be zktui's own"
+            text = _describe_new_expiries(changed, journaled)
+            self._journaled[count.ensemble] = (now, count)
         elif journaled is None or not journaled.has_source:
-            before = count.ephemerals_before
-            text = "Counting expired sessions" + (
-                "" if before is None else f" ({format_count(before, 'ephemeral znode')})"
-            )
+            text = _describe_start(count)
+            self._journaled[count.ensemble] = (-math.inf, count)  # the first expiry is journaled at once
         else:
             return
-        self._journaled[count.ensemble] = now if changed.steps else -math.inf, count
-        text = f"{count.ensemble}: {text}" if self._counters[1:] else text
+
+        if len(self._counters) > 1:
+            text = f"{count.ensemble}: {text}"
         data = changed.to_json() | {"expired": count.expired}
         append(
             JournalEvent(
-                0, 0.0, JournalKind.SESSIONS, text, node, data={JSON_KEY: [data]}, is_routine=not changed.steps
+                seq=0,
+                timestamp=0.0,
+                kind=JournalKind.SESSIONS,
+                text=text,
+                node=node,
+                data={JSON_KEY: [data]},
+                is_routine=not changed.steps,
             )
         )
 
@@ -123,6 +137,26 @@ class RunSessions:
         """Return the probe's ephemeral znodes. Each session that writes has one."""
         sessions = self._probe.summarize().sessions if self._probe is not None else ()
         return sum(session.writes > 0 for session in sessions if (session.namespace, session.home) in pods)
+
+
+def _may_be_stopping_pods(node: NodeRun) -> bool:
+    is_evicting = any(pod.step in (PodStep.EVICT, PodStep.TERMINATING) for pod in node.pods)
+    return is_evicting or node.active_work is not None  # A reboot stops the DaemonSets' pods.
+
+
+def _describe_start(count: SessionCount) -> str:
+    text = "Counting expired sessions"
+    if count.ephemerals_before is not None:
+        text += f" ({format_count(count.ephemerals_before, 'ephemeral znode')})"
+    return text
+
+
+def _describe_new_expiries(changed: SessionCount, journaled: SessionCount | None) -> str:
+    text = "; ".join(step.describe() for step in changed.steps)
+    journaled_own = journaled.maybe_own if journaled is not None else 0
+    if new_own := changed.maybe_own - journaled_own:
+        text += f". {new_own} may be zktui's own"
+    return text
 
 
 def _find_kill_time(events: Sequence[JournalEvent]) -> float | None:

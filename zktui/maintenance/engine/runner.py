@@ -9,7 +9,7 @@ A change in the store wakes a waiting run. The store is never the basis of a dec
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable, Collection, Hashable
+from collections.abc import AsyncGenerator, Callable, Collection, Hashable, Iterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from itertools import zip_longest
 from typing import cast
@@ -17,7 +17,7 @@ from typing import cast
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.absences import AbsenceCause, CauseFinder, CauseMonitor, find_absences
+from zktui.core.diagnosis.absences import Absence, AbsenceCause, CauseFinder, CauseMonitor, find_absences
 from zktui.core.interfaces import (
     ClientProbe,
     Clock,
@@ -103,17 +103,20 @@ async def watch_store(
 
 def _compute_fingerprint(view: ClusterView, ensembles: Collection[EnsembleKey]) -> Hashable:
     """Return a comparable summary of the ensembles' pod states, member modes and PDB counts."""
-    views = [ensemble_view for ensemble_view in view.ensembles if ensemble_view.ensemble.key in ensembles]
-    members = [
-        (m.pod.uid, m.pod.node, m.pod.phase, m.pod.ready, m.pod.is_terminating, m.pod.reason, m.report.mode)
-        for ensemble_view in views
-        for m in ensemble_view.members
-    ]
-    budgets = [
-        (b.uid, b.disruptions_allowed, b.current_healthy, b.desired_healthy, b.expected_pods)
-        for ensemble_view in views
-        for b in ensemble_view.budgets
-    ]
+    members: list[Hashable] = []
+    budgets: list[Hashable] = []
+    for ensemble_view in view.ensembles:
+        if ensemble_view.ensemble.key not in ensembles:
+            continue
+        for member in ensemble_view.members:
+            pod = member.pod
+            members.append(
+                (pod.uid, pod.node, pod.phase, pod.ready, pod.is_terminating, pod.reason, member.report.mode)
+            )
+        for pdb in ensemble_view.budgets:
+            budgets.append(
+                (pdb.uid, pdb.disruptions_allowed, pdb.current_healthy, pdb.desired_healthy, pdb.expected_pods)
+            )
     return tuple(members), tuple(budgets)
 
 
@@ -238,6 +241,7 @@ class Engine:
                     watch_store(self._store_watch, keys, self._on_store_change)
                 )
             self._feed(StartInput())
+
         try:
             await self._ended.wait()
         except asyncio.CancelledError:
@@ -258,16 +262,22 @@ class Engine:
             await self._cause_monitor.close()
         await self._sessions.close()
         await self._recorder.finish()
+
         if last_event is not None:
             self._append(last_event)
         if isinstance(self._journal, FileJournal):
-            try:
-                problem = save_report(self._journal.path)
-            except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
-                problem = f"Internal error: cannot create the report ({type(error).__name__}: {error})."
-            if problem:
-                self._append(JournalEvent(0, 0.0, JournalKind.NOTE, problem, data={"code": "report-failed"}))
+            self._save_report(self._journal)
         self._notify()
+
+    def _save_report(self, journal: FileJournal) -> None:
+        try:
+            problem = save_report(journal.path)
+        except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
+            problem = f"Internal error: cannot create the report ({type(error).__name__}: {error})."
+        if problem:
+            self._append(
+                JournalEvent(seq=0, timestamp=0.0, kind=JournalKind.NOTE, text=problem, data={"code": "report-failed"})
+            )
 
     async def _detach(self) -> None:
         """Stop taking steps. A change in flight is awaited, so that its outcome reaches the journal."""
@@ -278,22 +288,28 @@ class Engine:
             and not isinstance(self._state.pending_effect, ReadSnapshot)
         ):
             await asyncio.wait({self._task})
+
         self._ended.set()
         for task in (self._task, self._timer, self._watch_task):
             if task is not None:
                 task.cancel()
+
         if self.run.outcome is not None:  # it has journaled its end, and only the release of its Lease may be missing
             await self._finish_once()
             return
+
         self._count_sessions()
         outcome = self.outcome
         self._state = replace(self._state, run=replace(self.run, outcome=outcome))
-        await self._finish_once(JournalEvent(0, 0.0, JournalKind.NOTE, outcome.message, data=outcome.to_json()))
+        await self._finish_once(
+            JournalEvent(seq=0, timestamp=0.0, kind=JournalKind.NOTE, text=outcome.message, data=outcome.to_json())
+        )
 
     def _feed(self, event: Input) -> None:
         """Step the state machine with one input and start its effects. A bug fails the run and lists its cordons."""
         if self._ended.is_set():
             return
+
         before = self._state
         try:
             self._count_sessions()
@@ -304,6 +320,7 @@ class Engine:
                 self._state, _ = step(self._state, JournalFailureInput(journal_error), self._clock.now())
         except Exception as error:  # noqa: BLE001 - a bug must end the run with a list of its cordons
             self._on_internal_error(error)
+
         self._recorder.on_transition(before, self._state)
         self._notify()
 
@@ -333,10 +350,7 @@ class Engine:
                     if journal_error := self._append(event, sync=not isinstance(following, AppendEvent)):
                         return journal_error
                 case SetTimer(at):
-                    self._stop_timer()
-                    if self._store_changed:
-                        at, self._store_changed = min(at, self._clock.now() + WATCH_WAKE_DELAY), False
-                    self._timer = asyncio.get_running_loop().create_task(self._run_timer(at))
+                    self._set_timer(at)
                 case ReadSnapshot():
                     self._task = asyncio.get_running_loop().create_task(self._read_snapshot(effect))
                 case EvictPods(evictions):
@@ -353,6 +367,13 @@ class Engine:
         except JournalError as error:
             return str(error)
         return ""
+
+    def _set_timer(self, at: float) -> None:
+        self._stop_timer()
+        if self._store_changed:
+            at = min(at, self._clock.now() + WATCH_WAKE_DELAY)
+            self._store_changed = False
+        self._timer = asyncio.get_running_loop().create_task(self._run_timer(at))
 
     async def _run_timer(self, at: float) -> None:
         await self._clock.sleep(max(0.0, at - self._clock.now()))
@@ -379,9 +400,10 @@ class Engine:
             snapshot = await read_snapshot(
                 self._cluster, self._member_client, self._clock, effect.scope, self._state.snapshot
             )
+
             ensembles = self._state.ensembles
             self._timeline.sample(snapshot, ensembles)
-            self._members = tuple(member for e in ensembles for member in snapshot.list_members(e))
+            self._members = tuple(member for ensemble in ensembles for member in snapshot.list_members(ensemble))
             self._recorder.on_snapshot(snapshot, ensembles)
             self._sessions.update(snapshot, self._state)
             causes = self._update_causes(snapshot)
@@ -398,10 +420,13 @@ class Engine:
         """Return the causes known so far. Lookups run in the background, so no snapshot waits for them."""
         if self._cause_monitor is None:
             return ()
-        listed = (e for e in self._state.ensembles if e.key in snapshot.pods and snapshot.pods[e.key].value is not None)
-        return self._cause_monitor.update(
-            a for e in listed for a in find_absences(e, snapshot.list_members(e), snapshot.get_config(e))
-        )
+        return self._cause_monitor.update(self._iter_absences(snapshot))
+
+    def _iter_absences(self, snapshot: ClusterSnapshot) -> Iterator[Absence]:
+        for ensemble in self._state.ensembles:
+            pods = snapshot.pods.get(ensemble.key)
+            if pods is not None and pods.value is not None:
+                yield from find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
 
     async def _apply_change(self, change: Change) -> None:
         if isinstance(change, EvictPod) and self._is_member_announced():
@@ -439,9 +464,11 @@ class Engine:
 
     def _on_internal_error(self, error: Exception) -> None:
         log_crash(error)
-        reason, now = f"Internal error: the run stopped ({type(error).__name__}: {error})", self._clock.now()
+        reason = f"Internal error: the run stopped ({type(error).__name__}: {error})"
+        now = self._clock.now()
         outcome = build_outcome(replace(self._state, closing=RunStatus.FAILED), reason, now)
         data = outcome.to_json() | {"code": "internal-error"}
-        self._append(JournalEvent(0, 0.0, JournalKind.FAILED, outcome.message, data=data))
+        self._append(JournalEvent(seq=0, timestamp=0.0, kind=JournalKind.FAILED, text=outcome.message, data=data))
+
         failed = replace(self.run, status=RunStatus.FAILED, reason=reason, reason_code="internal-error", ended_at=now)
         self._state = replace(self._state, run=replace(failed, message=outcome.message, outcome=outcome))

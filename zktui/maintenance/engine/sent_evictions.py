@@ -106,15 +106,18 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
     observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
     if observed is None or (pod.retry_at is not None and ctx.now < pod.retry_at):
         return
+
     budgets = ctx.snapshot.get_budgets(pod.pod.namespace)
     if pod.is_server and not budgets.is_fresh(ctx.now):
         fail_on_pod_timeout(ctx, pod, f"for the outcome of the eviction of {ctx.name_pod(pod.pod)}", budgets.reason)
         return
-    granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
+    covering = find_pod_budgets(observed, budgets.value or ())
+    granting = [budget for budget in covering if observed.name in budget.disrupted_pods]
     if granting:
         note = f"listed as disrupted in PDB {granting[0].name}; the deletion may still follow"
         ctx.update_pod(pod.pod.uid, note=note)
         return
+
     # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
     if pod.is_server:
         ctx.note("not-evicted", f"{ctx.name_pod(pod.pod)} was not evicted. Repeating the pre-eviction checks", pod.pod)
@@ -122,42 +125,53 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
 
 
 def _track_termination(ctx: StepContext, pod: PodRun) -> None:
+    node = find_node(ctx.snapshot, ctx.node.name)
+    is_node_down = node is not None and node.ready is not True
+    node_hint = f": {ctx.node.name} is NotReady" if is_node_down else ""
+    ctx.update_pod(pod.pod.uid, note=f"terminating{node_hint}")
+    ctx.set_message(f"{ctx.name_pod(pod.pod)} is terminating{node_hint}")
+
     observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    if observed is not None and not pod.member:
+        finding = check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
+        if finding is not None:
+            ctx.note("delete-timeout", f"{ctx.name_pod(pod.pod)}: {finding.text}", pod.pod)
+            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=finding.text)
+            return
+
     grace = _get_grace_period(ctx, pod)
     if grace is None:
         grace = observed.spec.grace_period if observed is not None else 30
-    time_limit = grace + GRACE_MARGIN
     waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
-    node = find_node(ctx.snapshot, ctx.node.name)
-    not_ready = node is not None and node.ready is not True
-    node_hint = f": {ctx.node.name} is NotReady" if not_ready else ""
-    ctx.update_pod(pod.pod.uid, note=f"terminating{node_hint}")
-    ctx.set_message(f"{ctx.name_pod(pod.pod)} is terminating{node_hint}")
-    overdue_finding = (
-        check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
-        if observed is not None and not pod.member
-        else None
-    )
-    if overdue_finding is not None:
-        ctx.note("delete-timeout", f"{ctx.name_pod(pod.pod)}: {overdue_finding.text}", pod.pod)
-        ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=overdue_finding.text)
-        return
-    if waited > time_limit:
+    if waited > grace + GRACE_MARGIN:
         reason = (
             f"{ctx.name_pod(pod.pod)} is still terminating after {format_duration(waited)} (grace period "
             f"{format_duration(grace)}){node_hint}"
         )
-        since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
-        action = build_out_of_service_action(ctx.node.name) if not_ready else None
-        command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
-        remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
-        gate = Gate(
-            GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, ctx.snapshot.at, remedy, action, closed_since=since
-        )
-        ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
-        ctx.set_message(reason)
+        _mark_overdue(ctx, pod, reason, is_node_down=is_node_down)
+
     name = ctx.name_pod(pod.pod) if pod.member else pod.pod.qualified_name
     fail_on_pod_timeout(ctx, pod, f"for {name} to terminate")
+
+
+def _mark_overdue(ctx: StepContext, pod: PodRun, reason: str, *, is_node_down: bool) -> None:
+    """Give a pod that does not terminate a blocked gate, which tells the user what to do."""
+    action = build_out_of_service_action(ctx.node.name) if is_node_down else None
+    command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
+    remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
+
+    since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
+    gate = Gate(
+        name=GateName.NO_ROLLOUT,
+        status=GateStatus.BLOCKED,
+        evidence=reason,
+        at=ctx.snapshot.at,
+        remedy=remedy,
+        action=action,
+        closed_since=since,
+    )
+    ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
+    ctx.set_message(reason)
 
 
 def fail_on_pod_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:

@@ -13,9 +13,10 @@ from contextlib import aclosing
 from typing import cast
 
 from zktui.core.interfaces import Clock, LogBatch, LogSource, MemberClient
+from zktui.core.kube.objects import Pod
 from zktui.core.logs.parser import is_server_info
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, is_own_session, list_unconfirmed_sessions
-from zktui.core.zookeeper.types import Ensemble
+from zktui.core.zookeeper.types import Ensemble, MemberReport
 from zktui.maintenance.engine.expiry_ledger import ExpiryLedger, ExpirySource, ServerRecord
 from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -23,8 +24,10 @@ from zktui.util.concurrency import report_handled_error, spawn_task
 from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
 
-LEADER_INTERVAL, FOLLOWER_INTERVAL = 1.0, 5.0
-"""Seconds between two reads of a member. A leader that is terminating is read after every poll."""
+LEADER_INTERVAL = 1.0
+"""Seconds between two reads of the leader. A leader that is terminating is read after every poll."""
+FOLLOWER_INTERVAL = 5.0
+"""Seconds between two reads of any other member."""
 READ_WAIT = 1.0
 """The most seconds that `read_now` waits."""
 EPHEMERALS_MAX_AGE = 10.0
@@ -49,7 +52,7 @@ class SessionCounter:
         earlier: SessionCount | None = None,
         count_own_znodes: Callable[[Collection[tuple[str, str]]], int] = lambda _: 0,
     ) -> None:
-        """`earlier` is the count of a resumed run so far.
+        """Create the counter. `earlier` is the count of a resumed run so far.
 
         `count_own_znodes` returns the ephemeral znodes of the probe's sessions on the pods with these namespaces and
         names.
@@ -63,42 +66,52 @@ class SessionCounter:
         self._steps = {(step.step, step.subject): step for step in self._earlier.steps}
         self._assigned = 0
         """How many of the ledger's expiries are in `_steps`."""
-        self._started_at, self._start_timestamp = clock.now(), clock.timestamp()
+        self._started_at = clock.now()
+        self._start_timestamp = clock.timestamp()
         self._intervals: dict[ServerRecord, float] = {}
         """The seconds between two reads of each server that is up."""
         self._sent_at: dict[ServerRecord, float] = {}
         self._reads: dict[ServerRecord, asyncio.Task[None]] = {}
         self._log_tasks: dict[ServerRecord, asyncio.Task[None]] = {}
         self._ephemerals_before = self._earlier.ephemerals_before
-        self._ephemerals: tuple[float, int | None] = -math.inf, None
-        """When the latest number was read, and the number."""
+        self._ephemerals: int | None = None
+        """The latest number of ephemeral znodes."""
+        self._ephemerals_read_at = -math.inf
         self._has_local_sessions = self._earlier.has_local_sessions
         self._is_closed = False
         self.ledger = ExpiryLedger(ensemble)
 
     def update(self, snapshot: ClusterSnapshot, stopped: Collection[str]) -> None:
         """Start the reads that are due. This never waits. `stopped` has the UIDs of the pods that zktui has stopped."""
-        ledger, now = self.ledger, self._clock.now()
+        ledger = self.ledger
+        now = self._clock.now()
         listing = snapshot.pods.get(ledger.ensemble.key)
         if listing is None or listing.value is None:
             return
-        ensemble = ledger.ensemble = ledger.ensemble.with_timing(snapshot.get_config(ledger.ensemble))
-        pods, leader = snapshot.get_member_pods(ensemble), snapshot.find_leader(ensemble)
+
+        ledger.ensemble = ledger.ensemble.with_timing(snapshot.get_config(ledger.ensemble))
+        pods = snapshot.get_member_pods(ledger.ensemble)
+        leader = snapshot.find_leader(ledger.ensemble)
         ledger.observe(pods, leader, stopped, now)
         ledger.record_abandoned(get_abandoned_sessions())
         ledger.record_unconfirmed(list_unconfirmed_sessions())
-        self._intervals = {}
-        for pod in (pod for pod in pods if pod.uid in snapshot.reports and snapshot.reports[pod.uid].mode.is_serving):
-            server, is_leader = ledger.servers[pod.uid], leader is not None and leader.pod.uid == pod.uid
-            self._intervals[server] = (
-                FOLLOWER_INTERVAL if not is_leader else 0.0 if pod.is_terminating else LEADER_INTERVAL
-            )
+
+        serving = [pod for pod in pods if pod.uid in snapshot.reports and snapshot.reports[pod.uid].mode.is_serving]
+        self._intervals = {ledger.servers[pod.uid]: _choose_interval(pod, leader) for pod in serving}
+        self._start_due_reads(now)
+        self._cancel_obsolete_logs()
+
+    def _start_due_reads(self, now: float) -> None:
+        for server, interval in self._intervals.items():
             if server.source is ExpirySource.LOG and not self._log_tasks[server].done():
-                ledger.record_log(server, 0, now)
-            if now - self._sent_at.get(server, -math.inf) >= self._intervals[server]:
+                self.ledger.record_log(server, expired=0, now=now)
+            if now - self._sent_at.get(server, -math.inf) >= interval:
                 self._start_read(server)
+
+    def _cancel_obsolete_logs(self) -> None:
         for server in tuple(self._log_tasks):
-            is_restarted = ledger.servers[server.pod.uid] is not server  # Its stream may go on with the new container.
+            # After a restart, the stream may go on with the new container.
+            is_restarted = self.ledger.servers[server.pod.uid] is not server
             if is_restarted or (server.source is None and server not in self._intervals):
                 self._log_tasks.pop(server).cancel()
 
@@ -115,12 +128,15 @@ class SessionCounter:
 
     def count(self, step: ExpiryStep, subject: str) -> SessionCount:
         """Return the count so far. The expiries since the last call are assigned to this step."""
-        ledger, now = self.ledger, self._clock.now()
-        if (new := ledger.expired - self._assigned) > 0:
+        ledger = self.ledger
+        now = self._clock.now()
+        new = ledger.expired - self._assigned
+        if new > 0:
             known = self._steps.get((step, subject)) or StepExpiries(step.value, subject, 0, self._clock.timestamp())
             self._steps[step, subject] = replace(known, count=known.count + new)
             self._assigned += new
-        read_at, ephemerals = self._ephemerals
+
+        is_recent = now - self._ephemerals_read_at <= EPHEMERALS_MAX_AGE
         return SessionCount(
             ensemble=self._earlier.ensemble,
             steps=tuple(self._steps.values()),
@@ -130,7 +146,7 @@ class SessionCounter:
             has_local_sessions=self._has_local_sessions,
             maybe_own=self._earlier.maybe_own + ledger.maybe_own,
             ephemerals_before=self._ephemerals_before,
-            ephemerals_after=ephemerals if now - read_at <= EPHEMERALS_MAX_AGE else None,
+            ephemerals_after=self._ephemerals if is_recent else None,
         )
 
     async def close(self) -> None:
@@ -148,21 +164,26 @@ class SessionCounter:
 
     async def _read(self, server: ServerRecord) -> None:
         names = {(known.pod.namespace, known.pod.name) for known in self.ledger.servers.values()}
-        sent_at, own_znodes = self._clock.now(), self._count_own_znodes(names)
+        sent_at = self._clock.now()
+        own_znodes = self._count_own_znodes(names)
         metrics = await self._members.read_metrics(self.ledger.ensemble, server.pod)
+
         if metrics.ephemerals is not None and own_znodes == self._count_own_znodes(names):
             self._record_ephemerals(max(0, metrics.ephemerals - own_znodes), sent_at)
         self._has_local_sessions |= bool(metrics.local_sessions)
         if metrics.expired_sessions is not None:
             self.ledger.record_counter(server, metrics.expired_sessions, sent_at, self._clock.now())
+
         if server.source is ExpirySource.COUNTER and server in self._log_tasks:
             self._log_tasks[server].cancel()
         elif server.source is None and self._logs is not None and server not in self._log_tasks:
             self._log_tasks[server] = _spawn(self._follow_log(self._logs, server))
 
     def _record_ephemerals(self, number: int, sent_at: float) -> None:
-        if sent_at >= self._ephemerals[0]:
-            self._ephemerals = sent_at, number
+        if sent_at >= self._ephemerals_read_at:
+            self._ephemerals = number
+            self._ephemerals_read_at = sent_at
+
         is_start = not self._is_resumed and sent_at - self._started_at <= EPHEMERALS_MAX_AGE
         if is_start and self._ephemerals_before is None:
             self._ephemerals_before = number
@@ -174,14 +195,28 @@ class SessionCounter:
         async with aclosing(stream):
             async for batch in stream:
                 self._has_local_sessions |= any(_LOCAL_SESSIONS_LINE in line.text for line in batch.lines)
-                expired = sum(
-                    not is_own_session(int(match[1], 16))
-                    for line in batch.lines
-                    if (match := _EXPIRY_PATTERN.search(line.text))
-                    and (parse_timestamp(line.stamp) or 0.0) >= self._start_timestamp
-                )
+                expired = self._count_logged_expiries(batch)
                 if expired or (server.source is None and any(is_server_info(line.text) for line in batch.lines)):
                     self.ledger.record_log(server, expired, self._clock.now())
+
+    def _count_logged_expiries(self, batch: LogBatch) -> int:
+        """Count the lines about other clients' sessions that have expired since the count began."""
+        expired = 0
+        for line in batch.lines:
+            match = _EXPIRY_PATTERN.search(line.text)
+            if match is None:
+                continue
+            logged_at = parse_timestamp(line.stamp) or 0.0
+            session_id = int(match[1], 16)
+            if logged_at >= self._start_timestamp and not is_own_session(session_id):
+                expired += 1
+        return expired
+
+
+def _choose_interval(pod: Pod, leader: MemberReport | None) -> float:
+    if leader is None or leader.pod.uid != pod.uid:
+        return FOLLOWER_INTERVAL
+    return 0.0 if pod.is_terminating else LEADER_INTERVAL
 
 
 def _spawn(read: Coroutine[None, None, None]) -> asyncio.Task[None]:

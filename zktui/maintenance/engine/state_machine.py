@@ -107,20 +107,8 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
     match event:
         case StartInput():
             _start(ctx)
-        case SnapshotInput(snapshot):
-            previous, read = ctx.state.snapshot, ctx.state.pending_effect
-            ctx.update(
-                pending_effect=None, snapshot=snapshot, scope=read.scope if isinstance(read, ReadSnapshot) else None
-            )
-            if not ctx.state.start.timestamp and ctx.run.started_at is not None:
-                ctx.update(start=replace(ctx.state.start, timestamp=ctx.state.to_timestamp(ctx.run.started_at)))
-            check_data(ctx)
-            track_baseline(ctx, previous)
-            track_ready_periods(ctx)
-            track_health(ctx)
-            track_heartbeat(ctx)
-            observe(ctx)
-            report_causes(ctx, event.causes)
+        case SnapshotInput():
+            _record_snapshot(ctx, event)
             _on_snapshot(ctx)
         case ReplyInput():
             _on_reply(ctx, event)
@@ -140,31 +128,66 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
         case JournalFailureInput(reason):
             _on_journal_failure(ctx, reason)
             return
+
     ctx.update_run(release_locked=hold.get_release_delay(ctx) > 0)
     _schedule_next(ctx, read_now=not isinstance(event, SnapshotInput) and not _is_hold_renewal(ctx, event))
 
 
+def _record_snapshot(ctx: StepContext, event: SnapshotInput) -> None:
+    """Store the snapshot and update everything that the run tracks, without sending anything."""
+    previous = ctx.state.snapshot
+    read = ctx.state.pending_effect
+    scope = read.scope if isinstance(read, ReadSnapshot) else None
+    ctx.update(pending_effect=None, snapshot=event.snapshot, scope=scope)
+    if not ctx.state.start.timestamp and ctx.run.started_at is not None:
+        ctx.update(start=replace(ctx.state.start, timestamp=ctx.state.to_timestamp(ctx.run.started_at)))
+
+    check_data(ctx)
+    track_baseline(ctx, previous)
+    track_ready_periods(ctx)
+    track_health(ctx)
+    track_heartbeat(ctx)
+    observe(ctx)
+    report_causes(ctx, event.causes)
+
+
 def _start(ctx: StepContext) -> None:
     """Start a new run, or continue a resumed run from the state in its Lease."""
-    run, start = ctx.run, ctx.state.start
+    run = ctx.run
     started = run.started_at if run.started_at is not None else ctx.now
     ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="Reading the cluster state")
-    if start.resume_message:
-        ctx.record(JournalKind.NOTE, start.resume_message, data={"resumes": run.id, "part": start.part})
-        for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
-            text = f"{ctx.name_pod(pod.pod)}: {pod.note}"
-            ctx.record(JournalKind.NOTE, text, pod.pod, {"outcome": IN_DOUBT_OUTCOME}, routine=not pod.is_server)
+
+    if ctx.state.start.resume_message:
+        _journal_resume(ctx)
     names = summarize_names(node.name for node in run.nodes)
     ctx.record(JournalKind.PLAN, f"Maintenance of {names}", data=plan_to_json(ctx.state))
-    for node in (node for node in run.nodes if node.finished_by):
-        ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
-    for node in (node for node in run.nodes if node.has_unknown_cordon):
-        cordon_ahead.note_unknown_cordon(ctx, node.name)
-    for finding in start.warnings:
+    _journal_opening_notes(ctx)
+
+    exec_steps.attach_to_command(ctx)
+
+
+def _journal_resume(ctx: StepContext) -> None:
+    start = ctx.state.start
+    ctx.record(JournalKind.NOTE, start.resume_message, data={"resumes": ctx.run.id, "part": start.part})
+    for pod in ctx.state.iter_pods():
+        if pod.step is PodStep.EVICT:
+            text = f"{ctx.name_pod(pod.pod)}: {pod.note}"
+            ctx.record(JournalKind.NOTE, text, pod.pod, {"outcome": IN_DOUBT_OUTCOME}, routine=not pod.is_server)
+
+
+def _journal_opening_notes(ctx: StepContext) -> None:
+    run = ctx.run
+    for node in run.nodes:
+        if node.finished_by:
+            ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
+    for node in run.nodes:
+        if node.has_unknown_cordon:
+            cordon_ahead.note_unknown_cordon(ctx, node.name)
+
+    for finding in ctx.state.start.warnings:
         ctx.note(finding.code, f"Warning: {finding.text}")
     if run.note:
         ctx.record(JournalKind.NOTE, f"Note from {ctx.user}: {run.note}", data={"note": run.note})
-    exec_steps.attach_to_command(ctx)
 
 
 def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
@@ -173,6 +196,7 @@ def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
         return
     if ctx.run.stopping_command:
         return  # its result follows within 10 s, and belongs in the released Lease
+
     if ctx.state.closing is None and ctx.run.aborting:
         close_run(ctx, RunStatus.ABORTED, ctx.run.reason)
     if ctx.state.closing is not None:
@@ -185,9 +209,11 @@ def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
 
 def _needs_wider_snapshot(ctx: StepContext) -> bool:
     """Return whether the current step needs data that the latest snapshot's scope did not include."""
-    scope, needed = ctx.state.scope, _build_scope(ctx)
+    scope = ctx.state.scope
+    needed = _build_scope(ctx)
     if scope is None:
         return True
+
     missing = (
         needed.for_drain_filters and not scope.for_drain_filters,
         needed.for_gates and not scope.for_gates,
@@ -203,9 +229,9 @@ def _is_hold_renewal(ctx: StepContext, event: Input) -> bool:
 
     No snapshot follows immediately, so that the user's uncordon command does not find a read in flight.
     """
-    renewed = (
-        isinstance(event, ReplyInput) and isinstance(event.change, UpdateLease) and isinstance(event.reply, Success)
-    )
+    if not isinstance(event, ReplyInput):
+        return False
+    renewed = isinstance(event.change, UpdateLease) and isinstance(event.reply, Success)
     return renewed and _is_holding(ctx) and ctx.run.status is RunStatus.RUNNING and not _needs_wider_snapshot(ctx)
 
 
@@ -216,36 +242,43 @@ def _is_holding(ctx: StepContext) -> bool:
 
 def _build_scope(ctx: StepContext) -> SnapshotScope:
     """Return the scope of the next snapshot, based on the run's current step."""
-    state, node = ctx.state, ctx.run.node
+    state = ctx.state
+    node = ctx.run.node
     lacks_lease = any(namespace not in state.leases.held for namespace in state.namespaces)
-    remediating = remediate.has_pending_remediation(state)
-    action = state.requests.action[0] if state.requests.action is not None else None
-    starting = exec_steps.is_start_due(state) and ctx.run.check_wait is None
-    # The command must be able to start during an accepted outage, in which the configuration query takes seconds and
-    # would outdate all other evidence.
-    in_outage = starting and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles)
-    decides_change = lacks_lease or remediating or starting
+    starts_command = exec_steps.is_start_due(state) and ctx.run.check_wait is None
+    decides_change = lacks_lease or remediate.has_pending_remediation(state) or starts_command
     uncached = decides_change or evict.is_eviction_imminent(ctx)
-    skips_configs = in_outage or (not uncached and _is_draining_ordinary_pods(ctx))
-    names = (node.name if node is not None else "", state.requests.extra_uncordon, *until.list_successor_nodes(state))
+
+    if remediate.has_pending_remediation(state):
+        needs_configs = remediate.needs_quorum(remediate.get_requested_action(state))
+    elif starts_command and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles):
+        # The command must be able to start during an accepted outage, in which the configuration query takes seconds
+        # and would outdate all other evidence.
+        needs_configs = False
+    else:
+        needs_configs = uncached or not _is_draining_ordinary_pods(ctx)
+
+    current_name = node.name if node is not None else ""
+    names = (current_name, state.requests.extra_uncordon, *until.list_successor_nodes(state))
     scope = SnapshotScope(
         state.ensembles,
-        tuple(dict.fromkeys(filter(None, names))),
+        nodes=tuple(dict.fromkeys(filter(None, names))),
         for_gates=decides_change or state.pause.cause is not None,
         uncached=uncached,
-        configs=remediate.needs_quorum(action) if remediating else not skips_configs,
-        for_drain_filters=starting,
+        configs=needs_configs,
+        for_drain_filters=starts_command,
         leaders=frozenset(leader.uid for leader in state.observed.leaders.values()),
         caught_up=frozenset(state.observed.stable_periods),
         sync_uids=list_unproven_successors(ctx) if state.snapshot is not None else frozenset(),
         node_lease=find_node_to_watch(state),
-        uncached_node_pods=starting,
+        uncached_node_pods=starts_command,
         statefulsets=True,
         all_nodes=True,
         checks=check_waits.build_check_scope(ctx),
         storage_max_age=evict.get_storage_max_age(ctx, uncached=uncached),
         moving_nodes=frozenset(later.name for later in ctx.run.nodes if not later.step.is_finished),
     )
+
     if node is not None:
         scope = give_back.widen_scope(ctx, _build_scope_for_node(state, node, scope))
     return unknown_servers.widen_scope(state, scope)
@@ -261,18 +294,23 @@ def _is_draining_ordinary_pods(ctx: StepContext) -> bool:
 
 def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotScope) -> SnapshotScope:
     """Adapt the run's scope to the step of its current node."""
-    is_draining, is_held = node.step is NodeStep.DRAIN, node.step in HELD_STEPS
+    is_draining = node.step is NodeStep.DRAIN
+    is_held = node.step in HELD_STEPS
     needs_pod_list = is_draining and not state.drain.pods_listed
     # A held node's member waits only for the uncordon, which the configuration query would delay.
     is_stuck = not is_held and any(pod.member and pod.step is PodStep.UNSCHEDULABLE for pod in node.pods)
-    lacks_config = (
-        node.step is NodeStep.DRAINED and bool(node.note) and len(state.observed.configs) < len(state.ensembles)
-    )
+    awaits_quorum = node.step is NodeStep.DRAINED and bool(node.note)
+    lacks_config = awaits_quorum and len(state.observed.configs) < len(state.ensembles)
+
     planned = (state.find_planned_member(pod, node.name) for pod in node.pods if pod.member)
+    destinations: list[str] = []
+    for member in filter(None, planned):
+        destinations += member.placement.nodes
+
     return replace(
         scope,
         for_gates=scope.for_gates or is_stuck or lacks_config or _has_gate_ahead(state, node),
-        preferred_nodes=tuple(dict.fromkeys(n for member in filter(None, planned) for n in member.placement.nodes)),
+        preferred_nodes=tuple(dict.fromkeys(destinations)),
         for_drain_filters=scope.for_drain_filters or needs_pod_list or node.step.is_untouched,
         namespaces=frozenset(pod.pod.namespace for pod in node.pods if is_draining and _needs_budgets(pod)),
         count_znodes=any(pod.watermark is not None for pod in node.pods),
@@ -306,6 +344,7 @@ def _on_snapshot(ctx: StepContext) -> None:
         return
     if ctx.run.aborting:
         return
+
     has_leases = lease_renewal.ensure_leases(ctx)
     if ctx.state.pending_effect is None and ctx.state.closing is None:
         _advance(ctx, has_leases=has_leases)
@@ -323,11 +362,13 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         return
     if ctx.state.start.resume_message and not ctx.state.leases.acquired:
         return  # another process that resumes the run at the same time may acquire the Lease first
+
     if give_back.advance_give_back(ctx, has_leases=has_leases):
         return
     if ctx.run.status is RunStatus.PAUSED:
         advance_pause(ctx)
         return
+
     if advance_skip(ctx):
         return
     if (
@@ -336,10 +377,12 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         or pause_for_disruption(ctx)
     ):
         return
+
     if has_leases and (change := protection.find_change(ctx)) is not None:
-        if lease_renewal.announce_intent(ctx, IntentVerb.ANNOTATE, change[0].node.name):
-            protection.send_change(ctx, *change)
+        if lease_renewal.announce_intent(ctx, IntentVerb.ANNOTATE, change.request.node.name):
+            protection.send_change(ctx, change)
         return
+
     if ctx.run.node is not None:
         node_steps.advance_node(ctx, has_leases=has_leases)
     idle = ctx.state.pending_effect is None and ctx.state.closing is None
@@ -358,9 +401,11 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
     This never leads to an eviction or to the start of the --exec command. The cluster is always read between their
     announcement and the action itself.
     """
-    state, run = ctx.state, ctx.run
+    state = ctx.state
+    run = ctx.run
     if not _can_continue(ctx) or not isinstance(event.reply, Success) or exec_steps.is_start_due(state):
         return
+
     if state.requests.extra_uncordon:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
             _uncordon_extra_node(ctx, has_leases=True)
@@ -371,6 +416,7 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
         if not check_waits.wait_for_recovery(ctx):
             complete_run(ctx)
         return
+
     is_recent = state.snapshot is not None and ctx.now - state.snapshot.at <= SNAPSHOT_REUSE_WINDOW
     # The uncordon step applies its own rule to the age of the node's data.
     reusable = run.node.step is NodeStep.UNCORDON or (is_recent and run.node.step in _SNAPSHOT_REUSE_STEPS)
@@ -380,7 +426,8 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
 
 def _can_continue(ctx: StepContext) -> bool:
     """Return whether the run is active, with no effect in flight and no request that needs a new snapshot."""
-    state, run = ctx.state, ctx.run
+    state = ctx.state
+    run = ctx.run
     busy = state.pending_effect is not None or state.closing is not None or run.aborting
     has_request = remediate.has_pending_remediation(state) or state.requests.skipping or state.start.abandoning
     return run.status is RunStatus.RUNNING and not (busy or has_request)
@@ -412,14 +459,16 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
     node = read.value
     if node is None or not has_leases:
         return False
+
     is_allowed = ctx.state.requests.extra_uncordon_confirmed or ctx.has_own_cordon(node)
     if node.unschedulable and not is_allowed:
         ctx.note("cordon-kept", f"{name} stays cordoned: its cordon is now someone else's")
     if not node.unschedulable or not is_allowed:
         ctx.update_requests(extra_uncordon="")
         return False
+
     if lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name):
-        change = CordonNode(node, False, build_uncordon_annotations(node))
+        change = CordonNode(node, unschedulable=False, annotations=build_uncordon_annotations(node))
         ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name}, as requested")
     return True
 
@@ -431,6 +480,7 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
     if ctx.state.closing is not None and isinstance(change, UpdateLease):
         on_released(ctx, change, cast(Reply[Lease], event.reply))
         return
+
     match change:
         case EvictPod():
             election_budget.add_election_cost(ctx, change, event.reply)
@@ -445,6 +495,7 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
             node_steps.on_annotate_reply(ctx, change, cast(Reply[Node], event.reply))
         case _:
             remediate.on_reply(ctx, change, event.reply)
+
     if not isinstance(change, CreateLease | UpdateLease):
         ctx.update(intent=None)
         is_active = ctx.run.status is RunStatus.RUNNING and not ctx.run.pausing and not ctx.run.aborting

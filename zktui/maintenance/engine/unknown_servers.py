@@ -8,6 +8,7 @@ clients, it must have been Ready for `MIN_READY_SECONDS`, and a note tells the u
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -34,24 +35,36 @@ _DOWN_STEPS = (PodStep.EVICT, PodStep.TERMINATING, PodStep.DELETED, PodStep.SKIP
 _DEPARTED_STEPS = (*_DOWN_STEPS, PodStep.REJOINED)
 _UNREACHABLE_MODES = (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
 
-UnknownServer = tuple[NodeRun, PodRun, ReplacementTracker]
+
+class UnknownServer(NamedTuple):
+    """A server of no known ensemble, with the node on which the run found it."""
+
+    node: NodeRun
+    pod: PodRun
+    tracker: ReplacementTracker
+
+
+class _Deadlock(NamedTuple):
+    waiting: PodRun
+    lost: UnknownServer
 
 
 def _iter_servers(state: MachineState) -> Iterator[UnknownServer]:
     for node in state.run.nodes:
-        yield from ((node, pod, pod.unknown_server) for pod in node.pods if pod.unknown_server is not None)
+        for pod in node.pods:
+            if pod.unknown_server is not None:
+                yield UnknownServer(node, pod, pod.unknown_server)
 
 
 def _iter_relevant_servers(state: MachineState) -> Iterator[UnknownServer]:
     """Yield the servers still to be evicted from the current node, and the evicted ones whose successors matter."""
-    current_node = state.run.node
-    waiting = [
-        s
-        for s in _iter_servers(state)
-        if s[1].step.awaits_eviction and current_node is not None and s[0] is current_node
-    ]
+    servers = list(_iter_servers(state))
+    waiting = [server for server in servers if server.pod.step.awaits_eviction and server.node is state.run.node]
     yield from waiting
-    yield from (s for s in _iter_servers(state) if s[1].step in _DEPARTED_STEPS and (waiting or awaits_successor(s[1])))
+
+    for server in servers:
+        if server.pod.step in _DEPARTED_STEPS and (waiting or awaits_successor(server.pod)):
+            yield server
 
 
 def has_pending_servers(state: MachineState) -> bool:
@@ -71,14 +84,14 @@ def widen_scope(state: MachineState, scope: SnapshotScope) -> SnapshotScope:
     """
     if scope.for_gates and _find_deadlock(state) is None:
         return scope
+
     extra: dict[tuple[str, str], Ensemble] = {}
     for _, pod, tracker in _iter_relevant_servers(state):
         namespace = pod.pod.namespace
         extra.setdefault((namespace, ""), _build_namespace_ensemble(namespace))
-        if scope.for_gates:
+        if scope.for_gates or state.snapshot is None:
             continue
-        siblings = _list_siblings(state.snapshot, pod, tracker) if state.snapshot is not None else ()
-        for sibling in siblings:
+        for sibling in _list_siblings(state.snapshot, pod, tracker):
             if sibling.owner is not None:
                 extra.setdefault((namespace, sibling.owner.uid), build_pod_ensemble(sibling))
     return replace(scope, ensembles=(*scope.ensembles, *extra.values())) if extra else scope
@@ -86,7 +99,7 @@ def widen_scope(state: MachineState, scope: SnapshotScope) -> SnapshotScope:
 
 def _build_namespace_ensemble(namespace: str) -> Ensemble:
     """Return a placeholder ensemble that lists all pods of the namespace and queries none."""
-    return Ensemble(StatefulSet(namespace, "", ""), "")
+    return Ensemble(StatefulSet(namespace, name="", uid=""), container="")
 
 
 def _get_namespace_pods(snapshot: ClusterSnapshot, namespace: str) -> Observation[Pods]:
@@ -97,9 +110,8 @@ def _get_namespace_pods(snapshot: ClusterSnapshot, namespace: str) -> Observatio
 
 
 def _list_siblings(snapshot: ClusterSnapshot, pod: PodRun, tracker: ReplacementTracker) -> Pods:
-    return tuple(
-        p for p in _get_namespace_pods(snapshot, pod.pod.namespace).value or () if is_related(pod.pod, tracker, p)
-    )
+    candidates = _get_namespace_pods(snapshot, pod.pod.namespace).value or ()
+    return tuple(candidate for candidate in candidates if is_related(pod.pod, tracker, candidate))
 
 
 # --- tracking ---------------------------------------------------------------------------------------------------------
@@ -123,27 +135,33 @@ def _track_sibling_periods(ctx: StepContext) -> None:
     siblings_by_namespace: dict[str, set[str]] = {}
     for _, pod, tracker in _iter_relevant_servers(ctx.state):
         siblings_by_namespace.setdefault(pod.pod.namespace, set()).update(tracker.siblings)
+
     for namespace, siblings in siblings_by_namespace.items():
         pods = _get_namespace_pods(ctx.snapshot, namespace)
         if pods.value is None:
             continue
         ready = {pod.uid for pod in pods.value if pod.ready and not pod.is_terminating}
-        for uid in ready | (siblings - {pod.uid for pod in pods.value}):
-            since, last = ctx.state.drain.sibling_periods.get(uid, (pods.at, pods.at))
-            periods[uid] = (since if pods.at - last <= MAX_SNAPSHOT_GAP else pods.at, pods.at)
+        deleted = siblings - {pod.uid for pod in pods.value}
+        for uid in ready | deleted:
+            since, last_seen = ctx.state.drain.sibling_periods.get(uid, (pods.at, pods.at))
+            is_continuous = pods.at - last_seen <= MAX_SNAPSHOT_GAP
+            periods[uid] = (since if is_continuous else pods.at, pods.at)
     ctx.update_drain(sibling_periods=periods)
 
 
 def _update_tracker(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> ReplacementTracker:
     """Return the tracker with the current siblings, plus recently deleted ones that have yet to be recreated."""
     related_pods = _list_siblings(ctx.snapshot, pod, tracker)
-    siblings = [p for p in related_pods if not p.is_terminating]
-    present = {p.uid for p in siblings}
+    siblings = [sibling for sibling in related_pods if not sibling.is_terminating]
+    present = {sibling.uid for sibling in siblings}
     if pod.pod.uid not in present:
         return tracker
-    reports = [ctx.snapshot.reports[p.uid] for p in siblings if p.uid in ctx.snapshot.reports]
+
+    reports = [ctx.snapshot.reports[sibling.uid] for sibling in siblings if sibling.uid in ctx.snapshot.reports]
     responds = tracker.responds or any(report.mode not in _UNREACHABLE_MODES for report in reports)
-    lost = (tracker.siblings or {p.uid for p in related_pods}) - present
+
+    known = tracker.siblings or {sibling.uid for sibling in related_pods}
+    lost = known - present
     new_count = len(present - tracker.siblings) if tracker.siblings else 0
     recently_lost = sorted(uid for uid in lost if _get_time_since_deletion(ctx, uid) < RECREATE_TIMEOUT)
     awaited = recently_lost[: max(0, len(lost) - new_count)]
@@ -160,18 +178,27 @@ def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: Repl
         note = shortfall.reason if shortfall.name == pod.pod.name else f"not replaced yet: {shortfall}"
         _set_pod(ctx, node, replace(pod, note=note))
         return
-    successors = [
-        p for p in _list_siblings(ctx.snapshot, pod, tracker) if p.uid not in tracker.siblings and p.uid != pod.pod.uid
-    ]
-    successor = f"{successors[0].name} on {successors[0].node}" if successors else "a new pod"
-    reports = [ctx.snapshot.reports[p.uid] for p in successors if p.uid in ctx.snapshot.reports]
-    confirmed = any(report.mode.is_serving for report in reports)
-    evidence = "up and Ready" if confirmed else f"Ready for {format_duration(MIN_READY_SECONDS)}; srvr is unavailable"
-    code = "server-replaced" if confirmed else "server-replaced-unverified"
-    ctx.note(code, f"{pod.pod.name} replaced by {successor} ({evidence})", pod.pod)
+
+    siblings = _list_siblings(ctx.snapshot, pod, tracker)
+    successors = [sibling for sibling in siblings if sibling.uid not in tracker.siblings and sibling.uid != pod.pod.uid]
+    _journal_replacement(ctx, pod, successors)
+
     key = successors[0].key if successors else None
     successor_node = successors[0].node if successors else ""
     _set_pod(ctx, node, replace(pod, step=PodStep.REJOINED, successor=key, successor_node=successor_node, note=""))
+
+
+def _journal_replacement(ctx: StepContext, pod: PodRun, successors: list[Pod]) -> None:
+    reports = (ctx.snapshot.reports.get(successor.uid) for successor in successors)
+    if any(report is not None and report.mode.is_serving for report in reports):
+        code = "server-replaced"
+        evidence = "up and Ready"
+    else:
+        code = "server-replaced-unverified"
+        evidence = f"Ready for {format_duration(MIN_READY_SECONDS)}; srvr is unavailable"
+
+    replacement = f"{successors[0].name} on {successors[0].node}" if successors else "a new pod"
+    ctx.note(code, f"{pod.pod.name} replaced by {replacement} ({evidence})", pod.pod)
 
 
 def _set_pod(ctx: StepContext, node: NodeRun, pod: PodRun) -> None:
@@ -193,11 +220,17 @@ def _find_shortfall(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
     """Return why fewer related servers are serving than before the eviction, or None if as many are."""
     siblings = _list_siblings(ctx.snapshot, pod, tracker)
     min_ready = MIN_READY_SECONDS if pod.step is not PodStep.REJOINED else 0.0
-    reasons = {p.name: reason for p in siblings if (reason := _not_serving_reason(ctx, p, tracker, min_ready))}
-    if len(siblings) - len(reasons) >= max(1, len(tracker.siblings)):
+    reasons: dict[str, str] = {}
+    for sibling in siblings:
+        if reason := _not_serving_reason(ctx, sibling, tracker, min_ready):
+            reasons[sibling.name] = reason
+
+    serving_count = len(siblings) - len(reasons)
+    if serving_count >= max(1, len(tracker.siblings)):
         return None
     if reasons:
-        return _Shortfall(*next(iter(reasons.items())))
+        first_name = next(iter(reasons))
+        return _Shortfall(first_name, reasons[first_name])
     reason = "not recreated yet" if tracker.owner_uid else "deleted and has no controller to recreate it"
     return _Shortfall(pod.pod.name, reason)
 
@@ -207,14 +240,17 @@ def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker,
     if pod.is_terminating:
         return "terminating"
     if not pod.node:
-        return f"Pending{f': {pod.message}' if pod.message else ''}"
+        return f"Pending: {pod.message}" if pod.message else "Pending"
     if not pod.ready:
         return "not Ready"
+
     report = ctx.snapshot.reports.get(pod.uid)
     if report is not None and report.mode not in _UNREACHABLE_MODES:
         return "" if report.is_serving(ctx.now) else f"Ready but {describe_mode(report, ctx.now)}"
     if tracker.responds:
-        return f"Ready but not responding to srvr{f': {report.error}' if report is not None else ' yet'}"
+        detail = f": {report.error}" if report is not None else " yet"
+        return f"Ready but not responding to srvr{detail}"
+
     since, _ = ctx.state.drain.sibling_periods.get(pod.uid, (ctx.now, ctx.now))
     ready_for = ctx.now - since
     if ready_for >= min_ready:
@@ -239,14 +275,19 @@ def _is_permanently_deleted(pod: PodRun, tracker: ReplacementTracker) -> bool:
     return pod.step is PodStep.DELETED and not tracker.owner_uid
 
 
-def _find_deadlock(state: MachineState) -> tuple[PodRun, UnknownServer] | None:
+def _find_deadlock(state: MachineState) -> _Deadlock | None:
     """Return a server on the node about to be cordoned, and the permanently deleted bare server that blocks it."""
     node = state.run.node
     if node is None or not node.step.is_untouched:
         return None
+
     waiting = next((pod for pod in node.pods if pod.unknown_server is not None and pod.step.awaits_eviction), None)
-    lost = next((s for s in _iter_servers(state) if _is_permanently_deleted(s[1], s[2])), None)
-    return (waiting, lost) if waiting is not None and lost is not None else None
+    lost = next(
+        (server for server in _iter_servers(state) if _is_permanently_deleted(server.pod, server.tracker)), None
+    )
+    if waiting is None or lost is None:
+        return None
+    return _Deadlock(waiting, lost)
 
 
 def can_start_drain(ctx: StepContext) -> bool:
@@ -254,8 +295,10 @@ def can_start_drain(ctx: StepContext) -> bool:
     deadlock = _find_deadlock(ctx.state)
     if deadlock is None:
         return True
-    waiting, (_, lost, tracker) = deadlock
-    gate = _build_gate(ctx, waiting, lost, str(_find_shortfall(ctx, lost, tracker) or ""), permanent=True)
+
+    waiting, lost = deadlock
+    shortfall = _find_shortfall(ctx, lost.pod, lost.tracker)
+    gate = _build_gate(ctx, waiting, blocker=lost.pod, reason=str(shortfall or ""), permanent=True)
     if gate.is_open:
         return True
     ctx.update_pod(waiting.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
@@ -271,30 +314,47 @@ def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
     """
     if pod.unknown_server is None:
         return None
+    if (gate := _check_departed_servers(ctx, pod)) is not None:
+        return gate
+    if reason := _sibling_wait_reason(ctx, pod, pod.unknown_server):
+        return _build_gate(ctx, pod, blocker=pod, reason=reason)
+    return None
+
+
+def _check_departed_servers(ctx: StepContext, pod: PodRun) -> Gate | None:
+    """Return a closed gate unless each server that went before this one is known to be replaced."""
     for _, other, tracker in _iter_servers(ctx.state):
         if other.pod == pod.pod or other.step not in _DEPARTED_STEPS:
             continue
         pods = _get_namespace_pods(ctx.snapshot, other.pod.namespace)
         if not pods.is_fresh(ctx.now):
             return _build_gate(ctx, pod, other, pods.reason or "Pod data is stale; refreshing")
+
         shortfall = _find_shortfall(ctx, other, tracker)
         if shortfall or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
             reason = str(shortfall or f"{other.pod.name} is terminating")
             return _build_gate(ctx, pod, other, reason, permanent=_is_permanently_deleted(other, tracker))
-    pods = _get_namespace_pods(ctx.snapshot, pod.pod.namespace)
-    if not pods.is_fresh(ctx.now) or not pod.unknown_server.siblings:
-        return _build_gate(ctx, pod, pod, pods.reason or "Pod data is stale; refreshing")
-    if pod.unknown_server.owner_uid and pod.pod.uid not in ctx.snapshot.reports:
-        # The check on its successor depends on whether these servers respond to `srvr`.
-        return _build_gate(ctx, pod, pod, f"Querying {pod.pod.name}")
-    siblings = _list_siblings(ctx.snapshot, pod, pod.unknown_server)
-    for sibling in siblings:
-        reason = _not_serving_reason(ctx, sibling, pod.unknown_server, 0.0) if sibling.uid != pod.pod.uid else ""
-        if reason:
-            return _build_gate(ctx, pod, pod, f"{sibling.name} (same owner) is {reason}")
-    if len(siblings) < len(pod.unknown_server.siblings):
-        return _build_gate(ctx, pod, pod, "A pod with the same owner was deleted and is not recreated yet")
     return None
+
+
+def _sibling_wait_reason(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> str:
+    """Return why the server's siblings are not all known to be serving, or "" if they are."""
+    pods = _get_namespace_pods(ctx.snapshot, pod.pod.namespace)
+    if not pods.is_fresh(ctx.now) or not tracker.siblings:
+        return pods.reason or "Pod data is stale; refreshing"
+    if tracker.owner_uid and pod.pod.uid not in ctx.snapshot.reports:
+        # The check on its successor depends on whether these servers respond to `srvr`.
+        return f"Querying {pod.pod.name}"
+
+    siblings = _list_siblings(ctx.snapshot, pod, tracker)
+    for sibling in siblings:
+        if sibling.uid == pod.pod.uid:
+            continue
+        if reason := _not_serving_reason(ctx, sibling, tracker, min_ready=0.0):
+            return f"{sibling.name} (same owner) is {reason}"
+    if len(siblings) < len(tracker.siblings):
+        return "A pod with the same owner was deleted and is not recreated yet"
+    return ""
 
 
 def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, permanent: bool = False) -> Gate:
@@ -302,9 +362,13 @@ def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, 
     since = next((gate.closed_since for gate in pod.gates if gate.name is name), None)
     overridden = (pod.pod.uid, name) in ctx.state.drain.overrides
     status = GateStatus.BLOCKED if permanent else GateStatus.WAITING
+
     action = Action(ActionKind.OVERRIDE, pod.pod.name, f"evict {pod.pod.name} anyway")
     offered = permanent or blocker.step is PodStep.REJOINED  # it was serving again, and may not recover a second time
     condition = f"Recreate {blocker.pod.name}" if permanent else "Wait until the other servers are up"
     remedy = f"{condition}, or {action.text}" if offered else condition
-    gate = Gate(name, status, reason, ctx.snapshot.at, remedy, action if offered else None)
+
+    gate = Gate(
+        name=name, status=status, evidence=reason, at=ctx.snapshot.at, remedy=remedy, action=action if offered else None
+    )
     return replace(gate, closed_since=since if since is not None else ctx.now, overridden=overridden)

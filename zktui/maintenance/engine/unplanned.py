@@ -31,8 +31,10 @@ def track_updates(ctx: StepContext) -> None:
     """Track the rolling updates of the ensembles. One that runs before the Lease is held may be zktui's own."""
     if not ctx.state.leases.acquired:
         return
+
     seen = ctx.state.observed.surroundings
-    updates, outdated = set(seen.updates), dict(seen.outdated)
+    updates = set(seen.updates)
+    outdated = dict(seen.outdated)
     for ensemble in ctx.state.ensembles:
         for group in ensemble.parts:
             name = ctx.qualify_name(group.namespace, group.owner_names[0])
@@ -40,16 +42,21 @@ def track_updates(ctx: StepContext) -> None:
             if pods is None:
                 updates.discard(name)
                 continue
+
             if name not in updates:
                 _report(ctx, UnplannedEvent(UnplannedKind.UPDATE, name))
-                # Its first pod may already be gone.
-                present = {pod.uid for pod in ctx.snapshot.get_member_pods(ensemble)}
-                outdated |= {
-                    u: name for u, m in seen.members.items() if m.ensemble == ensemble.key and u not in present
-                }
+                for uid in _list_vanished_members(ctx, ensemble):  # Its first pod may already be gone.
+                    outdated[uid] = name
             updates.add(name)
             outdated.update((pod.uid, name) for pod in pods)
     ctx.update_observed(surroundings=replace(seen, updates=frozenset(updates), outdated=outdated))
+
+
+def _list_vanished_members(ctx: StepContext, ensemble: Ensemble) -> list[str]:
+    """Return the UIDs of the ensemble's watched members that the snapshot no longer has."""
+    present = {pod.uid for pod in ctx.snapshot.get_member_pods(ensemble)}
+    watched = ctx.state.observed.surroundings.members
+    return [uid for uid, member in watched.items() if member.ensemble == ensemble.key and uid not in present]
 
 
 def find_election_cause(ctx: StepContext, ensemble: Ensemble) -> str:
@@ -78,60 +85,85 @@ def track_unplanned(ctx: StepContext) -> None:
 
 
 def _track_scaling(ctx: StepContext, group: Ensemble) -> None:
-    statefulset, seen = ctx.snapshot.get_statefulset(group).value, ctx.state.observed.surroundings
+    statefulset = ctx.snapshot.get_statefulset(group).value
+    seen = ctx.state.observed.surroundings
     if statefulset is None:
         return
-    old, new = seen.replicas.get(statefulset.uid, statefulset.replicas), statefulset.replicas
+
+    old = seen.replicas.get(statefulset.uid, statefulset.replicas)
+    new = statefulset.replicas
     subject = ctx.qualify_name(statefulset.namespace, statefulset.name)
     indexes = range(min(old, new), max(old, new))[:MAX_NAMED_MEMBERS]
     names = tuple(f"{subject}-{statefulset.first_ordinal + index}" for index in indexes)
+
     seen = replace(seen, replicas={**seen.replicas, statefulset.uid: new})
     if new > old:
         seen = replace(seen, added=seen.added.union(names))
     elif new < old:
-        seen = replace(
-            seen, removed=seen.removed.union(u for u, member in seen.members.items() if member.name in names)
-        )
+        removed = {uid for uid, member in seen.members.items() if member.name in names}
+        seen = replace(seen, removed=seen.removed | removed)
     ctx.update_observed(surroundings=seen)
+
     if names:
-        _report(ctx, UnplannedEvent(UnplannedKind.SCALE_UP if new > old else UnplannedKind.SCALE_DOWN, subject, names))
+        kind = UnplannedKind.SCALE_UP if new > old else UnplannedKind.SCALE_DOWN
+        _report(ctx, UnplannedEvent(kind, subject, names))
 
 
 def _track_members(ctx: StepContext, ensemble: Ensemble) -> None:
     observation = ctx.snapshot.pods.get(ensemble.key)
     if observation is None or observation.value is None:
         return
+
     pods = {pod.uid: pod for pod in ctx.snapshot.get_member_pods(ensemble)}
-    watched = dict(ctx.state.observed.surroundings.members)
-    for uid, member in ctx.state.observed.surroundings.members.items():
-        if member.ensemble != ensemble.key:
+    seen = ctx.state.observed.surroundings
+    watched = {uid: member for uid, member in seen.members.items() if member.ensemble != ensemble.key}
+    for uid, member in seen.members.items():
+        is_meant_to_go = uid in ctx.state.drain.evicted or uid in seen.removed
+        if member.ensemble != ensemble.key or is_meant_to_go:
             continue
-        del watched[uid]
-        if uid in ctx.state.drain.evicted or uid in ctx.state.observed.surroundings.removed:
-            continue
-        pod, update = pods.get(uid), ctx.state.observed.surroundings.outdated.get(uid, "")
-        is_gone, gone_since = pod is None or pod.is_terminating, member.gone_since or ctx.now
-        if is_gone and not update and ctx.now - gone_since < CAUSE_DELAY:
-            watched[uid] = replace(member, gone_since=gone_since)
-        elif pod is None or is_gone:
-            kind = UnplannedKind.UPDATE if update else UnplannedKind.MEMBER_DOWN
-            text = f"The rolling update of {update} restarts {member.name}" if update else ""
-            _report(ctx, UnplannedEvent(kind, update, (member.name,)), text)
-        elif (followed := _follow_member(ctx, ensemble, member, pod)) is not None:
-            watched[uid] = followed
-        else:
-            _report(ctx, UnplannedEvent(UnplannedKind.MEMBER_DOWN, names=(member.name,)))
-    for pod in (pod for pod in pods.values() if _is_established(ctx, pod)):
-        watched[pod.uid] = WatchedMember(ctx.name_pod(pod), ensemble.key, _get_start_time(ensemble, pod))
+        updated = _check_member(ctx, ensemble, member, pods.get(uid), update=seen.outdated.get(uid, ""))
+        if updated is not None:
+            watched[uid] = updated
+
+    for pod in pods.values():
+        if _is_established(ctx, pod):
+            watched[pod.uid] = WatchedMember(ctx.name_pod(pod), ensemble.key, _get_start_time(ensemble, pod))
     ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, members=watched))
 
 
+def _check_member(
+    ctx: StepContext, ensemble: Ensemble, member: WatchedMember, pod: Pod | None, *, update: str
+) -> WatchedMember | None:
+    """Return the member's updated record, or report that it went down and return None.
+
+    `update` names the workload whose rolling update replaces the member, if any.
+    """
+    if pod is not None and not pod.is_terminating:
+        followed = _follow_member(ctx, ensemble, member, pod)
+        if followed is None:
+            _report(ctx, UnplannedEvent(UnplannedKind.MEMBER_DOWN, names=(member.name,)))
+        return followed
+
+    if update:
+        text = f"The rolling update of {update} restarts {member.name}"
+        _report(ctx, UnplannedEvent(UnplannedKind.UPDATE, update, names=(member.name,)), text)
+        return None
+
+    gone_since = member.gone_since or ctx.now
+    if ctx.now - gone_since < CAUSE_DELAY:
+        return replace(member, gone_since=gone_since)
+    _report(ctx, UnplannedEvent(UnplannedKind.MEMBER_DOWN, names=(member.name,)))
+    return None
+
+
 def _is_established(ctx: StepContext, pod: Pod) -> bool:
-    report, period = ctx.snapshot.reports.get(pod.uid), ctx.state.observed.stable_periods.get(pod.uid)
-    if ctx.name_pod(pod) in ctx.state.observed.surroundings.added and (
-        period is None or ctx.now - period.since < JOIN_SECONDS
-    ):
+    period = ctx.state.observed.stable_periods.get(pod.uid)
+    has_joined = period is not None and ctx.now - period.since >= JOIN_SECONDS
+    was_added = ctx.name_pod(pod) in ctx.state.observed.surroundings.added
+    if was_added and not has_joined:
         return False
+
+    report = ctx.snapshot.reports.get(pod.uid)
     return not pod.is_terminating and report is not None and report.has_serving_role
 
 
@@ -143,33 +175,42 @@ def _follow_member(ctx: StepContext, ensemble: Ensemble, member: WatchedMember, 
     """Return the member's updated record, or None if it has restarted or is down. Without quorum, all are LOOKING."""
     if member.started is not None and _get_start_time(ensemble, pod) != member.started:
         return None
+
     report = ctx.snapshot.reports.get(pod.uid)
     mode = report.mode if report is not None else ServerMode.UNKNOWN
     has_quorum = ctx.state.observed.quorums[ensemble.key].health == QuorumHealth.QUORUM
     is_left_out = has_quorum and mode in (ServerMode.LOOKING, ServerMode.READ_ONLY)
     if mode is not ServerMode.UNREACHABLE and not is_left_out:
         return replace(member, down_since=None)
+
     since = member.down_since if member.down_since is not None else ctx.now
     return replace(member, down_since=since) if ctx.now - since < DOWN_AFTER else None
 
 
 def _track_outage(ctx: StepContext, ensemble: Ensemble) -> None:
-    observation, outages = ctx.state.observed.quorums[ensemble.key], dict(ctx.state.observed.surroundings.outages)
+    observation = ctx.state.observed.quorums[ensemble.key]
+    outages = dict(ctx.state.observed.surroundings.outages)
     if observation.health == QuorumHealth.QUORUM:
         outages.pop(ensemble.key, None)
     elif observation.health == QuorumHealth.NO_QUORUM:
         outage = outages.get(ensemble.key) or OpenOutage(ctx.now)
-        event = UnplannedEvent(UnplannedKind.OUTAGE, ctx.qualify_name(ensemble.namespace, ensemble.name))
-        if outage.counted_until is not None:
-            add_unplanned(ctx, replace(event, seconds=ctx.now - outage.counted_until))
-            outage = replace(outage, counted_until=ctx.now)
-        elif not _is_outage_explained(ctx, ensemble, ctx.now - outage.since):
-            _report(ctx, replace(event, count=1, seconds=ctx.now - outage.since))
-            outage = replace(outage, counted_until=ctx.now)
-        outages[ensemble.key] = outage
-    elif (outage := outages.get(ensemble.key)) is not None:  # time in an unknown state is not counted
-        outages[ensemble.key] = OpenOutage(ctx.now, ctx.now if outage.counted_until is not None else None)
+        outages[ensemble.key] = _count_outage(ctx, ensemble, outage)
+    elif ensemble.key in outages:  # time in an unknown state is not counted
+        is_unplanned = outages[ensemble.key].counted_until is not None
+        outages[ensemble.key] = OpenOutage(since=ctx.now, counted_until=ctx.now if is_unplanned else None)
     ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, outages=outages))
+
+
+def _count_outage(ctx: StepContext, ensemble: Ensemble, outage: OpenOutage) -> OpenOutage:
+    """Count the outage as unplanned up to now, unless it is still explained. Return its updated record."""
+    event = UnplannedEvent(UnplannedKind.OUTAGE, ctx.qualify_name(ensemble.namespace, ensemble.name))
+    if outage.counted_until is not None:
+        add_unplanned(ctx, replace(event, seconds=ctx.now - outage.counted_until))
+    elif _is_outage_explained(ctx, ensemble, ctx.now - outage.since):
+        return outage
+    else:
+        _report(ctx, replace(event, count=1, seconds=ctx.now - outage.since))
+    return replace(outage, counted_until=ctx.now)
 
 
 def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -> bool:
@@ -178,8 +219,10 @@ def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -
         return True
     if ctx.state.observed.quorums[ensemble.key].late and seconds < TIMEOUT_OUTAGE_SECONDS:
         return True
+
     leader = ctx.state.observed.leaders.get(ensemble.key)  # unknown if the run was resumed during the election
     evicted_leader = leader.uid in ctx.state.drain.evicted if leader is not None else ctx.run.degraded_since is not None
+
     # A poll can see the successor before its followers. One that loses its quorum again stops being the leader.
     age = ctx.now - ctx.state.observed.surroundings.succeeded_at.get(ensemble.key, -math.inf)
     is_forming = age < PLANNED_ELECTION_SECONDS and ctx.snapshot.find_leader(ensemble) is not None
@@ -188,14 +231,18 @@ def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -
 
 def _track_reboots(ctx: StepContext) -> None:
     targets = (observation.value for observation in ctx.snapshot.target_nodes.values() if observation.value is not None)
-    current, boot_ids = ctx.run.node, dict(ctx.state.observed.surroundings.boot_ids)
-    expected = current.uid if current is not None and current.step in TRACKED_STEPS else ""
+    current = ctx.run.node
+    boot_ids = dict(ctx.state.observed.surroundings.boot_ids)
+    maintained_uid = current.uid if current is not None and current.step in TRACKED_STEPS else ""
+
     rebooted: list[str] = []
     for node in (*(ctx.snapshot.nodes.value or ()), *targets):
         known = boot_ids.get(node.uid, frozenset[str]())
         if node.info.boot_id and node.info.boot_id not in known:
             boot_ids[node.uid] = known | {node.info.boot_id}
-            rebooted += [node.name] if known and node.uid != expected else []
+            if known and node.uid != maintained_uid:
+                rebooted.append(node.name)
+
     ctx.update_observed(surroundings=replace(ctx.state.observed.surroundings, boot_ids=boot_ids))
     if rebooted:
         _report(ctx, UnplannedEvent(UnplannedKind.REBOOT, names=tuple(rebooted)))
@@ -205,9 +252,11 @@ def _track_landed_pods(ctx: StepContext) -> None:
     node = ctx.run.node
     if node is None or not (pods := list_landed_pods(ctx)):
         return
+
     event = UnplannedEvent(UnplannedKind.POD_LANDED, node.name)
     known = _find_same(ctx.run.unplanned, event).names
-    if names := tuple(name for pod in pods if (name := f"{pod.namespace}/{pod.name}") not in known):
+    names = tuple(pod.key.qualified_name for pod in pods if pod.key.qualified_name not in known)
+    if names:
         _report(ctx, replace(event, names=names))
 
 
@@ -218,7 +267,7 @@ def _report(ctx: StepContext, event: UnplannedEvent, text: str = "") -> None:
 
 def _find_same(events: Iterable[UnplannedEvent], event: UnplannedEvent) -> UnplannedEvent:
     """Return the event of the same kind and subject, or an empty one."""
-    matches = (e for e in events if (e.kind, e.subject) == (event.kind, event.subject))
+    matches = (other for other in events if (other.kind, other.subject) == (event.kind, event.subject))
     return next(matches, UnplannedEvent(event.kind, event.subject))
 
 
@@ -228,4 +277,8 @@ def add_unplanned(ctx: StepContext, event: UnplannedEvent) -> None:
     old = _find_same(events, event)
     names = tuple(dict.fromkeys((*old.names, *event.names)))
     merged = replace(old, names=names, count=old.count + event.count, seconds=old.seconds + event.seconds)
-    ctx.update_run(unplanned=tuple(merged if e is old else e for e in events) if old in events else (*events, merged))
+
+    if old in events:
+        ctx.update_run(unplanned=tuple(merged if other is old else other for other in events))
+    else:
+        ctx.update_run(unplanned=(*events, merged))

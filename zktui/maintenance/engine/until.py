@@ -26,45 +26,72 @@ def has_taken_effect(ctx: StepContext, work: NodeWork) -> bool:
 
 def find_unmet_reason(ctx: StepContext, work: NodeWork) -> WaitReason | None:
     """Return what --until is still waiting for, or None if it is met or was not given."""
-    name, until = ctx.node.name, ctx.run.plan.options.until
+    name = ctx.node.name
+    until = ctx.run.plan.options.until
     if until is None:
         return None
     observation = ctx.snapshot.target_nodes.get(name)
     if observation is None or observation.has_failed:
-        return WaitReason(f"Waiting to read {name}: {observation.reason if observation else 'not read yet'}")
+        reason = observation.reason if observation else "not read yet"
+        return WaitReason(f"Waiting to read {name}: {reason}")
+
     if until is Until.REBOOTED:
-        return WaitReason(summary) if (summary := _find_reboot_reason(ctx, work)) else None
+        summary = _find_reboot_reason(ctx, work)
+        return WaitReason(summary) if summary else None
+    return _find_replacement_reason(ctx)
+
+
+def _find_replacement_reason(ctx: StepContext) -> WaitReason | None:
     if not is_node_gone(ctx):
-        return WaitReason(f"Waiting for {name} to be replaced: its Node object still exists")
-    return next((reason for pod in _list_displaced(ctx.state) if (reason := _find_member_reason(ctx, pod))), None)
+        return WaitReason(f"Waiting for {ctx.node.name} to be replaced: its Node object still exists")
+    for pod in _list_displaced(ctx.state):
+        if reason := _find_member_reason(ctx, pod):
+            return reason
+    return None
 
 
 def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
-    name, node = ctx.node.name, find_node(ctx.snapshot, ctx.node.name)
+    name = ctx.node.name
+    node = find_node(ctx.snapshot, ctx.node.name)
     if node is None or not has_taken_effect(ctx, work):
         ctx.update_hold(reboot_seen=None)
         return f"Waiting for {name} to reboot: its boot ID has not changed"
+
     # The old kubelet renews its Lease while it shuts down, so only renewals after the new boot ID count.
-    seen = ctx.state.hold.reboot_seen
-    if seen is None or seen[0] != node.info.boot_id:
-        seen = (node.info.boot_id, ctx.now)
-        ctx.update_hold(reboot_seen=seen)
-    renewals = count_renewals_since(ctx, seen[1])
+    seen_at = _record_boot_id(ctx, node.info.boot_id)
+    renewals = count_renewals_since(ctx, seen_at)
     if node.ready is not True:
         return f"{name} has rebooted. Waiting for it to become Ready"
     return f"{name} has rebooted. Waiting for a heartbeat from its kubelet" if renewals == 0 else ""
 
 
+def _record_boot_id(ctx: StepContext, boot_id: str) -> float:
+    """Remember the node's new boot ID, and return the time at which it was first read."""
+    if ctx.state.hold.reboot_seen is not None:
+        seen_id, seen_at = ctx.state.hold.reboot_seen
+        if seen_id == boot_id:
+            return seen_at
+    ctx.update_hold(reboot_seen=(boot_id, ctx.now))
+    return ctx.now
+
+
 def classify_wait(ctx: StepContext, work: NodeWork, since_command: float) -> WaitKind:
     """Judge the wait for an unmet --until. `since_command` is the number of seconds since the command ended."""
-    health, seen = ctx.node.health, ctx.state.hold.reboot_seen
+    health = ctx.node.health
+    seen = ctx.state.hold.reboot_seen
     if ctx.run.plan.options.until is not Until.REBOOTED or health is None or health.read_error or not health.ready:
         return WaitKind.ORDINARY
+
     if has_taken_effect(ctx, work):
-        return WaitKind.ORDINARY if seen is None or is_renewal_overdue(ctx.now - seen[1]) else WaitKind.HEARTBEAT
+        if seen is None:
+            return WaitKind.ORDINARY
+        _, seen_at = seen
+        return WaitKind.ORDINARY if is_renewal_overdue(ctx.now - seen_at) else WaitKind.HEARTBEAT
+
     age = since_command if health.heartbeat_at is None else ctx.now - health.heartbeat_at
     # Without a readable Lease, the Ready condition decides. A node that is off loses it within a minute.
-    is_silent = age >= LATE_HEARTBEAT_AGE and (health.heartbeat_at is not None or bool(ctx.snapshot.node_lease.value))
+    is_lease_readable = health.heartbeat_at is not None or bool(ctx.snapshot.node_lease.value)
+    is_silent = is_lease_readable and age >= LATE_HEARTBEAT_AGE
     if work.result.exit_code != SSH_DISCONNECT_CODE or is_silent:
         return WaitKind.ORDINARY
     return WaitKind.STILL_UP if since_command < SHUTDOWN_SECONDS else WaitKind.NOT_REBOOTING
@@ -72,7 +99,9 @@ def classify_wait(ctx: StepContext, work: NodeWork, since_command: float) -> Wai
 
 def _list_displaced(state: MachineState) -> list[PodRun]:
     node = state.run.node
-    return [pod for pod in node.pods if pod.member and pod.step.is_deleted] if node is not None else []
+    if node is None:
+        return []
+    return [pod for pod in node.pods if pod.member and pod.step.is_deleted]
 
 
 def _list_successors(state: MachineState, pod: PodRun) -> list[Pod]:
@@ -80,7 +109,8 @@ def _list_successors(state: MachineState, pod: PodRun) -> list[Pod]:
     ensemble = state.get_ensemble(pod.ensemble)
     if ensemble is None or state.snapshot is None:
         return []
-    return [p for p in find_successors(pod.pod, pod.tracker, state.snapshot.get_member_pods(ensemble)) if p.node]
+    successors = find_successors(pod.pod, pod.tracker, state.snapshot.get_member_pods(ensemble))
+    return [successor for successor in successors if successor.node]
 
 
 def list_successor_nodes(state: MachineState) -> tuple[str, ...]:
@@ -95,11 +125,13 @@ def _find_member_reason(ctx: StepContext, pod: PodRun) -> WaitReason | None:
     prefix = f"{ctx.node.name} was deleted. Waiting for {ctx.name_pod(pod.pod)}"
     if pod.step is not PodStep.REJOINED:
         return WaitReason(f"{prefix} to rejoin", pod.note)
+
     reports = ctx.snapshot.reports
     successors = (p for p in _list_successors(ctx.state, pod) if not p.is_terminating)
     serving = [p for p in successors if p.uid in reports and reports[p.uid].is_serving(ctx.now)]
     if not serving:
         return WaitReason(f"{prefix} to come back up")
+
     hosts = (find_node(ctx.snapshot, p.node) for p in serving)
     if not any(host is not None and host.ready is True for host in hosts):
         return WaitReason(f"{prefix}: its node {serving[0].node} is NotReady or unknown")
