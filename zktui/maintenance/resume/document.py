@@ -84,8 +84,10 @@ def get_unfinished_state(run: UnfinishedRun) -> UnfinishedState:
 
 def seems_active(run: UnfinishedRun, now: float) -> bool:
     """Return whether the run's owner is alive, or its Lease has not been watched for long enough to doubt that."""
-    if run.free or run.wait is None:
-        return not run.free
+    if run.free:
+        return False
+    if run.wait is None:
+        return True
     return run.wait > LEASE_SECONDS - SILENCE_SECONDS and now - run.renewed < MAX_CLOCK_SKEW
 
 
@@ -111,12 +113,12 @@ def get_owner(run: UnfinishedRun) -> str:
 
 def _list_members_up(run: UnfinishedRun, view: ClusterView) -> frozenset[str]:
     """Return the run's members that are up now. The run's record knows only their state when it was last written."""
-    up = {
-        (member.pod.namespace, member.pod.name)
-        for ensemble in view.ensembles
-        for member in ensemble.members
-        if member.report.is_serving(view.at) and not member.pod.is_terminating
-    }
+    up: set[tuple[str, str]] = set()
+    for ensemble in view.ensembles:
+        for member in ensemble.members:
+            if member.report.is_serving(view.at) and not member.pod.is_terminating:
+                up.add((member.pod.namespace, member.pod.name))
+
     moved = {(pod.pod.namespace, pod.pod.name) for node in run.nodes for pod in node.pods if pod.member}
     # Members of two ensembles can have one name. It counts as up only if both are.
     names = {name for namespace, name in up if namespace == run.namespace or (namespace, name) in moved}
@@ -132,13 +134,10 @@ def build_unfinished_document(
     the members. Without `with_actions`, and for a run that seems active, nothing suggests a key or a command.
     """
     members_up = _list_members_up(run, view) if view is not None else frozenset[str]()
-    ensembles = (
-        [e for e in view.ensembles if (e.key.namespace, e.key.name) in run.workloads] if view is not None else []
-    )
-    state = (
-        *_iter_state_rows(run, members_up),
-        *(("Ensemble", f"{e.ensemble.name}: {describe_quorum(e.quorum)}") for e in ensembles),
-    )
+    state = tuple(_iter_state_rows(run, members_up))
+    if view is not None:
+        state += tuple(_iter_quorum_rows(run, view))
+
     with_actions = with_actions and not seems_active(run, now)
     manual = (
         Paragraph(Styled(line, TextStyle.MUTED)) if line.startswith("#") else Command(line)
@@ -160,6 +159,7 @@ def build_journaled_document(run: JournaledRun, now: float, *, can_forget: bool 
     """
     outcome = "is active on this machine" if run.in_progress else _describe_outcome(run.status)
     summary = f"Run {run.run_id} {outcome}; {_describe_cordons(run.cordoned)}."
+
     rows: list[tuple[str, Text]] = [
         ("Source", f"local journal, last written {_format_time_and_age(run.last_event_time, now)}"),
         ("Context", f"{run.context.context} ({run.context.server})" if run.context is not None else "unknown"),
@@ -167,6 +167,7 @@ def build_journaled_document(run: JournaledRun, now: float, *, can_forget: bool 
     ]
     if len(run.cordoned) > _MAX_NAMES_IN_SUMMARY:
         rows.append(("Cordoned", summarize_names(run.cordoned)))
+
     hints: list[Hint] = []
     if run.in_this_cluster:
         rows.append(("Current state", "unknown (its Lease cannot be read)"))
@@ -193,9 +194,8 @@ def build_discard_confirmation(run: UnfinishedRun) -> Document:
     if run.options.exec is not None:
         blocks.append(Paragraph("If the --exec command is still running on this machine, it is stopped.", WARNING))
     if run.cordoned:
-        blocks.append(
-            Paragraph(f"{summarize_names(run.cordoned)} {'stay' if run.cordoned[1:] else 'stays'} cordoned.", WARNING)
-        )
+        verb = "stay" if len(run.cordoned) > 1 else "stays"
+        blocks.append(Paragraph(f"{summarize_names(run.cordoned)} {verb} cordoned.", WARNING))
     return (build_section("", *blocks),)
 
 
@@ -214,7 +214,8 @@ def _describe_cordons(nodes: Sequence[str]) -> str:
     if not nodes:
         return "no nodes are cordoned"
     subject = join_names(nodes) if len(nodes) <= _MAX_NAMES_IN_SUMMARY else f"{len(nodes)} nodes"
-    return f"{subject} {'are' if nodes[1:] else 'is'} still cordoned"
+    verb = "are" if len(nodes) > 1 else "is"
+    return f"{subject} {verb} still cordoned"
 
 
 def _iter_state_rows(run: UnfinishedRun, members_up: Collection[str]) -> Iterator[tuple[str, Text]]:
@@ -223,24 +224,33 @@ def _iter_state_rows(run: UnfinishedRun, members_up: Collection[str]) -> Iterato
         yield "Cordoned", Styled(summarize_names(names), TextStyle.WARNING)
     else:
         yield "Cordoned", Styled("none", TextStyle.GOOD)
+
     if down := [name for name in run.members_down if name not in members_up]:
         yield "Evicted", Styled(f"{summarize_names(down)} (rejoin not confirmed)", TextStyle.BAD)
     if up := [name for name in run.members_down if name in members_up]:
         yield "Evicted", Styled(f"{summarize_names(up)} (up now)", TextStyle.GOOD)
+
     if run.blocking_reason:
         yield "Cannot resume", Styled(run.blocking_reason, TextStyle.BAD)
     elif run.next_step:
         yield "Next step", run.next_step
 
 
+def _iter_quorum_rows(run: UnfinishedRun, view: ClusterView) -> Iterator[tuple[str, Text]]:
+    for ensemble_view in view.ensembles:
+        if (ensemble_view.key.namespace, ensemble_view.key.name) in run.workloads:
+            yield "Ensemble", f"{ensemble_view.ensemble.name}: {describe_quorum(ensemble_view.quorum)}"
+
+
 def _iter_hints(run: UnfinishedRun) -> Iterator[Hint]:
     """Yield the possible actions. A command can wait for the Lease to expire, but a key works only afterwards."""
     args = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
-    resume, abort = (command_hints.format_zktui(verb, *args, namespace=run.namespace) for verb in ("resume", "abort"))
     if not run.blocking_reason:
-        yield Hint("resume the run", "r" if run.free else "", resume)
+        resume = command_hints.format_zktui("resume", *args, namespace=run.namespace)
+        yield Hint("resume the run", key="r" if run.free else "", command=resume)
     if run.holder or not run.status.has_ended:
-        yield Hint("discard the run (nodes stay cordoned)", "a" if run.free else "", abort)
+        abort = command_hints.format_zktui("abort", *args, namespace=run.namespace)
+        yield Hint("discard the run (nodes stay cordoned)", key="a" if run.free else "", command=abort)
 
 
 def _iter_detail_rows(run: UnfinishedRun, now: float) -> Iterator[tuple[str, Text]]:
@@ -281,17 +291,17 @@ def _format_time_and_age(timestamp: float, now: float) -> str:
 def _build_nodes_section(nodes: Sequence[NodeRun], cordoned: Collection[str], members_up: Collection[str]) -> Section:
     if not nodes:
         return build_section("Nodes")
-    rows = tuple(
-        (
-            node.name,
-            Styled(node.note, TextStyle.GOOD) if node.finished_by else _NODE_STEPS[node.step],
-            Styled("yes", TextStyle.WARNING) if node.name in cordoned else "",
-            ", ".join(_describe_member(pod, members_up) for pod in node.pods if pod.member),
-        )
-        for node in nodes
-    )
-    title = f"Nodes ({sum(node.step.is_finished for node in nodes)}/{len(nodes)} finished)"
-    return build_section(title, Table(tuple(map(TableColumn, ("Node", "Step", "Cordoned", "Member"))), rows))
+
+    rows: list[tuple[Text, ...]] = []
+    for node in nodes:
+        step = Styled(node.note, TextStyle.GOOD) if node.finished_by else _NODE_STEPS[node.step]
+        cordon = Styled("yes", TextStyle.WARNING) if node.name in cordoned else ""
+        members = ", ".join(_describe_member(pod, members_up) for pod in node.pods if pod.member)
+        rows.append((node.name, step, cordon, members))
+
+    finished = sum(node.step.is_finished for node in nodes)
+    columns = tuple(TableColumn(title) for title in ("Node", "Step", "Cordoned", "Member"))
+    return build_section(f"Nodes ({finished}/{len(nodes)} finished)", Table(columns, tuple(rows)))
 
 
 def _describe_member(pod: PodRun, members_up: Collection[str]) -> str:

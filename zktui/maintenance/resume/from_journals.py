@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from msgspec import Struct
@@ -71,7 +71,9 @@ def list_last_records(folder: Path, since: str = "") -> tuple[LeaseRecord, ...]:
     With `since`, return that run, all later ones, and as many earlier ones, which may have been resumed after it.
     """
     groups = group_journals(folder)
-    limit = MAX_RECENT_RUNS + sum(bool(since) and run_id >= since for run_id, _ in groups)
+    limit = MAX_RECENT_RUNS
+    if since:
+        limit += sum(run_id >= since for run_id, _ in groups)
     records = (_find_last_record(_read_run_lines(paths)) for _, paths in groups[:limit])
     return tuple(record for record in records if record is not None)
 
@@ -81,8 +83,19 @@ def _read_run_lines(paths: Sequence[Path]) -> list[bytes]:
 
 
 def _find_last_record(lines: Sequence[bytes]) -> LeaseRecord | None:
-    states = (event for line in reversed(lines) if b'"state"' in line and (event := _parse_event(line)) is not None)
-    return next((decoded for event in states if (decoded := _extract_record(event)) is not None), None)
+    for event in _iter_events_with_key(reversed(lines), "state"):
+        record = _extract_record(event)
+        if record is not None:
+            return record
+    return None
+
+
+def _iter_events_with_key(lines: Iterable[bytes], key: str) -> Iterator[JournalEvent]:
+    """Yield the events whose line mentions this JSON key. The other lines are not decoded."""
+    quoted_key = f'"{key}"'.encode()
+    for line in lines:
+        if quoted_key in line and (event := _parse_event(line)) is not None:
+            yield event
 
 
 def mark_ended(run: JournaledRun) -> None:
@@ -95,20 +108,20 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
     marker = paths[0].with_name(f"{run_id}{ENDED_MARKER_SUFFIX}")
     if marker.exists():
         return None
+
     lines = _read_run_lines(paths)
     record = _find_last_record(lines)
     if record is None:
         return None  # the run never held a Lease, or this version cannot read its record
-    cordoned = tuple(node.name for node in record.nodes if may_be_cordoned_by_run(record, node, None))
+    cordoned = tuple(node.name for node in record.nodes if may_be_cordoned_by_run(record, node, nodes=None))
     if record.status is RunStatus.DONE or (record.status.has_ended and not cordoned):
         return None
-    context_events = (
-        event for line in lines if CONTEXT_KEY_BYTES in line and (event := _parse_event(line)) is not None
-    )
+
+    context_events = list(_iter_events_with_key(lines, CONTEXT_KEY))
     last_event = _parse_event(lines[-1])
     return JournaledRun(
         run_id=run_id,
-        context=find_context([*context_events]),
+        context=find_context(context_events),
         holder=record.holder,
         status=record.status,
         nodes=record.nodes,
@@ -118,9 +131,6 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
         in_progress=any(has_live_writer(path) for path in paths),
         ended_marker=marker,
     )
-
-
-CONTEXT_KEY_BYTES = f'"{CONTEXT_KEY}"'.encode()
 
 
 def _read_lines(path: Path) -> list[bytes]:

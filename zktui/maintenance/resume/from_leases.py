@@ -10,8 +10,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -107,13 +108,36 @@ class LeaseScan(Struct, frozen=True):
     """The Leases that were read, by namespace. None means that there is none."""
 
 
+class TakeoverStatus(NamedTuple):
+    """Whether and when a run can be taken over."""
+
+    free: bool
+    wait: float | None
+    """The seconds until the run is free, or None while its process is alive on this machine."""
+    confirmation: str
+    """What the user must type to take the run over, or "" if nothing is required."""
+
+
+class _DecodedRecord(NamedTuple):
+    """A record, or the reason why it cannot be read."""
+
+    record: LeaseRecord | None
+    error: str = ""
+    from_newer_version: bool = False
+
+
+class _CachedJournal(NamedTuple):
+    size: int
+    events: tuple[JournalEvent, ...]
+
+
 class LeaseObserver:
     """Scans the Leases for runs. Only repeated scans can show that a Lease is no longer being renewed."""
 
     def __init__(
         self, cluster: KubeClient, clock: Clock, folder: Path, holder: str, context: ClusterContext | None = None
     ) -> None:
-        """`context` identifies `cluster`, to distinguish its journals from those of other clusters."""
+        """Create the observer. `context` identifies `cluster`, to tell its journals from those of other clusters."""
         self._context = context
         self._cluster = cluster
         self._clock = clock
@@ -121,7 +145,7 @@ class LeaseObserver:
         self._machine = parse_holder(holder).machine
         self._observations: dict[str, tuple[str, float]] = {}
         """By namespace, the Lease's resourceVersion and the time since which it has been unchanged."""
-        self._journal_cache: dict[Path, tuple[int, tuple[JournalEvent, ...]]] = {}
+        self._journal_cache: dict[Path, _CachedJournal] = {}
         """The size and the events of each journal. Journals only grow, so a changed size marks a stale entry."""
         self.read_failures: tuple[ReadFailure, ...] = ()
         """The reads that failed in the last call of `find_runs`."""
@@ -139,9 +163,13 @@ class LeaseObserver:
         run = next((run for run in scan.runs if run.run_id == run_id), None)
         if run is None or run.record is None:
             return run
+
         leases = [lease for lease in scan.leases.values() if lease is not None]
         record = skip_finished_nodes(run.record, leases, list_last_records(self._folder, since=run_id), run.nodes)
-        records = {n: lease.annotations.get(STATE_ANNOTATION, "") if lease else "" for n, lease in scan.leases.items()}
+        records = {
+            namespace: lease.annotations.get(STATE_ANNOTATION, "") if lease else ""
+            for namespace, lease in scan.leases.items()
+        }
         return replace(run, record=record, lease_records=records)
 
     async def scan(self, namespaces: Iterable[str]) -> LeaseScan:
@@ -153,23 +181,27 @@ class LeaseObserver:
         journaled = list_journaled_runs(self._folder)
         nodes = await self._cluster.list_nodes()
         in_cluster = {run.run_id for run in journaled if self._is_in_this_cluster(run, nodes)}
-        all_namespaces = {
-            *namespaces,
-            *(name for run in journaled if run.run_id in in_cluster for name in run.namespaces),
-        }
+
+        all_namespaces = set(namespaces)
+        for run in journaled:
+            if run.run_id in in_cluster:
+                all_namespaces |= run.namespaces
         scan = await self._scan_leases(all_namespaces, nodes)
+
         leased = {run.run_id: run for run in scan.runs}
         unfinished: list[JournaledRun] = []
         for run in journaled:
             if run.run_id in leased:
                 found = leased[run.run_id]
-                ended = not needs_attention(found) and not (found.from_journal and scan.read_failures)
+                is_uncertain = found.from_journal and scan.read_failures
+                ended = not needs_attention(found) and not is_uncertain
             else:
                 # The Lease now belongs to another run, or was deleted along with the run's nodes.
-                ended = run.run_id in in_cluster and not scan.read_failures
-                demo = run.context is not None and run.context.demo
-                if not ended and (run.run_id in in_cluster or not demo):  # a demo cluster ends with its process
-                    unfinished.append(replace(run, in_this_cluster=run.run_id in in_cluster))
+                is_here = run.run_id in in_cluster
+                ended = is_here and not scan.read_failures
+                is_demo = run.context is not None and run.context.demo
+                if not ended and (is_here or not is_demo):  # a demo cluster ends with its process
+                    unfinished.append(replace(run, in_this_cluster=is_here))
             if ended and not run.in_progress:
                 mark_ended(run)
         return replace(scan, journaled_runs=tuple(unfinished))
@@ -182,39 +214,57 @@ class LeaseObserver:
     async def _scan_leases(
         self, namespaces: Iterable[str], nodes: Reply[tuple[Node, ...]] | None = None, wanted: str = ""
     ) -> LeaseScan:
-        """The `wanted` run is taken from its journal however old it is, and even if another run has its Lease."""
+        """Find the runs in the Leases, and the runs in local journals whose Lease was deleted.
+
+        The `wanted` run is taken from its journal however old it is, and even if another run has its Lease.
+        """
         local = self._load_local_journals(wanted)
         needed = {*namespaces, *_list_lease_namespaces(local.get(wanted, ()))}
-        others = {n for events in local.values() for n in _list_lease_namespaces(events)} - needed
+        leases, failures = await self._read_related_leases(needed, local.values())
+
+        nodes = nodes or await self._cluster.list_nodes()
+        cluster_nodes = tuple(nodes.value) if isinstance(nodes, Success) else None
+        if (failure := to_read_failure(nodes, "nodes")) is not None:
+            failures.append(failure)
+
+        runs = [self._build_run(lease, local, cluster_nodes) for lease in leases.values() if _is_primary_lease(lease)]
+        leased_ids = {run.run_id for run in runs}
+        for run_id, events in local.items():
+            if run_id not in leased_ids:
+                orphan = self._recover_from_journal(run_id, events, leases, cluster_nodes, is_wanted=run_id == wanted)
+                if orphan is not None:
+                    runs.append(orphan)
+
+        return LeaseScan(
+            runs=tuple(self._add_local_command(run) for run in runs),
+            nodes=cluster_nodes,
+            read_failures=tuple(failures),
+            leases=leases,
+        )
+
+    async def _read_related_leases(
+        self, needed: set[str], journals: Iterable[Sequence[JournalEvent]]
+    ) -> tuple[dict[str, Lease | None], list[ReadFailure]]:
+        """Read the Leases of the needed namespaces, those that the journals name, and the primary Leases of both."""
         leases, failures = await self._read_leases(needed)
+
+        others: set[str] = set()
+        for events in journals:
+            others |= _list_lease_namespaces(events) - needed
         other_leases, _ = await self._read_leases(others)  # these were not requested, so ignore failed reads
         leases |= other_leases
+
         primary_namespaces = {
             lease.annotations.get(PRIMARY_NAMESPACE_ANNOTATION, "") for lease in leases.values() if lease is not None
         }
         primary_leases, primary_failures = await self._read_leases(primary_namespaces - needed - others - {""})
-        leases |= primary_leases
-        nodes = nodes or await self._cluster.list_nodes()
-        cluster_nodes = tuple(nodes.value) if isinstance(nodes, Success) else None
-        runs = [self._build_run(lease, local, cluster_nodes) for lease in leases.values() if _is_primary_lease(lease)]
-        run_ids = {run.run_id for run in runs}
-        orphans = (
-            self._recover_from_journal(run_id, events, leases, cluster_nodes, is_wanted=run_id == wanted)
-            for run_id, events in local.items()
-            if run_id not in run_ids
-        )
-        all_failures = (*failures, *primary_failures, to_read_failure(nodes, "nodes"))
-        return LeaseScan(
-            tuple(self._add_local_command(run) for run in (*runs, *orphans) if run is not None),
-            cluster_nodes,
-            tuple(failure for failure in all_failures if failure is not None),
-            leases=leases,
-        )
+        return leases | primary_leases, failures + primary_failures
 
     def _add_local_command(self, run: LeasedRun) -> LeasedRun:
         """Add the text and the state of the --exec command from this machine's files, never from the cluster."""
         if run.record is None or run.record.options.exec is None:
             return run
+
         options = replace(run.record.options, exec=load_command(self._folder, run.run_id))
         command = None
         for node in run.record.nodes:
@@ -227,6 +277,7 @@ class LeaseObserver:
         """Return the Leases by namespace, with None for a missing one, and the failed reads."""
         names = sorted(namespaces)
         replies = await asyncio.gather(*(self._cluster.get_lease(name, LEASE_NAME) for name in names))
+
         leases: dict[str, Lease | None] = {}
         failures: list[ReadFailure] = []
         for name, reply in zip(names, replies, strict=True):
@@ -252,41 +303,39 @@ class LeaseObserver:
 
     def _read_events(self, path: Path) -> tuple[JournalEvent, ...]:
         size = path.stat().st_size
-        if self._journal_cache.get(path, (-1, ()))[0] != size:
-            self._journal_cache[path] = (size, read_journal(path))
-        return self._journal_cache[path][1]
+        cached = self._journal_cache.get(path)
+        if cached is None or cached.size != size:
+            cached = _CachedJournal(size, read_journal(path))
+            self._journal_cache[path] = cached
+        return cached.events
 
     def _build_run(
         self, lease: Lease | None, local: dict[str, tuple[JournalEvent, ...]], nodes: tuple[Node, ...] | None
     ) -> LeasedRun:
         assert lease is not None, "every run has a primary Lease"
         run_id = lease.annotations[RUN_ANNOTATION]
-        record, error, newer = _try_decode(lease.annotations[STATE_ANNOTATION])
         events = local.get(run_id, ())
-        if record is None and not newer and events:
-            # If the annotation is corrupted, the same holder's journal still has the record.
-            holder, text = find_last_state(events)
-            if holder == lease.holder:
-                record, error, newer = _try_decode(text)
-        writer = record.holder if record is not None else lease.holder
+        decoded = _decode_lease(lease, events)
+
+        writer = decoded.record.holder if decoded.record is not None else lease.holder
         if not has_holder(events, writer):
             events = ()
-        paths = (
-            list_run_journals(self._folder, run_id) if events and parse_holder(writer).machine == self._machine else ()
-        )
+        ran_here = bool(events) and parse_holder(writer).machine == self._machine
+        paths = list_run_journals(self._folder, run_id) if ran_here else ()
         alive = any(has_live_writer(path) for path in paths)
+
         if parse_operation_kind(lease.holder) is not None:  # a rollout, drill or repair leaves the record in place
             lease = replace(lease, holder="", resource_version="")
         return LeasedRun(
-            lease,
-            run_id,
-            record,
-            error,
-            nodes,
-            events,
+            lease=lease,
+            run_id=run_id,
+            record=decoded.record,
+            error=decoded.error,
+            nodes=nodes,
+            events=events,
             process_dead=bool(paths) and not alive,
             process_alive=alive,
-            from_newer_version=newer,
+            from_newer_version=decoded.from_newer_version,
         )
 
     def _recover_from_journal(
@@ -300,45 +349,69 @@ class LeaseObserver:
     ) -> LeasedRun | None:
         """Use the journal to rebuild a run of this cluster whose Lease was deleted or, if it is wanted, reused."""
         _, text = find_last_state(events)
-        record, error, _ = _try_decode(text) if text else (None, "", False)
+        record = _try_decode(text).record if text else None
+        if record is None or nodes is None:
+            return None
+
         namespaces = _list_lease_namespaces(events)
-        is_deleted = any(n in leases and leases[n] is None for n in namespaces)
-        is_reused = is_wanted and bool(namespaces) and namespaces <= leases.keys()
-        if record is None or nodes is None or not (is_reused if is_wanted else is_deleted):
+        if is_wanted:
+            has_lost_lease = bool(namespaces) and namespaces <= leases.keys()
+        else:
+            has_lost_lease = any(namespace in leases and leases[namespace] is None for namespace in namespaces)
+        common_uids = {node.uid for node in record.nodes} & {node.uid for node in nodes}
+        if not has_lost_lease or not common_uids:
             return None
-        if not {n.uid for n in record.nodes} & {n.uid for n in nodes}:
-            return None
+
         alive = any(has_live_writer(path) for path in list_run_journals(self._folder, run_id))
         lease = Lease(
             min(namespaces), LEASE_NAME, holder=record.holder if alive else "", renewed_at=events[-1].timestamp
         )
         return LeasedRun(
-            lease, run_id, record, error, nodes, events, process_dead=not alive, process_alive=alive, from_journal=True
+            lease=lease,
+            run_id=run_id,
+            record=record,
+            error="",
+            nodes=nodes,
+            events=events,
+            process_dead=not alive,
+            process_alive=alive,
+            from_journal=True,
         )
 
-    def get_takeover_status(self, run: LeasedRun) -> tuple[bool, float | None, str]:
-        """Return (can be taken over, seconds until then, required confirmation) for a run from `find_runs`."""
+    def get_takeover_status(self, run: LeasedRun) -> TakeoverStatus:
+        """Return whether and when a run from `find_runs` can be taken over."""
         lease = run.lease
         if not lease.holder or run.process_dead:
-            return True, 0.0, ""
+            return TakeoverStatus(free=True, wait=0.0, confirmation="")
         if run.process_alive:
-            return False, None, run.run_id
+            return TakeoverStatus(free=False, wait=None, confirmation=run.run_id)
+
         version, since = self._observations.get(lease.namespace, ("", self._clock.now()))
         unchanged = self._clock.now() - since if version == lease.resource_version else 0.0
         remaining = max(0.0, (lease.duration or LEASE_SECONDS) - unchanged)
-        return remaining <= 0, remaining, run.run_id
+        return TakeoverStatus(free=remaining <= 0, wait=remaining, confirmation=run.run_id)
 
 
 def _is_primary_lease(lease: Lease | None) -> bool:
     return lease is not None and RUN_ANNOTATION in lease.annotations and STATE_ANNOTATION in lease.annotations
 
 
-def _try_decode(text: str) -> tuple[LeaseRecord | None, str, bool]:
-    """Return (record, error, whether the error is due to a newer zktui). The record is None on an error."""
+def _decode_lease(lease: Lease, events: Sequence[JournalEvent]) -> _DecodedRecord:
+    """Decode the Lease's record. If the annotation is corrupted, the same holder's journal still has the record."""
+    decoded = _try_decode(lease.annotations[STATE_ANNOTATION])
+    is_corrupted = decoded.record is None and not decoded.from_newer_version
+    if is_corrupted and events:
+        holder, text = find_last_state(events)
+        if holder == lease.holder:
+            return _try_decode(text)
+    return decoded
+
+
+def _try_decode(text: str) -> _DecodedRecord:
     try:
-        return decode_record(text), "", False
+        return _DecodedRecord(decode_record(text))
     except LeaseRecordError as error:
-        return None, str(error), isinstance(error, NewerRecordError)
+        return _DecodedRecord(record=None, error=str(error), from_newer_version=isinstance(error, NewerRecordError))
 
 
 def _list_lease_namespaces(events: Sequence[JournalEvent]) -> set[str]:
@@ -362,42 +435,57 @@ def needs_attention(run: LeasedRun) -> bool:
     """
     if run.record is None:
         return bool(run.lease.holder or list_cordoned_nodes(run))
-    status, is_active = run.record.status, run.process_alive or run.command == ExecResult(ExecStatus.RUNNING)
+
+    status = run.record.status
+    is_active = run.process_alive or run.command == ExecResult(ExecStatus.RUNNING)
     is_open = not status.has_ended and (is_active or not run.from_journal)
     return is_open or (status is not RunStatus.DONE and bool(list_cordoned_nodes(run)))
 
 
-def to_unfinished_run(
-    run: LeasedRun, takeover: tuple[bool, float | None, str], selectors: dict[EnsembleKey, str]
-) -> UnfinishedRun:
+def to_unfinished_run(run: LeasedRun, takeover: TakeoverStatus, selectors: dict[EnsembleKey, str]) -> UnfinishedRun:
     """Summarize the run for the user. `selectors` has the known ensembles' label selectors, for kubectl's -l."""
-    record, lease = run.record, run.lease
+    record = run.record
+    lease = run.lease
     free, wait, confirmation = takeover
     cordoned = list_cordoned_nodes(run)
-    nodes = record.nodes if record is not None else ()
-    nodes = tuple(replace(n, cordoned_by_us=n.name in cordoned) for n in nodes)
-    return UnfinishedRun(
+    recorded_nodes = record.nodes if record is not None else ()
+    nodes = tuple(replace(node, cordoned_by_us=node.name in cordoned) for node in recorded_nodes)
+
+    without_record = UnfinishedRun(
         run_id=run.run_id,
         namespace=lease.namespace,
         holder=lease.holder,
-        started=record.started if record is not None else lease.acquired_at or 0.0,
+        started=lease.acquired_at or 0.0,
         renewed=lease.renewed_at or 0.0,
-        status=record.status if record is not None else RunStatus.RUNNING,
-        message=_describe_status(record, run.command) if record is not None else run.error,
+        status=RunStatus.RUNNING,
+        message=run.error,
         nodes=nodes,
         cordoned=cordoned,
-        members_down=list_members_down(record) if record is not None else (),
-        note=record.note if record is not None else "",
-        options=record.options if record is not None else Options(),
+        members_down=(),
+        note="",
+        options=Options(),
         free=free,
         wait=wait,
         confirmation=confirmation,
-        next_step=describe_next_step(record, run.command) if record is not None else "",
+        next_step="",
         manual_commands=build_manual_commands(run, nodes, cordoned, selectors),
         blocking_reason=_blocking_reason(run),
-        needs_command=record is not None and is_command_needed(record, run.events),
-        workloads=list_workloads(record.ensembles, record.owner_groups) if record is not None else frozenset(),
         not_ready=tuple(node.name for node in run.nodes or () if node.name in cordoned and node.ready is not True),
+    )
+    if record is None:
+        return without_record
+
+    return replace(
+        without_record,
+        started=record.started,
+        status=record.status,
+        message=_describe_status(record, run.command),
+        members_down=list_members_down(record),
+        note=record.note,
+        options=record.options,
+        next_step=describe_next_step(record, run.command),
+        needs_command=is_command_needed(record, run.events),
+        workloads=list_workloads(record.ensembles, record.owner_groups),
     )
 
 
@@ -434,25 +522,47 @@ def build_manual_commands(
     """
     record = run.record
     lines: list[str] = []
-    for index, key in enumerate(record.ensembles if record is not None else ()):
-        selector = selectors.get(key, "")
-        is_statefulset = record is not None and not any(record.owner_groups[index : index + 1])
-        target = ("pods", "-l", selector, "-o", "wide") if selector else ("statefulset", key.name)
-        target = target if selector or is_statefulset else ("pods", "-o", "wide")
-        lines.append(command_hints.format_kubectl("get", *target, namespace=key.namespace))
-    flags = command_hints.get_connection_flags()
-    keep_node = record is not None and record.options.keep_node and run.nodes is None
-    has_exited = run.command is not None and run.command.exit_code is not None
-    lines += [
-        f"# The --exec command for {shlex.quote(node.name)}, or work that it began, may still be in progress."
-        for node in nodes
-        if record is not None and may_be_running(record, node) and not has_exited
-    ]
-    lines += [f"# Uncordon {UNCORDON_CONDITION}."] if cordoned else []
-    lines += format_uncordon_commands(cordoned, flags, keep_node=keep_node)
-    lines += filter(None, (format_protection_removal(node, flags) for node in run.nodes or () if node.name in cordoned))
-    if run.lease.resource_version:
-        lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace))
+    if record is not None:
+        lines += _iter_inspection_commands(record, selectors)
+        lines += _iter_exec_warnings(record, nodes, run.command)
+    lines += _iter_undo_commands(run, cordoned)
+
     remaining = list_remaining_nodes(record) if record is not None else ()
-    untouched = [n.name for n in nodes if n.name in remaining and n.step.is_untouched]
-    return (*lines, *(f"# Not started: {shlex.quote(name)}" for name in untouched))
+    for node in nodes:
+        if node.name in remaining and node.step.is_untouched:
+            lines.append(f"# Not started: {shlex.quote(node.name)}")
+    return tuple(lines)
+
+
+def _iter_inspection_commands(record: LeaseRecord, selectors: Mapping[EnsembleKey, str]) -> Iterator[str]:
+    owner_groups = dict(enumerate(record.owner_groups))
+    for index, key in enumerate(record.ensembles):
+        if selector := selectors.get(key):
+            target = ("pods", "-l", selector, "-o", "wide")
+        elif owner_groups.get(index):
+            target = ("pods", "-o", "wide")
+        else:
+            target = ("statefulset", key.name)
+        yield command_hints.format_kubectl("get", *target, namespace=key.namespace)
+
+
+def _iter_exec_warnings(record: LeaseRecord, nodes: Sequence[NodeRun], command: ExecResult | None) -> Iterator[str]:
+    has_exited = command is not None and command.exit_code is not None
+    for node in nodes:
+        if may_be_running(record, node) and not has_exited:
+            yield f"# The --exec command for {shlex.quote(node.name)}, or work that it began, may still be in progress."
+
+
+def _iter_undo_commands(run: LeasedRun, cordoned: Sequence[str]) -> Iterator[str]:
+    flags = command_hints.get_connection_flags()
+    if cordoned:
+        yield f"# Uncordon {UNCORDON_CONDITION}."
+    # A node that was read gets a command of its own, which restores its earlier annotations.
+    keep_node = run.record is not None and run.record.options.keep_node and run.nodes is None
+    yield from format_uncordon_commands(cordoned, flags, keep_node=keep_node)
+    for node in run.nodes or ():
+        if node.name in cordoned and (removal := format_protection_removal(node, flags)):
+            yield removal
+
+    if run.lease.resource_version:
+        yield command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace)

@@ -70,72 +70,103 @@ class ResumeInput(Struct, frozen=True):
     events: Sequence[JournalEvent] = ()
     """The run's journal if the record's writer kept it on this machine, else empty."""
 
+    def to_monotonic(self, timestamp: float) -> float:
+        """Convert epoch seconds to this process's monotonic time. A time in the future becomes `now`."""
+        current_timestamp = self.snapshot.timestamp + (self.now - self.snapshot.at)
+        return self.now - max(0.0, current_timestamp - timestamp)
+
 
 def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
     """Return the state of the resumed run before its `StartInput`."""
     nodes = tuple(_restore_node(record, index, node, inputs) for index, node in enumerate(record.nodes))
     nodes = restore_finished_work(nodes, inputs.events)
-    timestamp = inputs.snapshot.timestamp + (inputs.now - inputs.snapshot.at)
     run = Run(
-        record.run_id,
-        merge_plan(record, inputs.plan, nodes),
-        RunStatus.READY,
-        nodes,
-        record.current,
-        started_at=inputs.now - max(0.0, timestamp - record.started),
+        id=record.run_id,
+        plan=merge_plan(record, inputs.plan, nodes),
+        status=RunStatus.READY,
+        nodes=nodes,
+        current=record.current,
+        started_at=inputs.to_monotonic(record.started),
         note=record.note,
         unplanned=record.unplanned,
     )
-    evicted = {uid for uid in record.evicted if inputs.eviction_status(uid) is not EvictionStatus.NOT_SENT}
-    cordon = record.intent.target if record.intent is not None and record.intent.verb == IntentVerb.CORDON else ""
-    unconfirmed = {cordon} if cordon else set[str]()
-    unconfirmed |= {
-        n.name for i, n in enumerate(record.nodes) if i == record.current and record.get_step(n) is NodeStep.CORDON
-    }
-    if inputs.snapshot.nodes.value is not None:
-        unconfirmed -= {n.name for n in nodes if n.cordoned_by_us}  # just read with the run's id on them
+
     message = inputs.message or f"Run {record.run_id} resumed"
-    current = run.node
-    is_drain_open = current is not None and current.cordoned_by_us and not current.step.is_untouched
-    continued = current.name if current is not None and (is_drain_open or current.health is not None) else ""
     return MachineState(
         run,
         inputs.ensembles,
         inputs.holder,
-        wait_started=_start_pod_waits(current, inputs.now),
-        start=StartState(record.started, record.part + 1, message, inputs.abandoning, continued),
+        wait_started=_start_pod_waits(run.node, inputs.now),
+        start=StartState(
+            timestamp=record.started,
+            part=record.part + 1,
+            resume_message=message,
+            abandoning=inputs.abandoning,
+            continued_node=_find_continued_node(run),
+        ),
         leases=LeaseState(
             takeover_versions=inputs.takeover_versions,
             dead_holder=inputs.dead_holder,
             expected_records=inputs.expected_records,
         ),
-        cordon=CordonState(
-            unconfirmed=frozenset(unconfirmed),
-            assumed=frozenset(run.cordoned if inputs.snapshot.nodes.value is None else ()),
-            ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
-            accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
-        ),
-        drain=DrainState(
-            evicted=frozenset(evicted | _get_intended_eviction(record, inputs)), overrides=record.overrides
-        ),
+        cordon=_restore_cordon_state(record, run, inputs.snapshot),
+        drain=DrainState(evicted=_list_possibly_evicted(record, inputs), overrides=record.overrides),
         requests=UserRequests(skipping=record.skipping),
         observed=ObservedState(up_at_start=record.up_at_start, pools=record.pools),
     )
 
 
+def _find_continued_node(run: Run) -> str:
+    """Return the current node's name if an earlier process may have announced it as ready, or else ""."""
+    node = run.node
+    if node is None:
+        return ""
+    is_drain_open = node.cordoned_by_us and not node.step.is_untouched
+    return node.name if is_drain_open or node.health is not None else ""
+
+
+def _restore_cordon_state(record: LeaseRecord, run: Run, snapshot: ClusterSnapshot) -> CordonState:
+    unconfirmed = _list_cordons_in_flight(record)
+    assumed = frozenset[str]()
+    if snapshot.nodes.value is None:
+        assumed = frozenset(run.cordoned)
+    else:
+        unconfirmed -= {node.name for node in run.nodes if node.cordoned_by_us}  # just read with the run's id on them
+
+    return CordonState(
+        unconfirmed=frozenset(unconfirmed),
+        assumed=assumed,
+        ahead_done=frozenset(node.name for node in run.nodes if node.step is NodeStep.PENDING and node.cordoned_by_us),
+        accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
+    )
+
+
+def _list_cordons_in_flight(record: LeaseRecord) -> set[str]:
+    """Return the nodes whose cordon was announced or sent, and has no recorded reply."""
+    names: set[str] = set()
+    intent = record.intent
+    if intent is not None and intent.verb == IntentVerb.CORDON and intent.target:
+        names.add(intent.target)
+    for index, node in enumerate(record.nodes):
+        if index == record.current and record.get_step(node) is NodeStep.CORDON:
+            names.add(node.name)
+    return names
+
+
 def _start_pod_waits(node: NodeRun | None, now: float) -> dict[WaitKey, float]:
     """Start the time limit of each pod that is under way. The wait for an eviction in doubt does not count."""
-    pods = (pod for pod in node.pods if pod.step.is_possibly_down) if node is not None else ()
+    if node is None:
+        return {}
+    pods = (pod for pod in node.pods if pod.step.is_possibly_down)
     return {WaitKey(Awaited.POD_STEP, pod.pod.uid): pod.retry_at or now for pod in pods}
 
 
-def _get_intended_eviction(record: LeaseRecord, inputs: ResumeInput) -> set[str]:
-    """Return the UID of the pod whose eviction was about to be sent, unless the journal shows that it was not."""
-    if record.intent is None or record.intent.verb != IntentVerb.EVICT:
-        return set()
-    return (
-        {record.intent.target} if inputs.eviction_status(record.intent.target) is not EvictionStatus.NOT_SENT else set()
-    )
+def _list_possibly_evicted(record: LeaseRecord, inputs: ResumeInput) -> frozenset[str]:
+    """Return the UIDs of the pods whose eviction was announced, unless the journal shows that it was not sent."""
+    announced = set(record.evicted)
+    if record.intent is not None and record.intent.verb == IntentVerb.EVICT:
+        announced.add(record.intent.target)
+    return frozenset(uid for uid in announced if inputs.eviction_status(uid) is not EvictionStatus.NOT_SENT)
 
 
 def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: ResumeInput) -> NodeRun:
@@ -143,30 +174,35 @@ def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: Resume
 
     A hold that ends too late does no harm.
     """
-    snapshot = inputs.snapshot
     since = inputs.now
     if node.since is not None and (inputs.same_clock or node.step.is_finished):
-        since -= max(0.0, snapshot.timestamp + (inputs.now - snapshot.at) - node.since)
-    is_unknown = any(n.uid == node.uid and get_unproven_run_id(n) == record.run_id for n in snapshot.nodes.value or ())
-    cordoned = may_be_cordoned_by_run(record, node, snapshot.nodes.value) and not is_unknown
-    step = record.get_step(node) if index == record.current else node.step
-    if step is NodeStep.STOPPED:
-        step = NodeStep.DRAIN  # the record lacks the step, so a read decides what to evict
-    elif step is NodeStep.ACQUIRE:
-        step = NodeStep.PENDING
-    pods = tuple(_restore_pod(pod, record, inputs) for pod in node.pods)
+        since = inputs.to_monotonic(node.since)
+
+    cluster_nodes = inputs.snapshot.nodes.value
+    observed = next((other for other in cluster_nodes or () if other.uid == node.uid), None)
+    has_unknown_cordon = observed is not None and get_unproven_run_id(observed) == record.run_id
+    is_schedulable = observed is not None and not observed.unschedulable
+
+    step = _choose_resumed_step(record.get_step(node) if index == record.current else node.step)
     restored = replace(
         node,
         step=step,
         since=since,
-        cordoned_by_us=cordoned,
-        has_unknown_cordon=is_unknown,
-        pods=pods,
+        cordoned_by_us=may_be_cordoned_by_run(record, node, cluster_nodes) and not has_unknown_cordon,
+        has_unknown_cordon=has_unknown_cordon,
+        uncordoned=step.is_finished and is_schedulable,
+        pods=tuple(_restore_pod(pod, record, inputs) for pod in node.pods),
         work=restore_work(record, node, inputs.events),
     )
-    observed = (n for n in snapshot.nodes.value or () if n.uid == node.uid) if step.is_finished else ()
-    uncordoned = any(not n.unschedulable for n in observed)
-    return replace(restored, pods=_merge_past_evictions(restored, record, inputs), uncordoned=uncordoned)
+    return replace(restored, pods=_merge_past_evictions(restored, record, inputs))
+
+
+def _choose_resumed_step(recorded: NodeStep) -> NodeStep:
+    if recorded is NodeStep.STOPPED:
+        return NodeStep.DRAIN  # the record lacks the step, so a read decides what to evict
+    if recorded is NodeStep.ACQUIRE:
+        return NodeStep.PENDING
+    return recorded
 
 
 def may_be_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[Node] | None) -> bool:
@@ -175,20 +211,22 @@ def may_be_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[N
     The cordon and the run's id are written in one request, so any other cordon is someone else's. If the nodes
     could not be read, a possible cordon counts as the run's, so that none goes unreported.
     """
-    possibly = (
-        node.cordoned_by_us or record.intent == Intent(IntentVerb.CORDON, node.name) or node.step is NodeStep.CORDON
-    )
-    if nodes is None or not possibly:
-        return possibly
+    is_announced = record.intent == Intent(IntentVerb.CORDON, node.name)
+    if not (node.cordoned_by_us or is_announced or node.step is NodeStep.CORDON):
+        return False
+    if nodes is None:
+        return True
+
     observed = next((n for n in nodes if n.name == node.name and n.uid == node.uid), None)
     return observed is not None and may_have_run_cordon(observed, record.run_id)
 
 
 def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
     """Restore one pod. If its eviction may be in flight, it waits out `IN_DOUBT_TIMEOUT` unless a read resolves it."""
-    intended = record.intent == Intent(IntentVerb.EVICT, pod.pod.uid)
-    if pod.step is not PodStep.EVICT and not (intended and pod.step is PodStep.PENDING):
+    is_about_to_go = pod.step is PodStep.PENDING and _is_announced(record, pod)
+    if pod.step is not PodStep.EVICT and not is_about_to_go:
         return pod
+
     match inputs.eviction_status(pod.pod.uid):
         case EvictionStatus.REFUSED if not pod.is_server:
             # Its retries are not journaled, so one may have been on its way.
@@ -201,6 +239,10 @@ def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRu
             return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + IN_DOUBT_TIMEOUT, note=_IN_DOUBT_NOTE)
 
 
+def _is_announced(record: LeaseRecord, pod: PodRun) -> bool:
+    return record.intent == Intent(IntentVerb.EVICT, pod.pod.uid)
+
+
 def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInput) -> tuple[PodRun, ...]:
     """Return the node's pods with the evictions by earlier processes, which the run's final summary counts.
 
@@ -209,12 +251,14 @@ def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInpu
     pods = tuple(_restore_times(pod, record, inputs) for pod in node.pods)
     if not node.step.is_finished:
         return pods
+
     known = {pod.pod.uid for pod in pods}
-    others = (
-        eviction for uid, eviction in inputs.past_evictions.items() if eviction.node == node.name and uid not in known
-    )
-    deleted = (PodRun(eviction.pod, False, PodStep.DELETED) for eviction in others if eviction.deleted_at is not None)
-    return (*(_restore_times(pod, record, inputs) for pod in deleted), *pods)
+    others: list[PodRun] = []
+    for uid, eviction in inputs.past_evictions.items():
+        if eviction.node == node.name and uid not in known and eviction.deleted_at is not None:
+            deleted = PodRun(eviction.pod, member=False, step=PodStep.DELETED)
+            others.append(_restore_times(deleted, record, inputs))
+    return (*others, *pods)
 
 
 def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
@@ -225,10 +269,9 @@ def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> Pod
     if past is None:
         # It was evicted from another machine, at an unknown time.
         return replace(pod, attempts=max(1, pod.attempts), was_unwatched=True)
-    timestamp = inputs.snapshot.timestamp + (inputs.now - inputs.snapshot.at)
 
     def to_monotonic(at: float | None) -> float | None:
-        return inputs.now - max(0.0, timestamp - at) if at is not None else None
+        return inputs.to_monotonic(at) if at is not None else None
 
     return replace(
         pod,
@@ -247,19 +290,20 @@ def merge_plan(record: LeaseRecord, new_plan: Plan, nodes: Sequence[NodeRun]) ->
     for node in nodes:
         plan = replanned.get(node.name)
         if plan is None:
-            plan = NodePlan(node.name, node.uid, False, (), ())
+            plan = NodePlan(name=node.name, uid=node.uid, was_cordoned=False, members=(), others=())
         elif node.cordoned_by_us:
             findings = tuple(f for f in plan.findings if f.code not in ("was-cordoned", MEMBER_NEEDS_NODE_CODE))
             plan = replace(plan, was_cordoned=False, findings=findings)
         # Keep the originally planned UID, so that another node of the same name is never touched.
         node_plans.append(replace(plan, uid=node.uid))
+
     keys = tuple(dict.fromkeys((*record.ensembles, *new_plan.ensembles)))
     return replace(new_plan, ensembles=keys, nodes=tuple(node_plans), options=record.options)
 
 
 def build_empty_plan(options: Options, timestamp: float) -> Plan:
     """Return the plan for a run that is resumed only to be ended."""
-    return Plan((), (), options, (), timestamp, evictions=0, elections=0)
+    return Plan(ensembles=(), nodes=(), options=options, findings=(), timestamp=timestamp, evictions=0, elections=0)
 
 
 def list_remaining_nodes(record: LeaseRecord) -> tuple[str, ...]:
@@ -273,10 +317,11 @@ def list_members_down(record: LeaseRecord) -> tuple[str, ...]:
 
 
 def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tuple[str, ...]:
-    members = (p for n in nodes for p in n.pods if p.member)
-    names = (
-        p.pod.name for p in members if p.step.is_possibly_down or record.intent == Intent(IntentVerb.EVICT, p.pod.uid)
-    )
+    names: list[str] = []
+    for node in nodes:
+        for pod in node.pods:
+            if pod.member and (pod.step.is_possibly_down or _is_announced(record, pod)):
+                names.append(pod.pod.name)
     return tuple(dict.fromkeys(names))
 
 
@@ -284,11 +329,14 @@ def describe_next_step(record: LeaseRecord, command: ExecResult | None = None) -
     """Describe in one sentence what the run would do next if it were resumed."""
     if record.current >= len(record.nodes):
         return "Finish the run. All nodes are complete."
+
     node = record.nodes[record.current]
     if record.get_step(node) is NodeStep.HOLD and (next_work := describe_next_work(record, node, command)):
         return next_work
-    if previous := next((n for n in record.nodes[: record.current] if n.baseline is not None), None):
-        return f"Wait until the cluster has recovered from {previous.name}, then start {node.name}."
+    for previous in record.nodes[: record.current]:
+        if previous.baseline is not None:
+            return f"Wait until the cluster has recovered from {previous.name}, then start {node.name}."
+
     template = _NEXT_STEP_TEMPLATES.get(record.get_step(node), "Check the state of {node}, then continue.")
     pods = _describe_pods(record, node) or "the evicted members"
     return template.format(node=node.name, pods=pods, hold=_describe_hold(record.options))
@@ -308,21 +356,21 @@ _NEXT_STEP_TEMPLATES = {
 
 def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
     if record.get_step(node) is not NodeStep.DRAIN:
-        return join_names(_list_members_down_on(record, (node,)), "")
+        return join_names(_list_members_down_on(record, (node,)), empty="")
     if node.remaining_ordinary_pods:
         return "evict the pods that are still on it"
+
     for pod in node.pods:
-        if pod.step is PodStep.EVICT or record.intent == Intent(IntentVerb.EVICT, pod.pod.uid):
+        if pod.step is PodStep.EVICT or _is_announced(record, pod):
             return f"check whether {pod.pod.name} was evicted"
         if pod.step is PodStep.TERMINATING:
             return f"wait for {pod.pod.name} to terminate"
+
     remaining = [pod.pod.name for pod in node.pods if pod.step in (PodStep.PENDING, PodStep.GATE)]
     return f"evict {remaining[0]} once its checks pass" if remaining else "check for remaining pods"
 
 
 def _describe_hold(options: Options) -> str:
-    return (
-        f"for {format_duration(hold.seconds)}"
-        if (hold := options.hold).kind is HoldKind.SECONDS
-        else "until you confirm"
-    )
+    if options.hold.kind is HoldKind.SECONDS:
+        return f"for {format_duration(options.hold.seconds)}"
+    return "until you confirm"

@@ -18,14 +18,17 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
     An announced command counts as running, unless the writer's journal shows that it never started. Its files then
     show its real state. A command that is known to have failed is run again, and no other is.
     """
-    work, options = node.work, record.options
+    work = node.work
+    options = record.options
     if work is None or work.outcome is not None:
         return work
+
     if record.intent == Intent(IntentVerb.EXEC, node.name):
         attempt = work.attempts + 1
         started = (e.data.get("attempt") for e in events if e.kind == JournalKind.EXEC and e.node == node.name)
         if not events or attempt in started:
             return NodeWork(work.boot_id, attempt, ExecResult(ExecStatus.RUNNING))
+
     if work.has_failed(options):
         return replace(work, retry_requested=True, resumed_after_failure=True)
     return work
@@ -34,7 +37,11 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
 def restore_finished_work(nodes: Sequence[NodeRun], events: Sequence[JournalEvent]) -> tuple[NodeRun, ...]:
     """Return the nodes with what the journal says about their finished work, which the record no longer has."""
     evidence = collect_evidence(events)
-    return tuple(_add_evidence(n, evidence[n.name]) if n.step.is_finished and n.name in evidence else n for n in nodes)
+    restored = list(nodes)
+    for index, node in enumerate(nodes):
+        if node.step.is_finished and node.name in evidence:
+            restored[index] = _add_evidence(node, evidence[node.name])
+    return tuple(restored)
 
 
 def _add_evidence(node: NodeRun, evidence: NodeEvidence) -> NodeRun:
@@ -47,11 +54,10 @@ def _add_evidence(node: NodeRun, evidence: NodeEvidence) -> NodeRun:
 
 def may_be_running(record: LeaseRecord, node: NodeRun) -> bool:
     """Return whether the record leaves open that the node's command, or remote work that it began, is running."""
+    if record.intent == Intent(IntentVerb.EXEC, node.name):
+        return True
     work = node.work
-    is_open = (
-        work is not None and work.outcome is None and work.result.status in (ExecStatus.RUNNING, ExecStatus.UNKNOWN)
-    )
-    return is_open or record.intent == Intent(IntentVerb.EXEC, node.name)
+    return work is not None and work.outcome is None and work.result.status in (ExecStatus.RUNNING, ExecStatus.UNKNOWN)
 
 
 def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bool:
@@ -59,7 +65,8 @@ def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bo
     if record.options.exec is None:
         return False
     for node in record.nodes[record.current :]:
-        work, step = restore_work(record, node, events), record.get_step(node)
+        work = restore_work(record, node, events)
+        step = record.get_step(node)
         if step.is_finished or step.is_releasing or node.name == record.skipping:
             continue
         if work is None or work.is_start_due:
@@ -72,17 +79,21 @@ def describe_next_work(record: LeaseRecord, node: NodeRun, command: ExecResult |
 
     `command` is the current state of a command that the record shows as running.
     """
-    work, options, name = node.work, record.options, node.name
+    work = node.work
+    options = record.options
+    name = node.name
     if not options.has_work or (work is not None and work.outcome is not None):
         return ""
     work = work or NodeWork()
     then = f", then wait until the node is {options.until}" if options.until is not None else ""
-    if command is not None and command.status is ExecStatus.RUNNING:
-        return f"Wait for the running command for {name} to exit{then}."
-    if command is not None and replace(work, result=command).has_failed(options):
-        return f"Ask whether to retry the command for {name}, which has failed."
+
     if command is not None:
         work = replace(work, result=command)
+        if command.status is ExecStatus.RUNNING:
+            return f"Wait for the running command for {name} to exit{then}."
+        if work.has_failed(options):
+            return f"Ask whether to retry the command for {name}, which has failed."
+
     if work.result.status is ExecStatus.NOT_STARTED and options.exec is not None:
         return f"Run the command for {name}{then}."
     if work.has_failed(options):

@@ -29,33 +29,44 @@ def skip_finished_nodes(
 
     `local` has the last record of each local journal. A node that still has the run's own cordon is never skipped.
     """
-    finished_by = {
-        node.uid: other.run_id
-        for other in local
-        for node in list_maintained_nodes(other)
-        if (node.since or other.started) >= record.started
-    }
-    for lease in leases:
-        finished_by |= find_finished_since(lease, record.run_id)
+    finished_by = _find_finished_elsewhere(record, leases, local)
     remaining = record.nodes[record.current :]
-    own = {node.uid for node in list_maintained_nodes(record)}
-    skipped = {
-        n.uid: n
-        for n in remaining
-        if n.uid in finished_by.keys() - own and not may_be_cordoned_by_run(record, n, nodes)
-    }
+    skipped: dict[str, NodeRun] = {}
+    for node in remaining:
+        if node.uid in finished_by and not may_be_cordoned_by_run(record, node, nodes):
+            run_id = finished_by[node.uid]
+            note = f"finished by run {run_id}"
+            skipped[node.uid] = NodeRun(node.name, node.uid, NodeStep.SKIPPED, note=note, finished_by=run_id)
     if not skipped:
         return record
-    done = [
-        NodeRun(n.name, uid, NodeStep.SKIPPED, note=f"finished by run {finished_by[uid]}", finished_by=finished_by[uid])
-        for uid, n in skipped.items()
-    ]
+
+    still_remaining = [node for node in remaining if node.uid not in skipped]
     updated = replace(
         record,
-        nodes=(*record.nodes[: record.current], *done, *(node for node in remaining if node.uid not in skipped)),
-        current=record.current + len(done),
+        nodes=(*record.nodes[: record.current], *skipped.values(), *still_remaining),
+        current=record.current + len(skipped),
     )
-    return replace(updated, stopped_step=None, intent=None, skipping="") if remaining[0].uid in skipped else updated
+    is_current_skipped = remaining[0].uid in skipped
+    if is_current_skipped:
+        return replace(updated, stopped_step=None, intent=None, skipping="")
+    return updated
+
+
+def _find_finished_elsewhere(
+    record: LeaseRecord, leases: Iterable[Lease], local: Iterable[LeaseRecord]
+) -> dict[str, str]:
+    """Return, by node UID, the run that has finished each node since this one started, except for the record's own."""
+    finished_by: dict[str, str] = {}
+    for other in local:
+        for node in list_maintained_nodes(other):
+            finished_at = node.since or other.started
+            if finished_at >= record.started:
+                finished_by[node.uid] = other.run_id
+    for lease in leases:
+        finished_by |= find_finished_since(lease, record.run_id)
+
+    own = {node.uid for node in list_maintained_nodes(record)}
+    return {uid: run_id for uid, run_id in finished_by.items() if uid not in own}
 
 
 def check_repeated_nodes(
@@ -68,17 +79,29 @@ def check_repeated_nodes(
         if not stored.status.has_ended or not can_be_continued(stored):
             continue
         record = skip_finished_nodes(stored, leases, local, nodes)
-        remaining = list_remaining_nodes(record)
-        maintained = {node.uid for node in list_maintained_nodes(record)}
-        finished = [n.name for n in record.nodes if n.uid in planned and (n.uid in maintained or n.finished_by)]
-        has_begun = any(n.uid in planned and n.work is not None and n.work.attempts for n in record.nodes)
-        if not remaining or not (finished or has_begun or all(node.uid in planned for node in record.nodes)):
-            continue
-        text = f"This plan repeats run {record.run_id}, which stopped with {format_count(len(remaining), 'node')} left"
-        text += f". The command would also run on the finished {summarize_names(finished)}" if finished else ""
-        namespace = min((key.namespace for key in record.ensembles), default="")
-        command = command_hints.format_zktui("resume", record.run_id, namespace=namespace)
-        yield Finding(FindingLevel.WARN, f"{text}. Continue that run instead", command, REPEAT_CODE, command=command)
+        if (finding := _check_stopped_run(record, planned)) is not None:
+            yield finding
+
+
+def _check_stopped_run(record: LeaseRecord, planned_uids: Collection[str]) -> Finding | None:
+    remaining = list_remaining_nodes(record)
+    if not remaining:
+        return None
+
+    planned_again = [node for node in record.nodes if node.uid in planned_uids]
+    maintained = {node.uid for node in list_maintained_nodes(record)}
+    finished = [node.name for node in planned_again if node.uid in maintained or node.finished_by]
+    has_begun = any(node.work is not None and node.work.attempts for node in planned_again)
+    is_whole_run = len(planned_again) == len(record.nodes)
+    if not (finished or has_begun or is_whole_run):
+        return None
+
+    text = f"This plan repeats run {record.run_id}, which stopped with {format_count(len(remaining), 'node')} left"
+    if finished:
+        text += f". The command would also run on the finished {summarize_names(finished)}"
+    namespace = min((key.namespace for key in record.ensembles), default="")
+    command = command_hints.format_zktui("resume", record.run_id, namespace=namespace)
+    return Finding(FindingLevel.WARN, f"{text}. Continue that run instead", command, REPEAT_CODE, command=command)
 
 
 def _decode_records(leases: Iterable[Lease]) -> Iterator[LeaseRecord]:

@@ -26,7 +26,7 @@ from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
 from zktui.maintenance.planner.work_checks import CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, add_work_findings
-from zktui.maintenance.resume.from_leases import LeasedRun, can_be_ended, list_cordoned_nodes
+from zktui.maintenance.resume.from_leases import LeasedRun, TakeoverStatus, can_be_ended, list_cordoned_nodes
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.resume.restore_work import is_command_needed
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
@@ -46,7 +46,7 @@ PERMISSION_HINT = "Ask a cluster administrator for the missing permission."
 
 
 def require_takeover_allowed(
-    unfinished: UnfinishedRun, run: LeasedRun, takeover: tuple[bool, float | None, str], confirmation: str
+    unfinished: UnfinishedRun, run: LeasedRun, takeover: TakeoverStatus, confirmation: str
 ) -> None:
     """Raise `RunStillHeldError` or `ConfirmationMissingError` unless the run can be taken over.
 
@@ -57,11 +57,13 @@ def require_takeover_allowed(
     if run.lease.holder not in (unfinished.holder, ""):
         text = f"Run {run.run_id} was taken over by {owner}. Nothing was changed."
         raise RunStillHeldError(text, f"To see its status: {command_hints.format_zktui('where')}")
+
     if not free and wait is None:
         raise RunStillHeldError(*describe_active_run(run.run_id, run.lease.holder))
     if not free:
         text = f"Run {run.run_id} is owned by {owner} and may still be active. Nothing was changed."
         raise RunStillHeldError(text, f"Try again in {format_duration(wait or 0)}, when its Lease expires.", wait)
+
     if required and confirmation != required:
         text = f"Run {run.run_id} is owned by {owner}. Taking it over requires its ID. Nothing was changed."
         raise ConfirmationMissingError(
@@ -86,7 +88,10 @@ def require_command(run_id: str, options: Options) -> None:
 
 def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
     """Raise `RunStartError` if the reboot of a node that has not been drained yet could not be verified."""
-    for node in record.nodes if record.options.until is Until.REBOOTED else ():
+    if record.options.until is not Until.REBOOTED:
+        return
+
+    for node in record.nodes:
         observed = snapshot.target_nodes[node.name].value if node.name in snapshot.target_nodes else None
         if node.health is None and observed is not None and not observed.info.boot_id:
             text = f"{node.name} reports no boot ID, so its reboot cannot be verified. Nothing was changed."
@@ -99,28 +104,63 @@ def _require_safe_replacement(plan: Plan, *, is_added: bool) -> None:
     A run of zktui 0.2 was never asked about the control plane.
     """
     codes = (CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, DATA_LOSS_CODE) if is_added else (CONTROL_PLANE_CODE,)
-    if finding := next((f for f in plan.unacknowledged if f.code.partition(":")[0] in codes), None):
-        advice = f"To accept this, add --acknowledge {finding.code}"
-        raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
+    for finding in plan.unacknowledged:
+        code, _, _ = finding.code.partition(":")
+        if code in codes:
+            advice = f"To accept this, add --acknowledge {finding.code}"
+            raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
 
 
 def _require_other_machine(machine: OwnMachine, record: LeaseRecord, snapshot: ClusterSnapshot, plan: Plan) -> None:
     """Raise `RunStartError` if a node's work would end this process. Work that is over, or has rebooted it, cannot."""
     boot_ids = {name: read.value.info.boot_id for name, read in snapshot.target_nodes.items() if read.value}
-    over = {
-        node.name
-        for node in record.nodes
-        if record.get_step(node).is_releasing
-        or (node.work is not None and node.work.outcome is not None)
-        or (node.work is not None and boot_ids.get(node.name, node.work.boot_id) != node.work.boot_id)
-    }
-    findings = check_own_machine(machine, snapshot, (n for n in plan.nodes if n.name not in over), record.options)
-    for finding in findings:
+    over = {node.name for node in record.nodes if _is_work_over(record, node, boot_ids)}
+    nodes_with_work = (node for node in plan.nodes if node.name not in over)
+
+    for finding in check_own_machine(machine, snapshot, nodes_with_work, record.options):
         if finding.needs_acknowledgment and finding.code not in record.options.acknowledged:
             advice = (
                 f"Resume the run from another node or from outside the cluster, or add --acknowledge {finding.code}."
             )
             raise RunStartError(f"{finding.text}. Nothing was changed.", advice)
+
+
+def _is_work_over(record: LeaseRecord, node: NodeRun, boot_ids: Mapping[str, str]) -> bool:
+    if record.get_step(node).is_releasing:
+        return True
+    if node.work is None:
+        return False
+    has_rebooted = boot_ids.get(node.name, node.work.boot_id) != node.work.boot_id
+    return node.work.outcome is not None or has_rebooted
+
+
+def _require_permissions(plan: Plan) -> None:
+    for stop in plan.stops:
+        if stop.code == "permission":
+            raise RunStartError(_describe_blocker(stop), PERMISSION_HINT)
+
+
+def _require_no_stop(findings: Sequence[Finding], run_id: str) -> None:
+    for finding in findings:
+        if finding.level is FindingLevel.STOP:
+            advice = f"Fix the problem and resume, or discard the run: {_format_abort(run_id)}"
+            raise RunStartError(_describe_blocker(finding), advice)
+
+
+def _require_no_other_run(leases: Mapping[str, Lease], run_id: str) -> None:
+    for lease in leases.values():
+        if conflict := unfinished_run_reason(lease, run_id):
+            raise RunStartError("Another run has the Lease. Nothing was changed.", conflict)
+
+
+def _collect_takeover_versions(run_id: str, primary: Lease, leases: Mapping[str, Lease]) -> dict[str, str]:
+    """Return the resourceVersion of each of the run's Leases, by namespace."""
+    versions: dict[str, str] = {}
+    for namespace, lease in leases.items():
+        if lease.annotations.get(RUN_ANNOTATION) == run_id and parse_operation_kind(lease.holder) is None:
+            versions[namespace] = lease.resource_version
+    versions[primary.namespace] = primary.resource_version
+    return {namespace: version for namespace, version in versions.items() if version}
 
 
 def _format_abort(run_id: str) -> str:
@@ -157,37 +197,44 @@ class RunLoader:
             raise RunStartError(run.error, f"To discard the run: {_format_abort(run.run_id)}")
         if record.status is RunStatus.DONE:
             raise RunStartError(f"Run {run.run_id} is already complete.")
+
         adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
         stored_command = record.options.exec
         record = replace(record, options=changes.apply(record.options))
         if is_command_needed(record, run.events):
             require_command(run.run_id, record.options)
+
+        inputs = await self._plan_remaining_nodes(record)
+        snapshot = inputs.snapshot
+        _require_permissions(inputs.plan)
+        _require_boot_ids(record, snapshot)
+        _require_other_machine(self._machine, record, snapshot, inputs.plan)
+        if record.options.until is Until.REPLACED:
+            reviewed = add_work_findings(inputs.plan, snapshot, inputs.ensembles, can_exec=True)
+            _require_safe_replacement(reviewed, is_added=adds_replacement)
+        findings = await check(snapshot, inputs.plan, inputs.ensembles) if check is not None else ()
+        _require_no_stop(findings, run.run_id)
+
+        leases = {namespace: read.value for namespace, read in snapshot.leases.items() if read.value is not None}
+        state = self._build_state(run, record, inputs, leases)
+        nodes = tuple(self._mark_new_command(record, node, stored_command) for node in state.run.nodes)
+        state = state.with_nodes(nodes)
+        warnings = tuple(finding for finding in findings if not finding.needs_acknowledgment)
+        return replace(state, start=replace(state.start, warnings=warnings))
+
+    async def _plan_remaining_nodes(self, record: LeaseRecord) -> ResumeInput:
+        """Read the cluster, and plan the nodes that remain and still exist. `_build_state` completes the result."""
         ensembles = await self._read_ensembles(record, allow_missing=False)
         names = list_remaining_nodes(record)
         scope = SnapshotScope(
             ensembles, names, for_gates=True, exhaustive=True, for_drain_filters=True, permissions_for=record.options
         )
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
+
         ensembles = tuple(ensemble.with_timing(snapshot.get_config(ensemble)) for ensemble in ensembles)
         existing = tuple(name for name in names if not snapshot.target_nodes[name].absent)
         new_plan = build_plan(snapshot, existing, record.options, snapshot.timestamp, ensembles)
-        denied = [stop for stop in new_plan.stops if stop.code == "permission"]
-        if denied:
-            raise RunStartError(_describe_blocker(denied[0]), PERMISSION_HINT)
-        _require_boot_ids(record, snapshot)
-        _require_other_machine(self._machine, record, snapshot, new_plan)
-        if record.options.until is Until.REPLACED:
-            reviewed = add_work_findings(new_plan, snapshot, ensembles, can_exec=True)
-            _require_safe_replacement(reviewed, is_added=adds_replacement)
-        findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
-        if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
-            advice = f"Fix the problem and resume, or discard the run: {_format_abort(run.run_id)}"
-            raise RunStartError(_describe_blocker(stop), advice)
-        leases = {n: r.value for n, r in snapshot.leases.items() if r.value is not None}
-        state = self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
-        state = state.with_nodes(tuple(self._mark_new_command(record, n, stored_command) for n in state.run.nodes))
-        warnings = tuple(finding for finding in findings if not finding.needs_acknowledgment)
-        return replace(state, start=replace(state.start, warnings=warnings))
+        return ResumeInput(ensembles, snapshot, new_plan, holder="", now=snapshot.at)
 
     def _mark_new_command(self, record: LeaseRecord, node: NodeRun, stored: ExecCommand | None) -> NodeRun:
         """Mark the node's work if this machine knows that its latest attempt ran another command."""
@@ -208,14 +255,16 @@ class RunLoader:
         if not can_be_ended(run):
             advice = f"Use the newer zktui, or the kubectl commands shown by: {command_hints.format_zktui('where')}"
             raise RunStartError(run.error, advice)
+
         record = run.record or _reconstruct_record(run, await self._list_ensemble_keys(run.lease.namespace))
         ensembles = await self._read_ensembles(record, allow_missing=True)
         now = self._clock.now()
         nodes = Observation(now, run.nodes)
-        leases = await self._read_leases({part.namespace for e in ensembles for part in e.parts})
+        leases = await self._read_leases({part.namespace for ensemble in ensembles for part in ensemble.parts})
+
         snapshot = ClusterSnapshot(now, self._clock.timestamp(), nodes=nodes)
         new_plan = build_empty_plan(record.options, snapshot.timestamp)
-        inputs = ResumeInput(ensembles, snapshot, new_plan, "", now, abandoning=True)
+        inputs = ResumeInput(ensembles, snapshot, new_plan, holder="", now=now, abandoning=True)
         return self._build_state(run, record, inputs, leases)
 
     def _build_state(
@@ -224,22 +273,15 @@ class RunLoader:
         part = record.part + 1
         while get_journal_path(self._folder, record.run_id, part).exists():
             part += 1
-        own_leases = {
-            n: lease
-            for n, lease in leases.items()
-            if lease.annotations.get(RUN_ANNOTATION) == record.run_id and parse_operation_kind(lease.holder) is None
-        }
-        conflicts = (unfinished_run_reason(lease, record.run_id) for lease in leases.values())
-        if conflict := next(filter(None, conflicts), ""):
-            raise RunStartError("Another run has the Lease. Nothing was changed.", conflict)
-        own_leases[run.lease.namespace] = run.lease
+        _require_no_other_run(leases, record.run_id)
+
         completed = replace(
             inputs,
             holder=f"{self._holder} ({record.run_id}.{part})",
             now=self._clock.now(),
             eviction_status=partial(get_eviction_status, run.events) if run.events else inputs.eviction_status,
             past_evictions=collect_evictions(run.events),
-            takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
+            takeover_versions=_collect_takeover_versions(record.run_id, run.lease, leases),
             dead_holder=run.lease.holder if run.process_dead else "",
             expected_records=run.lease_records,
             same_clock=bool(run.events),
@@ -261,28 +303,29 @@ class RunLoader:
         keys = record.ensembles
         namespaces = sorted(list_namespaces(keys, record.owner_groups))
         replies = await asyncio.gather(*(self._cluster.list_statefulsets(n) for n in namespaces))
+
         known: dict[EnsembleKey, Ensemble] = {}
+        existing_uids: set[str] = set()
         for namespace, reply in zip(namespaces, replies, strict=True):
             if isinstance(reply, Success):
-                known.update((e.key, e) for e in detect_ensembles(reply.value))
+                known.update((ensemble.key, ensemble) for ensemble in detect_ensembles(reply.value))
+                existing_uids.update(statefulset.uid for statefulset in reply.value)
             elif not allow_missing:
                 reason = failure_reason(reply)
                 raise RunStartError(f"Cannot list StatefulSets in {namespace}: {reason}.", "Nothing was changed.")
+
         recognized_uids = {key.uid for key in known}
         known = _restore_grouped_ensembles(record, known)
         missing = [key for key in keys if key not in known]
         if missing and not allow_missing:
-            existing_uids = {
-                statefulset.uid for reply in replies if isinstance(reply, Success) for statefulset in reply.value
-            }
             raise _build_missing_ensemble_error(record, missing[0], existing_uids, recognized_uids)
-        return tuple(known.get(key) or Ensemble(StatefulSet(*key), "") for key in keys)
+        return tuple(known.get(key) or Ensemble(StatefulSet(*key), container="") for key in keys)
 
     async def _list_ensemble_keys(self, namespace: str) -> tuple[EnsembleKey, ...]:
         """Return the keys of the namespace's ensembles, or one nameless key if it has none."""
         reply = await self._cluster.list_statefulsets(namespace)
         keys = tuple(e.key for e in detect_ensembles(reply.value)) if isinstance(reply, Success) else ()
-        return keys or (EnsembleKey(namespace, "", ""),)
+        return keys or (EnsembleKey(namespace, name="", uid=""),)
 
     async def _read_leases(self, namespaces: set[str]) -> dict[str, Lease]:
         names = sorted(namespaces)
@@ -297,15 +340,13 @@ def _build_missing_ensemble_error(
 
     `existing_uids` covers all StatefulSets, and `ensemble_uids` those that were recognized as ZooKeeper.
     """
-    names = get_statefulset_names(dict(zip(record.ensembles, record.owner_groups, strict=False)).get(key))
-    unrecognized = [
-        name
-        for uid, name in (names or {key.uid: key.name}).items()
-        if uid in existing_uids and uid not in ensemble_uids
-    ]
+    groups_by_key = dict(zip(record.ensembles, record.owner_groups, strict=False))
+    names = get_statefulset_names(groups_by_key.get(key)) or {key.uid: key.name}
+    unrecognized = [name for uid, name in names.items() if uid in existing_uids and uid not in ensemble_uids]
     if not unrecognized:
         text = f"StatefulSet {key.namespace}/{key.name} was deleted or recreated. The run cannot be resumed."
         return RunStartError(text, f"To discard the run: {_format_abort(record.run_id)}")
+
     command = command_hints.format_zktui("status", "--explain", namespace=key.namespace)
     text = f"StatefulSet {key.namespace}/{unrecognized[0]} is not recognized as ZooKeeper. Nothing was changed."
     return RunStartError(text, f"Use the config.toml that the run was started with. For details: {command}")
