@@ -41,7 +41,7 @@ from zktui.maintenance.model.errors import (
 from zktui.maintenance.model.options import OptionChanges, Options
 from zktui.maintenance.model.plan import Action, Finding, FindingLevel, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import RUN_ANNOTATION, Run, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import RUN_ANNOTATION, JournalEvent, Run, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
@@ -160,13 +160,49 @@ class MaintenanceService:
         A caller that has just inspected containers passes the `facts`. Only missing ones are read, and added to them.
         """
         names = tuple(dict.fromkeys(nodes))
+        snapshot, ensembles = await self._read_for_review(names, options)
+        self._reviewed.update((ensemble.key, ensemble) for ensemble in ensembles)
+
+        facts = {} if facts is None else facts
+        new_facts, reports = await asyncio.gather(
+            self._read_facts(snapshot, names, options, ensembles, facts),
+            self._recount_clients(snapshot, ensembles),
+        )
+        facts |= new_facts
+        snapshot = replace(snapshot, reports={**snapshot.reports, **reports})
+        for known in facts.values():
+            snapshot = known.add_to(snapshot)
+
+        plan_nodes = partial(build_plan, snapshot, names, options, snapshot.timestamp, ensembles)
+        # A plan for hundreds of nodes takes seconds, during which the UI must respond.
+        plan = await asyncio.to_thread(plan_nodes) if len(names) > NODE_BATCH_SIZE else plan_nodes()
+        plan = add_work_findings(plan, snapshot, ensembles, can_exec=self.can_exec)
+
+        findings = (
+            *self._check_unfinished_runs(snapshot, plan),
+            *self._check_stopped_runs(snapshot, plan),
+            *check_own_machine(self._machine, snapshot, plan.nodes, options),
+            *check_out_of_service(snapshot.nodes.value or ()),
+            *_check_restarts(snapshot, plan, ensembles, facts, acknowledged=options.acknowledged),
+            *plan.findings,
+            *await self._check_default_cluster(options),
+        )
+        plan = replace(plan, findings=findings)
+        log_plan(plan)
+        return plan
+
+    async def _read_for_review(
+        self, names: tuple[str, ...], options: Options
+    ) -> tuple[ClusterSnapshot, tuple[Ensemble, ...]]:
+        """Find the ensembles that a maintenance of these nodes concerns, and read the snapshot for its plan."""
         view = self._view()
-        leaders = frozenset(m.pod.uid for e in view.ensembles for m in e.members if m.role is ServerMode.LEADER)
-        initial_scope = SnapshotScope((), names, for_drain_filters=True, all_nodes=options.has_work)
+        leaders = _list_leader_uids(view)
+        initial_scope = SnapshotScope(ensembles=(), nodes=names, for_drain_filters=True, all_nodes=options.has_work)
         initial = await read_snapshot(self._cluster, self._members, self._clock, initial_scope)
         # Every ensemble with a member on one of these nodes is part of the plan, even if the view is narrower.
-        shown = (e.ensemble for e in view.polled_ensembles)
+        shown = (ensemble_view.ensemble for ensemble_view in view.polled_ensembles)
         discovered = await find_ensembles(self._cluster, self._members, shown, initial)
+
         scope = SnapshotScope(
             discovered,
             names,
@@ -181,43 +217,16 @@ class MaintenanceService:
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
         if any(should_read_again(snapshot, ensemble) for ensemble in discovered):
             snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
-        ensembles = tuple(_refresh_ensemble(ensemble, snapshot) for ensemble in discovered)
-        self._reviewed.update((e.key, e) for e in ensembles)
-        facts = {} if facts is None else facts
-        new_facts, reports = await asyncio.gather(
-            self._read_facts(snapshot, names, options, ensembles, facts),
-            self._recount_clients(snapshot, ensembles),
-        )
-        facts |= new_facts
-        snapshot = replace(snapshot, reports={**snapshot.reports, **reports})
-        for known in facts.values():
-            snapshot = known.add_to(snapshot)
-        plan_nodes = partial(build_plan, snapshot, names, options, snapshot.timestamp, ensembles)
-        # A plan for hundreds of nodes takes seconds, during which the UI must respond.
-        reviewed = await asyncio.to_thread(plan_nodes) if len(names) > NODE_BATCH_SIZE else plan_nodes()
-        reviewed = add_work_findings(reviewed, snapshot, ensembles, can_exec=self.can_exec)
-        leftovers = (
-            *self._check_unfinished_runs(snapshot, reviewed),
-            *self._check_stopped_runs(snapshot, reviewed),
-            *check_own_machine(self._machine, snapshot, reviewed.nodes, options),
-            *check_out_of_service(snapshot.nodes.value or ()),
-        )
-        restarts = dict.fromkeys(
-            finding
-            for e in ensembles
-            if e.key in facts and (pods := _list_moved_pods(snapshot, e, reviewed))
-            for finding in check_restart_facts(snapshot, e, facts[e.key], pods, Restart.EVICTION, options.acknowledged)
-        )
-        reviewed = replace(
-            reviewed,
-            findings=(*leftovers, *restarts, *reviewed.findings, *await self._check_default_cluster(options)),
-        )
-        log_plan(reviewed)
-        return reviewed
+        return snapshot, tuple(_refresh_ensemble(ensemble, snapshot) for ensemble in discovered)
 
     async def _recount_clients(self, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> Reports:
-        members = ((e, m) for e in ensembles for m in snapshot.list_members(e) if m.report.has_ambiguous_connections)
-        return await gather_by_key({m.pod.uid: recount_clients(self._members, self._clock, e, m) for e, m in members})
+        recounts = {
+            member.pod.uid: recount_clients(self._members, self._clock, ensemble, member)
+            for ensemble in ensembles
+            for member in snapshot.list_members(ensemble)
+            if member.report.has_ambiguous_connections
+        }
+        return await gather_by_key(recounts)
 
     async def _check_default_cluster(self, options: Options) -> list[Finding]:
         if options.exec is None or self._find_default_server is None:
@@ -234,22 +243,22 @@ class MaintenanceService:
     ) -> dict[EnsembleKey, RestartFacts]:
         """Read the restart facts of each ensemble that has a member on one of the nodes."""
         affected = (e for e in ensembles if any(pod.node in nodes for pod in snapshot.get_member_pods(e)))
-        return await gather_by_key(
-            {
-                e.key: read_restart_facts(
-                    self._inspection, snapshot, e, options.acknowledged, known.get(e.key), moving_nodes=nodes
-                )
-                for e in affected
-            }
-        )
+        reads = {
+            ensemble.key: read_restart_facts(
+                self._inspection, snapshot, ensemble, options.acknowledged, known.get(ensemble.key), moving_nodes=nodes
+            )
+            for ensemble in affected
+        }
+        return await gather_by_key(reads)
 
     async def _check_containers(
         self, snapshot: ClusterSnapshot, plan: Plan, ensembles: Sequence[Ensemble]
     ) -> list[Finding]:
         """Check the containers before a resume. The other facts close a gate, at which the run can wait."""
-        nodes, acknowledged = {node.name for node in plan.nodes}, plan.options.acknowledged
+        nodes = {node.name for node in plan.nodes}
+        acknowledged = plan.options.acknowledged
         affected = (e for e in ensembles if any(pod.node in nodes for pod in snapshot.get_member_pods(e)))
-        checks = (read_container_findings(self._inspection, snapshot, e, acknowledged) for e in affected)
+        checks = (read_container_findings(self._inspection, snapshot, ensemble, acknowledged) for ensemble in affected)
         return [finding for findings in await asyncio.gather(*checks) for finding in findings]
 
     def _check_unfinished_runs(self, snapshot: ClusterSnapshot, plan: Plan) -> Iterator[Finding]:
@@ -297,11 +306,13 @@ class MaintenanceService:
             raise UnacknowledgedFindingError(
                 f"A warning must be acknowledged first. {finding.text}.", f"--acknowledge {finding.code}"
             )
+
         ensembles = [self._reviewed[key] for key in plan.ensembles if key in self._reviewed]
         if len(ensembles) < len(plan.ensembles):
             raise RunStartError(
                 "The plan was not reviewed in this session. Nothing was changed.", "Review the plan again."
             )
+
         run_id = generate_run_id(self._clock.timestamp())
         state = create_state(run_id, plan, ensembles, f"{self.holder} ({run_id})", note)
         size_error = find_plan_size_error(state)
@@ -323,13 +334,17 @@ class MaintenanceService:
     async def find_stopped(self, run_id: str) -> UnfinishedRun | None:
         """Return a run that can be continued, although `list_unfinished` ignores it for lack of a cordon."""
         run = await self._lease_observer.find_run(run_id, self._list_namespaces())
-        return self._summarize(run) if run is not None and run.record and can_be_continued(run.record) else None
+        if run is not None and run.record and can_be_continued(run.record):
+            return self._summarize(run)
+        return None
 
     async def find_resumable(self, run_id: str) -> tuple[UnfinishedRun, ...]:
         """Return this run alone, if it is unfinished or stopped."""
         runs = tuple(run for run in await self.list_unfinished() if run.run_id == run_id)
-        stopped = None if runs else await self.find_stopped(run_id)
-        return runs if stopped is None else (stopped,)
+        if runs:
+            return runs
+        stopped = await self.find_stopped(run_id)
+        return () if stopped is None else (stopped,)
 
     def _list_namespaces(self) -> set[str]:
         return {e.key.namespace for e in self._view().ensembles}
@@ -352,16 +367,17 @@ class MaintenanceService:
         `RunStartError` (see `UnfinishedRun.blocking_reason`).
         """
         leased = await self._find_for_takeover(run, confirmation)
-        return self._launch(
-            await self._loader.load_for_resume(leased, changes or OptionChanges(), self._check_containers)
-        )
+        state = await self._loader.load_for_resume(leased, changes or OptionChanges(), self._check_containers)
+        return self._launch(state)
 
     async def abandon(self, run: UnfinishedRun, confirmation: str = "") -> Engine:
         """Resume the run only to end it. Its Lease is released, and its cordons are reported but not removed.
 
         Raise the same errors as `resume`.
         """
-        return self._launch(await self._loader.load_for_abandon(await self._find_for_takeover(run, confirmation)))
+        leased = await self._find_for_takeover(run, confirmation)
+        state = await self._loader.load_for_abandon(leased)
+        return self._launch(state)
 
     async def remediate(self, action: Action, confirmation: str = "") -> str:
         """Carry out a finding's action outside a run, and return a one-sentence summary.
@@ -390,6 +406,7 @@ class MaintenanceService:
                 unschedulable=unschedulable,
                 only_run_id=only_run_id,
             )
+
         run_id = only_run_id or node.annotations.get(RUN_ANNOTATION, "")
         if not unschedulable and (journals := list_run_journals(self._folder, run_id)):
             await asyncio.to_thread(record_uncordon, journals, node.name, self._clock.timestamp())
@@ -410,16 +427,16 @@ class MaintenanceService:
 
     async def _find_for_takeover(self, run: UnfinishedRun, confirmation: str) -> LeasedRun:
         self._require_can_change()
-        match = await self._lease_observer.find_run(run.run_id, {run.namespace})
-        if match is None and self._lease_observer.read_failures:
+        leased = await self._lease_observer.find_run(run.run_id, {run.namespace})
+        if leased is None and self._lease_observer.read_failures:
             text = f"Cannot check whether run {run.run_id} can be resumed: {self._lease_observer.read_failures[0]}."
             raise RunStartError(text, "Nothing was changed. Try again.")
-        if match is None:
+        if leased is None:
             raise RunStartError(
                 f"Run {run.run_id} was not found.", f"To list unfinished runs: {command_hints.format_zktui('where')}"
             )
-        require_takeover_allowed(run, match, self._lease_observer.get_takeover_status(match), confirmation)
-        return match
+        require_takeover_allowed(run, leased, self._lease_observer.get_takeover_status(leased), confirmation)
+        return leased
 
     def _is_in_progress(self, run_id: str) -> bool:
         engine = self.engine
@@ -438,12 +455,23 @@ class MaintenanceService:
             journal = FileJournal(get_journal_path(self._folder, state.run.id, state.start.part))
         except JournalError as error:
             raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error
+
+        engine = self._build_engine(state, journal)
+        self.engine = engine
+        self.task = asyncio.get_running_loop().create_task(engine.drive())
+        self.task.add_done_callback(lambda _: self._clean_up(engine.run, journal))
+        return engine
+
+    def _build_engine(self, state: MachineState, journal: FileJournal) -> Engine:
         options = state.run.plan.options
-        probed = options.probe and not state.start.abandoning
-        probe = self._probe_factory(options.probe_writes) if self._probe_factory is not None and probed else None
-        paths = list_run_journals(self._folder, state.run.id) if state.start.part > 1 else ()
-        earlier = [event for path in paths for event in salvage_events(path)[0]]
-        self.engine = Engine(
+        probe = None
+        if self._probe_factory is not None and options.probe and not state.start.abandoning:
+            probe = self._probe_factory(options.probe_writes)
+
+        earlier = self._read_earlier_events(state.run.id) if state.start.part > 1 else []
+        causes = CauseFinder(self._logs, self._clock, self._objects, self._cluster) if self._logs is not None else None
+        sessions = RunSessions(state, self._members, self._clock, logs=self._logs, probe=probe, earlier_events=earlier)
+        return Engine(
             state,
             self._cluster,
             self._members,
@@ -452,18 +480,17 @@ class MaintenanceService:
             probe=probe,
             event_recorder=self._event_recorder,
             store_watch=self._store_watch,
-            causes=CauseFinder(self._logs, self._clock, self._objects, self._cluster)
-            if self._logs is not None
-            else None,
+            causes=causes,
             launcher=self._launcher,
-            sessions=RunSessions(
-                state, self._members, self._clock, logs=self._logs, probe=probe, earlier_events=earlier
-            ),
+            sessions=sessions,
         )
-        engine = self.engine
-        self.task = asyncio.get_running_loop().create_task(engine.drive())
-        self.task.add_done_callback(lambda _: self._clean_up(engine.run, journal))
-        return engine
+
+    def _read_earlier_events(self, run_id: str) -> list[JournalEvent]:
+        earlier: list[JournalEvent] = []
+        for path in list_run_journals(self._folder, run_id):
+            events, _ = salvage_events(path)
+            earlier += events
+        return earlier
 
     def _prepare_command(self, state: MachineState) -> None:
         """Check that the run's --exec command may be run here, and store it for a later resume."""
@@ -483,6 +510,33 @@ class MaintenanceService:
         journal.close()
         if run.status is RunStatus.DONE:
             remove_resume_files(self._folder, run.id)
+
+
+def _list_leader_uids(view: ClusterView) -> frozenset[str]:
+    uids: set[str] = set()
+    for ensemble_view in view.ensembles:
+        uids.update(member.pod.uid for member in ensemble_view.members if member.role is ServerMode.LEADER)
+    return frozenset(uids)
+
+
+def _check_restarts(
+    snapshot: ClusterSnapshot,
+    plan: Plan,
+    ensembles: Sequence[Ensemble],
+    facts: Mapping[EnsembleKey, RestartFacts],
+    *,
+    acknowledged: frozenset[str],
+) -> list[Finding]:
+    """Return the findings about the restarts of the members that the plan moves, without duplicates."""
+    findings: list[Finding] = []
+    for ensemble in ensembles:
+        if ensemble.key not in facts:
+            continue
+        if pods := _list_moved_pods(snapshot, ensemble, plan):
+            findings += check_restart_facts(
+                snapshot, ensemble, facts[ensemble.key], pods, Restart.EVICTION, acknowledged
+            )
+    return list(dict.fromkeys(findings))
 
 
 def _list_moved_pods(snapshot: ClusterSnapshot, ensemble: Ensemble, plan: Plan) -> list[Pod]:
