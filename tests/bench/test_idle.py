@@ -3,56 +3,24 @@
 from __future__ import annotations
 
 import json
-import time
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Generator
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 
-from tests.bench import resource_usage, tools
+from tests.bench import tools
+from tests.bench.costs import (
+    ROUNDS,
+    IdleCost,
+    add_idle_rows,
+    measure_idle,
+)
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
 from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster, run_command, wait_for
 from zktui.demo.cluster import load_manifest, with_members
-
-SETTLE_SECONDS = 10.0
-"""The time to wait until the startup work is over."""
-ROUNDS, WINDOW_COUNT, WINDOW_SECONDS = 2, 2, 11.0
-"""A window is one cycle of the UI's full polls, which cost more than the rest."""
-
-
-class IdleCost(NamedTuple):
-    cpu: list[float]
-    """The CPU usage in percent of one core."""
-    written: list[float]
-    """The output to the terminal in kB/s."""
-    memory: list[float]
-
-
-def measure_idle(program: TerminalProgram, is_ready: Callable[[str], object], quit_keys: str) -> IdleCost:
-    """Measure the program from the time its screen is ready, and then close it."""
-    program.wait("the members", is_ready)
-    time.sleep(SETTLE_SECONDS)
-    cost = IdleCost([], [], [])
-    for _ in range(WINDOW_COUNT):
-        start, cpu_before = time.monotonic(), resource_usage.read_cpu_time(program.pid)
-        time.sleep(WINDOW_SECONDS)
-        elapsed = time.monotonic() - start
-        cost.cpu.append((resource_usage.read_cpu_time(program.pid) - cpu_before) / elapsed * 100)
-        cost.written.append(program.count_bytes_since(start) / elapsed / 1000)
-    cost.memory.append(resource_usage.read_peak_memory(program.pid))
-    program.close(quit_keys)
-    return cost
-
-
-def add_idle_rows(page: ResultsPage, section: str, ours: IdleCost, others: Mapping[str, IdleCost | str]) -> None:
-    for index, (label, unit) in enumerate(
-        (("CPU, share of one core", "%"), ("Terminal output", "kB/s"), ("Memory", "MB"))
-    ):
-        baselines = {tool: cost if isinstance(cost, str) else cost[index] for tool, cost in others.items()}
-        page.add(section, label, unit, ours[index], baselines)
 
 
 def test_idle_with_healthy_ensemble(

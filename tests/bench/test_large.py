@@ -10,10 +10,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.bench import resource_usage, tools
+from tests.bench.costs import IdleCost, add_idle_rows, measure_idle, parse_verb
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
-from tests.bench.test_idle import IdleCost, add_idle_rows, measure_idle
-from tests.bench.test_requests import parse_verb
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.fault_proxy import FaultProxy
 

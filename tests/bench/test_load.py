@@ -10,9 +10,9 @@ from contextlib import ExitStack, closing
 import pytest
 
 from tests.bench import tools
+from tests.bench.costs import measure_idle
+from tests.bench.screen import make_failure_check, wait_for_stable_quorum
 from tests.bench.terminal import TerminalProgram
-from tests.bench.test_idle import measure_idle
-from tests.bench.test_latency import make_failure_check, wait_for_stable_quorum
 from tests.release import RELEASE, build_import_env
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import wait_for

@@ -11,8 +11,8 @@ import time
 from contextlib import contextmanager
 
 from tests.bench import resource_usage, tools
+from tests.bench.costs import add_cost_rows
 from tests.bench.terminal import TerminalProgram
-from tests.bench.test_start import add_cost_rows
 from tests.release import RELEASE, build_import_env
 
 SECTION = "Logs of three members, from a synthetic log server"

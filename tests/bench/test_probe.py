@@ -8,7 +8,7 @@ import pytest
 
 from tests.bench import resource_usage
 from tests.scenarios.cluster import ScenarioCluster
-from tests.scenarios.test_run_records import start_probe
+from tests.scenarios.runs import start_probe
 
 WARM_UP_SECONDS, WINDOW_SECONDS = 1.0, 5.0
 MAX_CPU_SHARE = 0.10

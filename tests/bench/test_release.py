@@ -7,9 +7,8 @@ from collections import defaultdict
 from pathlib import Path
 
 from tests.bench import resource_usage, tools
+from tests.bench.costs import SETTLE_SECONDS, add_cost_rows
 from tests.bench.page import ResultsPage
-from tests.bench.test_idle import SETTLE_SECONDS
-from tests.bench.test_start import add_cost_rows
 from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 

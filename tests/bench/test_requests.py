@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from urllib.parse import parse_qsl, urlsplit
 
 from tests.bench import resource_usage, tools
+from tests.bench.costs import parse_verb
 from tests.bench.page import ResultsPage
 from tests.release import RELEASE, build_import_env
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.fault_proxy import FaultProxy
-from zktui.demo.apiserver.request_info import parse_request
 
 SECTION = "API requests to drain and uncordon a member's node, with `--dwell 5s`"
 DWELL = "5s"
@@ -24,15 +23,6 @@ VERB_GROUPS = {
     "Port-forwards": ("portforward",),
 }
 """The API server's verbs for each row. A port-forward is not counted as a `get`."""
-
-
-def parse_verb(line: str) -> str:
-    method, _, url = line.split(" [", maxsplit=1)[0].partition(" ")
-    parts = urlsplit(url)
-    request = parse_request(method, parts.path, dict(parse_qsl(parts.query)))
-    if request is None:
-        return "document"
-    return request.subresource if request.subresource == "portforward" else request.verb
 
 
 def test_maintenance_requests(

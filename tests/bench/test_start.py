@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable
 
 from tests.bench import resource_usage, tools
+from tests.bench.costs import add_cost_rows
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
 from tests.scenarios.cluster import ScenarioCluster
@@ -99,18 +100,3 @@ def test_status(real_nodes: ScenarioCluster, other_tools: tools.OtherTools, page
             theirs.append(resource_usage.measure_command([str(other_tools.kubectl), "get", "pods"], env))
     baselines = {"kubectl get pods": theirs[1:] or str(other_tools.kubectl)}
     add_cost_rows(page, get_section(real_nodes), "`zktui status`", ours[1:], baselines)
-
-
-def add_cost_rows(
-    page: ResultsPage,
-    section: str,
-    label: str,
-    ours: list[resource_usage.Cost],
-    theirs: dict[str, list[resource_usage.Cost] | str],
-) -> None:
-    """Add three rows for the commands: wall time, CPU time and memory."""
-    for index, (name, unit) in enumerate((("time", "s"), ("CPU time", "s"), ("memory", "MB"))):
-        baselines = {
-            tool: costs if isinstance(costs, str) else [cost[index] for cost in costs] for tool, costs in theirs.items()
-        }
-        page.add(section, f"{label}: {name}", unit, [cost[index] for cost in ours], baselines)

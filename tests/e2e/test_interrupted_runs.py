@@ -31,7 +31,7 @@ from tests.e2e.scenario_cluster import RealCluster
 from tests.gated_command import GatedCommand
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.faults import RbacFaultInjector
-from tests.scenarios.test_resume import find_newest_run, read_journal
+from tests.scenarios.runs import find_newest_run, read_journal
 from zktui.maintenance.model.run import RUN_ANNOTATION
 
 OUTAGE_SECONDS = 60.0

@@ -10,7 +10,7 @@ from tests.e2e.drain_methods import NODES
 from tests.e2e.images import PAUSE_IMAGE
 from tests.e2e.neighbours import run_neighbours
 from tests.e2e.reboot_runs import SPARE_NODE, list_cordoned_nodes, read_nodes
-from tests.e2e.test_roles import user_with_roles
+from tests.e2e.users import user_with_roles
 from tests.scenarios.waits import SHORT_DWELL
 
 TIMEOUT = f"--timeout={CLUSTER_DEADLINE:.0f}s"

@@ -13,7 +13,7 @@ from tests.e2e.process_registry import ProcessRegistry
 from tests.e2e.reboot_runs import SPARE_NODE, assert_no_write_lost, list_cordoned_nodes, start_zktui, watch_reboots
 from tests.e2e.shapes import PROJECT_SHAPE
 from tests.scenarios.cluster import wait_for
-from tests.scenarios.test_resume import start_maintenance
+from tests.scenarios.runs import start_maintenance
 from tests.scenarios.waits import SHORT_DWELL
 
 

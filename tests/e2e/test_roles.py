@@ -3,22 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Generator
-from contextlib import contextmanager
 
 from tests.e2e.scenario_cluster import RealCluster
+from tests.e2e.users import user_with_roles
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.faults import RbacFaultInjector
 from tests.scenarios.waits import STATEFUL_SET_PATH, index_members, wait_for_healthy
-
-
-@contextmanager
-def user_with_roles(live_cluster: RealCluster, role: str, *extra_roles: str) -> Generator[RbacFaultInjector]:
-    user = RbacFaultInjector(live_cluster, role, *extra_roles)
-    try:
-        yield user
-    finally:
-        user.close()
 
 
 async def test_view_role_can_read_but_not_maintain(live_cluster: RealCluster) -> None:

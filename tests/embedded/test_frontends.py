@@ -5,21 +5,17 @@ from __future__ import annotations
 import asyncio
 import base64
 import hashlib
-import signal
-import subprocess
-import sys
-from contextlib import closing, contextmanager
+from contextlib import closing
 
 import aiohttp
 import pytest
 import yaml
-from yarl import URL
 
-from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.deadline import CLUSTER_DEADLINE
+from tests.embedded.web_server import ZKTUI_COMMAND, run_web_server
 from tests.scenarios.cluster import has_tool
 from tests.scenarios.terminal import Terminal
 
-ZKTUI_COMMAND = (sys.executable, "-m", "zktui")
 requires_tmux = pytest.mark.skipif(not has_tool("tmux"), reason="tmux is not on the PATH")
 
 
@@ -111,20 +107,6 @@ def test_login_grants_access_to_acl_protected_znode(cluster, tmp_path):
         terminal.wait_for_prompt("Delete /shut?")
         terminal.press("/shut", "Enter")
         terminal.wait_for_text("Deleted /shut")
-
-
-@contextmanager
-def run_web_server(cluster, *flags):
-    with subprocess.Popen([*ZKTUI_COMMAND, "serve", *flags], env=cluster.build_env(), stdout=subprocess.PIPE) as server:
-        try:
-            yield URL(server.stdout.readline().decode().strip())
-        finally:
-            server.send_signal(signal.SIGINT)
-            try:
-                server.wait(DEADLINE)
-            finally:
-                server.kill()
-        assert server.returncode == 0
 
 
 @pytest.mark.parametrize("flags", [(), ("--allow-changes",)])

@@ -13,7 +13,8 @@ from collections.abc import Generator, Sequence
 import pytest
 import yaml
 
-from tests.embedded.test_no_writes import (
+from tests.embedded.witness import WitnessedCluster, connect_zookeeper, start_witnessed_cluster
+from tests.embedded.write_cases import (
     COMMANDS,
     WRITE_CASES,
     WriteCase,
@@ -23,7 +24,6 @@ from tests.embedded.test_no_writes import (
     prepare_znodes,
     run_without_writes,
 )
-from tests.embedded.witness import WitnessedCluster, connect_zookeeper, start_witnessed_cluster
 from tests.scenarios.cluster import CommandResult, wait_for
 from tests.scenarios.waits import PODS_PATH
 from zktui.demo.cluster import load_manifest, with_members

@@ -20,7 +20,7 @@ from tests.scenarios.cluster import FAST_HEARTBEAT, ScenarioCluster, wait_for
 from tests.scenarios.node_work import is_cordoned, read_state, uncordon
 from tests.scenarios.terminal import Terminal
 from tests.scenarios.waits import LEASE_PATH, STATEFUL_SET_PATH, wait_for_healthy
-from tests.tour.test_lessons import answer_prompt, press_and_wait, run_palette_command, start_tour
+from tests.tour.driver import answer_prompt, press_and_wait, run_palette_command, start_tour
 from zktui import __version__
 
 ZKTUI = (sys.executable, "-m", "zktui")

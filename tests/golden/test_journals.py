@@ -10,16 +10,17 @@ from msgspec.structs import replace
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command
 from tests.ui.maintenance.run_states import make_review_plan
-from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_owner_groups
+from tests.unit.core.discovery.builders import ZOO_CONFIG, ZOO_PODS, make_owner_groups
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_recorder import ALL_NODES, FAST_OPTIONS, make_recording_harness
+from tests.unit.maintenance.engine.recording import make_recording_harness
 from tests.unit.maintenance.engine.work_helpers import REBOOT, choose, make_work_harness, set_script, wait_for_choices
-from tests.unit.maintenance.schedules.test_schedules import BUSY, DIRECTED, make_schedule
-from tests.unit.maintenance.state.test_lease_record import make_state
-from tests.unit.maintenance.state.test_stored_ensemble import ZOO_CONFIG
+from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.mixes import BUSY, DIRECTED, make_schedule
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
+from tests.unit.maintenance.state.samples import make_state
 from tests.unit.operations.drills.fakes import DrillHarness
-from tests.unit.operations.drills.test_storage_drill import _interrupt_drill
-from tests.unit.operations.drills.test_storage_drill import run_drill as run_storage_drill
+from tests.unit.operations.drills.storage_runs import interrupt_drill
+from tests.unit.operations.drills.storage_runs import run_drill as run_storage_drill
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import resolve_options
 from zktui.cli.handlers.plan_json import plan_to_json
@@ -170,7 +171,7 @@ async def test_storage_drill(tmp_path):
     harness, interrupted = DrillHarness(tmp_path / "complete"), DrillHarness(tmp_path / "interrupted")
     await run_storage_drill(harness)
     await interrupted.wait_for(
-        interrupted.drills.finish(await _interrupt_drill(interrupted, "deleted"), harness.events.append)
+        interrupted.drills.finish(await interrupt_drill(interrupted, "deleted"), harness.events.append)
     )
     (folder,) = (tmp_path / "complete/drills").iterdir()
     lines = describe_events("journal", harness.events) | {f"folder: {file.name}" for file in folder.iterdir()}

@@ -11,12 +11,11 @@ from tests.golden.compare import assert_golden, describe_documents, parse_docume
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command, read_unfinished_drill
 from tests.ui.checks.sample_reports import MIXED_REPORT
 from tests.ui.fakes import FakeWorld
-from tests.unit.cli.handlers.test_incident import make_log_line
-from tests.unit.cli.handlers.test_status_explain import make_session
-from tests.unit.cli.handlers.test_where import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT
-from tests.unit.maintenance.engine.test_recorder import FakeProbe
+from tests.unit.cli.handlers.samples import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT, make_log_line
+from tests.unit.cli.handlers.status_helpers import make_session
+from tests.unit.maintenance.engine.recording import FakeProbe
+from tests.unit.operations.rollout.helpers import FakeApplyClient
 from tests.unit.operations.rollout.simulator import RolloutSimulator
-from tests.unit.operations.rollout.test_service import FakeApplyClient
 from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from tests.golden.compare import parse_documents
 from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, V0_3, V0_4, read_object, read_unfinished_drill
 from tests.ui.fakes import FakeWorld
-from tests.unit.maintenance.resume.test_from_journals import STORED_JOURNALS_DIR as V1_JOURNALS
-from tests.unit.znodes.transfer.test_export_file import RELEASED_DIR
+from tests.unit.stored_files import RELEASED_DIR
+from tests.unit.stored_files import STORED_JOURNALS_DIR as V1_JOURNALS
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.clients.kube.codec.decode import encode_lease

@@ -138,3 +138,14 @@ def assert_no_outage_except_elections(stats: QuorumStats) -> None:
     outages = [episode for episode in stats.episodes if not episode.epochs]
     assert not outages, f"{outages} among {stats.episodes}"
     assert stats.whole_since is not None, stats
+
+
+def wait_for_plan(cluster, shape, node, *options):
+    """Return the plan once the ensemble has a quorum and its PDBs have caught up."""
+
+    def read_plan():
+        document = cluster.zktui("-n", shape.name, "maintain", node, "--plan", "-o", "json", *options).json()
+        codes = {finding["code"] for finding in document["findings"]}
+        return document if not codes & {"no-quorum", "quorum-unknown", "degraded", "gate-closed"} else None
+
+    return wait_for("a healthy ensemble", read_plan)

@@ -41,6 +41,9 @@ GARBAGE_BODY = b"\x00\xff<html>{]"
 CHUNK_SIZE = 65536
 STATUS_FAULTS = {**STATUS_ERRORS, "expired": EXPIRED_ERROR}
 """The faults for which the proxy itself responds with an API server's error Status."""
+CORDON_REQUEST = r"^PATCH /api/v1/nodes/"
+EVICT_REQUEST = r"^POST /api/v1/namespaces/default/pods/[^/]+/eviction"
+LEASE_REQUEST = r"^PUT /apis/coordination.k8s.io/"
 
 
 @dataclass

@@ -14,8 +14,8 @@ import pytest
 from tests.gated_command import GatedCommand
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, has_tool, wait_for
+from tests.scenarios.runs import start_maintenance
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.test_resume import start_maintenance
 from tests.scenarios.waits import LEASE_PATH, PODS_PATH, wait_for_healthy
 
 NODES_PATH = "/api/v1/nodes"

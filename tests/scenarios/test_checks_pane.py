@@ -11,8 +11,8 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
+from tests.scenarios.nodes import get_member_nodes, list_spare_nodes, patch_nodes
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.test_tutorial_nodes import get_member_nodes, list_spare_nodes, patch_nodes
 from tests.scenarios.waits import wait_for_healthy
 
 

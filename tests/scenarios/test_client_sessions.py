@@ -8,8 +8,8 @@ from contextlib import ExitStack
 
 from tests.deadline import DEADLINE
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.test_ports import send_four_letter_word
 from tests.scenarios.waits import get_pod, wait_for_healthy
+from tests.scenarios.znode_client import send_four_letter_word
 
 CLOSE_REQUEST = struct.pack(">iii", 8, 1, -11)
 

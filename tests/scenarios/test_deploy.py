@@ -9,7 +9,6 @@ import pytest
 
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.test_rollout import is_rollout_settled
 from tests.scenarios.waits import (
     MANIFEST,
     PDB_PATH,
@@ -17,6 +16,7 @@ from tests.scenarios.waits import (
     STATEFUL_SET_PATH,
     get_pod,
     index_members,
+    is_rollout_settled,
     kubectl,
     list_events,
     require_kubectl,

@@ -14,7 +14,7 @@ from tests.e2e.drain_methods import DrainHarness
 from tests.e2e.measure import monitor_ensemble
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.test_resume import find_holding_run, start_maintenance
+from tests.scenarios.runs import find_holding_run, start_maintenance
 from tests.scenarios.waits import PODS_PATH, index_members, read_nodes, wait_for_healthy, wait_for_serving
 
 

@@ -11,7 +11,7 @@ import yaml
 
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.test_tutorial_deploy import SMALL_RESOURCES, deploy, list_pod_uids, namespace
+from tests.scenarios.deploying import SMALL_RESOURCES, deploy, list_pod_uids, namespace
 from tests.scenarios.waits import PODS_PATH, get_container_status, get_pod, is_ready, kubectl, wait_for_healthy
 from zktui.demo.cluster import load_manifest
 

@@ -8,12 +8,17 @@ from pathlib import Path
 import pytest
 
 from tests.scenarios.cluster import ScenarioCluster
-from tests.scenarios.fault_proxy import REPLY_LOST, REQUEST_LOST, RETRY_AFTER, THROTTLED, FaultProxy
+from tests.scenarios.fault_proxy import (
+    CORDON_REQUEST,
+    EVICT_REQUEST,
+    LEASE_REQUEST,
+    REPLY_LOST,
+    REQUEST_LOST,
+    RETRY_AFTER,
+    THROTTLED,
+    FaultProxy,
+)
 from tests.scenarios.waits import list_replaced_members, wait_for_healthy
-
-CORDON_REQUEST = r"^PATCH /api/v1/nodes/"
-EVICT_REQUEST = r"^POST /api/v1/namespaces/default/pods/[^/]+/eviction"
-LEASE_REQUEST = r"^PUT /apis/coordination.k8s.io/"
 
 
 @pytest.mark.sample

@@ -17,7 +17,7 @@ from tests.context_flags import find_bare_commands
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import run_command
 from tests.scenarios.extra_ensembles import list_pods, run_kubectl
-from tests.scenarios.test_shared_gates import QUICK_FLAGS, deploy_any_size, list_uids, make_shape, wait_for_serving
+from tests.scenarios.small_ensembles import QUICK_FLAGS, deploy_any_size, list_uids, make_shape, wait_for_serving
 
 OWNER = {
     "apiVersion": "zookeeper.stackable.tech/v1alpha1",

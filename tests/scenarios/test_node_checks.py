@@ -6,7 +6,7 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.node_work import NODES_PATH, is_cordoned, open_terminal, run_pinned_workload
-from tests.scenarios.test_resume import find_newest_run
+from tests.scenarios.runs import find_newest_run
 from tests.scenarios.waits import SHORT_DWELL, wait_for_healthy
 
 

@@ -27,7 +27,7 @@ from tests.scenarios.node_work import (
     read_state,
     uncordon,
 )
-from tests.scenarios.test_resume import RUNS_DIR, find_newest_run, read_journal, start_maintenance
+from tests.scenarios.runs import RUNS_DIR, find_newest_run, read_journal, start_maintenance
 from tests.scenarios.waits import LEASE_PATH, PODS_PATH, SHORT_DWELL, wait_for_healthy
 from tests.unit.docs.pages import ROOT, list_code_blocks
 

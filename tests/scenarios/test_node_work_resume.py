@@ -14,7 +14,7 @@ from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, run_command, wait_for
 from tests.scenarios.node_work import EmptyNode, answer, open_terminal, read_state, uncordon
-from tests.scenarios.test_resume import kill
+from tests.scenarios.runs import kill
 from tests.scenarios.waits import LEASE_PATH
 
 

@@ -21,7 +21,7 @@ from tests.release import (
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command
 from tests.scenarios.node_work import EmptyNode, decode_state, read_state, run_pinned_workload, uncordon
-from tests.scenarios.test_resume import kill, kill_during_hold, start_maintenance
+from tests.scenarios.runs import kill, kill_during_hold, start_maintenance
 from tests.scenarios.waits import LEASE_PATH, LEASES_PATH
 
 pytestmark = pytest.mark.no_nodes

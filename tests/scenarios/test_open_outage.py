@@ -7,7 +7,7 @@ import time
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.test_resume import find_holding_run, read_journal, start_maintenance
+from tests.scenarios.runs import find_holding_run, read_journal, start_maintenance
 from tests.scenarios.waits import STATEFUL_SET_PATH, read_nodes, restore_cluster, wait_for_healthy
 
 OUTAGE_SECONDS = 12.0

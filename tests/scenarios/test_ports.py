@@ -15,6 +15,7 @@ from tests.deadline import DEADLINE
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.fault_proxy import FaultProxy
 from tests.scenarios.waits import require_kubectl, wait_for_healthy
+from tests.scenarios.znode_client import send_four_letter_word
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.core.interfaces import DialError, Success
 from zktui.core.kube.objects import PodKey
@@ -25,16 +26,6 @@ def connection(cluster: ScenarioCluster) -> Generator[ClusterConnection]:
     connection = connect(str(cluster.kubeconfig))
     yield connection
     connection.close()
-
-
-def send_four_letter_word(sock: socket.socket, word: bytes) -> bytes:
-    """Send a four-letter word and return everything that arrives until the server closes the connection."""
-    sock.settimeout(DEADLINE)
-    sock.sendall(word)
-    reply = b""
-    while chunk := sock.recv(4096):
-        reply += chunk
-    return reply
 
 
 @pytest.mark.e2e_smoke

@@ -16,10 +16,10 @@ from tests.scenarios.extra_ensembles import (
     deploy_shape,
     find_pod_node,
     run_kubectl,
+    wait_for_plan,
 )
 from tests.scenarios.shapes import make_quorum_tls_shape, make_single_server_shape
-from tests.scenarios.test_shared_gates import QUICK_FLAGS, list_uids, make_shape, run_zktui, wait_for_serving
-from tests.scenarios.test_unrecoverable import wait_for_plan
+from tests.scenarios.small_ensembles import QUICK_FLAGS, list_uids, make_shape, run_zktui, wait_for_serving
 
 
 @pytest.mark.parametrize(

@@ -19,8 +19,10 @@ from tests.scenarios.waits import (
     get_pod,
     index_members,
     is_ready,
+    is_rollout_settled,
     kubectl,
     list_events,
+    list_members_by_age,
     wait_for_healthy,
     wait_for_serving,
 )
@@ -46,13 +48,6 @@ def patch_container(cluster: ScenarioCluster, *changes: tuple[str, Any]) -> str:
 
 def get_revision(api: RawApiClient, name: str) -> str:
     return get_pod(api, name)["metadata"].get("labels", {}).get("controller-revision-hash", "")
-
-
-def list_members_by_age(api: RawApiClient, before: Any) -> list[str]:
-    """Assert that every member has a new pod, and return their names, oldest pod first."""
-    pods = [get_pod(api, name) for name in index_members(before)]
-    assert not {p["metadata"]["uid"] for p in pods} & {m["uid"] for m in before["members"]}
-    return [p["metadata"]["name"] for p in sorted(pods, key=lambda p: p["metadata"]["creationTimestamp"])]
 
 
 @pytest.mark.usefixtures("restored_template")
@@ -150,11 +145,3 @@ def find_update_revision(api: RawApiClient) -> str | None:
     status = stateful_set["status"]
     observed = status["observedGeneration"] == stateful_set["metadata"]["generation"]
     return status["updateRevision"] if observed and status["updateRevision"] != status["currentRevision"] else None
-
-
-def is_rollout_settled(api: RawApiClient) -> bool:
-    """Return whether no update is in progress or about to start."""
-    stateful_set = api.get(STATEFUL_SET_PATH)
-    status = stateful_set["status"]
-    observed = status["observedGeneration"] == stateful_set["metadata"]["generation"]
-    return observed and status["updateRevision"] == status["currentRevision"] and status["readyReplicas"] == 3

@@ -14,7 +14,7 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.gated_command import is_group_alive
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.node_work import is_cordoned, read_state, uncordon
-from tests.scenarios.test_resume import find_holding_run, kill, read_journal
+from tests.scenarios.runs import find_holding_run, kill, read_journal
 from tests.scenarios.waits import SHORT_DWELL, index_members, kubectl, wait_for_healthy
 
 

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
 import time
 import uuid
-from collections.abc import Generator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +14,7 @@ from tests.e2e.measure import monitor_ensemble
 from tests.e2e.quorum_stats import QuorumStats
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.runs import start_probe
 from tests.scenarios.waits import (
     LEASE_PATH,
     PDB_PATH,
@@ -138,25 +135,6 @@ def assert_kubernetes_events(cluster: ScenarioCluster, report: Any, moved: Any) 
     assert len(verified) == 2, text
     for name, move in moved.items():
         assert [line for line in verified if f"{name} on {move['to']}" in line]
-
-
-@contextmanager
-def start_probe(cluster: ScenarioCluster, *arguments: str) -> Generator[subprocess.Popen[str]]:
-    command = [sys.executable, "-m", "zktui", "probe", "-o", "jsonl", *arguments]
-    process = subprocess.Popen(
-        command,
-        env=dict(cluster.build_env()),
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-    )
-    try:
-        yield process
-    finally:
-        if process.poll() is None:
-            process.kill()
-            process.communicate()
 
 
 def test_probe_reports_gap_but_no_lost_writes_during_election(

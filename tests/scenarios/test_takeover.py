@@ -11,8 +11,7 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
-from tests.scenarios.terminal import Terminal, open_review, start_reviewed_plan
-from tests.scenarios.test_resume import (
+from tests.scenarios.runs import (
     find_holding_run,
     find_newest_run,
     list_evicted_uids,
@@ -20,6 +19,7 @@ from tests.scenarios.test_resume import (
     run_where,
     shorten_lease,
 )
+from tests.scenarios.terminal import Terminal, open_review, start_reviewed_plan
 from tests.scenarios.waits import index_members, read_nodes, wait_for_healthy, wait_for_serving
 from zktui.maintenance.resume.document import UnfinishedState
 

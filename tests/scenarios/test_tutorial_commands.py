@@ -12,8 +12,9 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
+from tests.scenarios.check_reports import list_messages, run_chapter
 from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
-from tests.scenarios.test_tutorial_nodes import list_messages, one_zone_per_node, run_chapter
+from tests.scenarios.nodes import one_zone_per_node
 from tests.scenarios.waits import PDB_PATH, kubectl, require_kubectl, wait_for_healthy
 
 MEMBERS = ("zk-0", "zk-1", "zk-2")

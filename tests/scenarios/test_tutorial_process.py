@@ -15,8 +15,15 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
-from tests.scenarios.test_rollout import is_rollout_settled, list_members_by_age
-from tests.scenarios.waits import STATEFUL_SET_PATH, get_pod, index_members, kubectl, wait_for_healthy
+from tests.scenarios.waits import (
+    STATEFUL_SET_PATH,
+    get_pod,
+    index_members,
+    is_rollout_settled,
+    kubectl,
+    list_members_by_age,
+    wait_for_healthy,
+)
 
 CPU_FIELD = '.spec.containers[name="kubernetes-zookeeper"].resources.requests.cpu'
 

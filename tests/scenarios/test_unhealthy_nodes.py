@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import CLUSTER_KIND, wait_for
 from tests.scenarios.faults import find_server_pid
-from tests.scenarios.test_resume import find_holding_run, read_journal, start_maintenance
+from tests.scenarios.runs import find_holding_run, read_journal, start_maintenance
 from tests.scenarios.waits import index_members, read_nodes, wait_for_healthy
 
 

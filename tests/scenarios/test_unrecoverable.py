@@ -2,8 +2,14 @@
 
 import json
 
-from tests.scenarios.cluster import wait_for
-from tests.scenarios.extra_ensembles import EXIT_NO_GO, SHORT_WAIT_FLAGS, deploy_shape, list_pods, run_kubectl
+from tests.scenarios.extra_ensembles import (
+    EXIT_NO_GO,
+    SHORT_WAIT_FLAGS,
+    deploy_shape,
+    list_pods,
+    run_kubectl,
+    wait_for_plan,
+)
 from tests.scenarios.shapes import (
     make_container,
     make_pdb,
@@ -11,17 +17,6 @@ from tests.scenarios.shapes import (
     make_single_server_shape,
     make_stateful_set,
 )
-
-
-def wait_for_plan(cluster, shape, node, *options):
-    """Return the plan once the ensemble has a quorum and its PDBs have caught up."""
-
-    def read_plan():
-        document = cluster.zktui("-n", shape.name, "maintain", node, "--plan", "-o", "json", *options).json()
-        codes = {finding["code"] for finding in document["findings"]}
-        return document if not codes & {"no-quorum", "quorum-unknown", "degraded", "gate-closed"} else None
-
-    return wait_for("a healthy ensemble", read_plan)
 
 
 def list_journal_codes(result):

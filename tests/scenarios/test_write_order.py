@@ -15,10 +15,9 @@ from typing import Any
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.fault_proxy import THROTTLED, FaultProxy
+from tests.scenarios.fault_proxy import CORDON_REQUEST, EVICT_REQUEST, LEASE_REQUEST, THROTTLED, FaultProxy
+from tests.scenarios.runs import find_newest_run, read_journal, start_maintenance
 from tests.scenarios.sleeper_pods import make_sleeper_spec
-from tests.scenarios.test_lost_responses import CORDON_REQUEST, EVICT_REQUEST, LEASE_REQUEST
-from tests.scenarios.test_resume import find_newest_run, read_journal, start_maintenance
 from tests.scenarios.waits import LEASE_PATH, PODS_PATH, read_nodes, wait_for_healthy
 
 WRITE_REQUESTS = f"{CORDON_REQUEST}|{EVICT_REQUEST}|{LEASE_REQUEST}"

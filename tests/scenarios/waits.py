@@ -162,3 +162,18 @@ def list_events(api: RawApiClient, uid: str) -> list[tuple[str, str]]:
     """Return the (reason, message) of each Event about one object in the default namespace."""
     items = api.get("/api/v1/namespaces/default/events")["items"]
     return [(item["reason"], item["message"]) for item in items if item["involvedObject"].get("uid") == uid]
+
+
+def list_members_by_age(api: RawApiClient, before: Any) -> list[str]:
+    """Assert that every member has a new pod, and return their names, oldest pod first."""
+    pods = [get_pod(api, name) for name in index_members(before)]
+    assert not {p["metadata"]["uid"] for p in pods} & {m["uid"] for m in before["members"]}
+    return [p["metadata"]["name"] for p in sorted(pods, key=lambda p: p["metadata"]["creationTimestamp"])]
+
+
+def is_rollout_settled(api: RawApiClient) -> bool:
+    """Return whether no update is in progress or about to start."""
+    stateful_set = api.get(STATEFUL_SET_PATH)
+    status = stateful_set["status"]
+    observed = status["observedGeneration"] == stateful_set["metadata"]["generation"]
+    return observed and status["updateRevision"] == status["currentRevision"] and status["readyReplicas"] == 3

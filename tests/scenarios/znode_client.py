@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Generator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from tests.deadline import DEADLINE
 from zktui.clients.kube.connect import connect
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.core.kube.objects import PodKey
@@ -54,3 +56,13 @@ class ZnodeTestClient:
             yield session
         finally:
             session.close(2.0)
+
+
+def send_four_letter_word(sock: socket.socket, word: bytes) -> bytes:
+    """Send a four-letter word and return everything that arrives until the server closes the connection."""
+    sock.settimeout(DEADLINE)
+    sock.sendall(word)
+    reply = b""
+    while chunk := sock.recv(4096):
+        reply += chunk
+    return reply

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.real_names import ENSEMBLE, GKE
 from tests.scenarios import shapes
-from tests.ui.checks.test_pane import run_checks_in_pane, select_row
+from tests.ui.checks.driver import run_checks_in_pane, select_row
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import read_screen
 from tests.unit.core.builders import make_report
@@ -17,9 +17,21 @@ from tests.unit.maintenance.plan_helpers import make_world
 from tests.unit.operations.checks import builders
 from tests.unit.operations.checks.builders import make_exec_result, with_command_result
 from tests.unit.operations.checks.manifest_inventory import make_inventory
-from tests.unit.operations.checks.rules import test_deploy, test_maintenance, test_process, test_sanity
-from tests.unit.operations.checks.rules.test_fixes import check_topology
-from tests.unit.operations.checks.rules.test_process_failure import PS_WITH_SHELL, TUTORIAL_PROBE_SCRIPT
+from tests.unit.operations.checks.rules.samples import (
+    CLIENT_SERVICE,
+    HEADLESS_SERVICE,
+    PS_WITH_SHELL,
+    RESOURCES,
+    TUTORIAL_PROBE_SCRIPT,
+    make_check_with_read,
+    make_pdb,
+    make_preview_inventory,
+    make_process_inventory,
+    make_service,
+    make_statefulset_document,
+    make_write_check,
+)
+from tests.unit.operations.checks.topologies import check_topology
 from zktui.cli.handlers.document import format_document
 from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.types import Member, MemberStorage, ServerMode
@@ -38,17 +50,17 @@ def make_complete_inventory():
     """Return an inventory with the data for every check. Only its pods do not linger."""
     document = builders.make_pod_document()
     document["spec"]["securityContext"] = {"runAsUser": 1000}
-    document["spec"]["containers"][0]["resources"] = test_process.RESOURCES
-    headless = test_deploy.make_service("zk-hs", "None", 2888)
+    document["spec"]["containers"][0]["resources"] = RESOURCES
+    headless = make_service("zk-hs", "None", 2888)
     headless["spec"]["publishNotReadyAddresses"] = True
-    preview = test_maintenance.make_preview_inventory(make_world()).drain_preview.value
+    preview = make_preview_inventory(make_world()).drain_preview.value
     # The planner's own sentences are pinned by its snapshots.
     preview = replace(preview, combined=replace(preview.combined, order_reasons=()))
-    return test_process.make_process_inventory(
+    return make_process_inventory(
         pod_documents=dict.fromkeys(builders.POD_NAMES, document),
-        services=Lookup((headless, test_deploy.CLIENT_SERVICE), ""),
-        budgets=Lookup((test_deploy.make_pdb(),), ""),
-        write_check=Lookup(test_sanity.make_write_check(), ""),
+        services=Lookup((headless, CLIENT_SERVICE), ""),
+        budgets=Lookup((make_pdb(),), ""),
+        write_check=Lookup(make_write_check(), ""),
         drain_preview=Lookup(preview, ""),
     )
 
@@ -83,12 +95,12 @@ def make_broken_inventory():
     zk0, zk1, zk2 = inventory.pods
     zk1 = replace(zk1, node=zk0.node)
     unreachable = Member(zk1, replace(make_report(zk1.key, ServerMode.UNREACHABLE), error="connection refused"))
-    statefulset = test_process.make_statefulset_document(partition=2, maxUnavailable=2)
+    statefulset = make_statefulset_document(partition=2, maxUnavailable=2)
     statefulset["spec"] |= {
         "podManagementPolicy": "OrderedReady",
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"},
     }
-    write_check = test_sanity.make_check_with_read("zk-1", matches=False)
+    write_check = make_check_with_read("zk-1", matches=False)
     slow_write = replace(write_check.writes[0], seconds=1.5)
     write_check = replace(write_check, writes=(slow_write, *write_check.writes[1:]), leftover_paths=("/zktui-1",))
     conf = Lookup(builders.make_conf_reply(1).replace("syncLimit=5", "syncLimit=2"), "")
@@ -100,9 +112,9 @@ def make_broken_inventory():
         word_replies={**inventory.word_replies, ("zk-1", "conf"): conf},
         synced={**inventory.synced, "zk-1": Lookup(None, "sync and read: connection refused")},
         statefulset=Lookup(statefulset, ""),
-        services=Lookup((test_deploy.HEADLESS_SERVICE,), ""),
+        services=Lookup((HEADLESS_SERVICE,), ""),
         endpoint_slices=Lookup(builders.make_endpoint_slices(zk0, zk2), ""),
-        budgets=Lookup((test_deploy.make_pdb(maxUnavailable=2),), ""),
+        budgets=Lookup((make_pdb(maxUnavailable=2),), ""),
         volumes=Lookup(tuple(builders.make_pv(pod.name, pod.node) for pod in (zk0, zk1, zk2)), ""),
         nodes=Lookup(tuple(builders.make_zoned_node(name) for name in ("node-1", "node-3")), ""),
         write_check=Lookup(write_check, ""),

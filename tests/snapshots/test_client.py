@@ -1,6 +1,6 @@
 """The `--help` of every command, and the output of `zktui probe`."""
 
-from tests.unit.cli.test_help import PARSERS
+from tests.unit.cli.parsers import PARSERS
 from zktui.cli.handlers.probe import format_gap
 from zktui.core.interfaces import ProbeGap
 

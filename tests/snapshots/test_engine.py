@@ -5,7 +5,7 @@ import re
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_recorder import make_recording_harness
+from tests.unit.maintenance.engine.recording import make_recording_harness
 from tests.unit.maintenance.engine.work_helpers import (
     REBOOT,
     advance_time,

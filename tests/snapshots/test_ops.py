@@ -11,7 +11,7 @@ from tests.real_names import ENSEMBLE, GKE
 from tests.snapshots.dialogs import read_dialog
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.helpers import get_app, read_screen, wait_for_paint, wait_until
-from tests.ui.operations.test_operation_screen import FakeOperation
+from tests.ui.operations.driver import FakeOperation
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.cli.handlers.document import format_document

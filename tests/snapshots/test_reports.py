@@ -9,31 +9,24 @@ from msgspec.structs import replace
 
 from tests.golden.samples import STORED
 from tests.real_names import EKS, ENSEMBLE, GKE
-from tests.ui.fakes import TIMESTAMP, FakeWorld
+from tests.snapshots.unfinished_runs import ABORTED, INTERRUPTED, MEMBERS, RUN_ID, make_world
+from tests.ui.fakes import TIMESTAMP
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from tests.ui.maintenance.fake_service import FakeMaintenanceService
 from tests.ui.pane_app import PaneApp
-from tests.ui.reports.test_screen import BROKEN_RUN, DONE_RUN, REPORT, make_reader, open_runs_screen
+from tests.ui.reports.past_runs import BROKEN_RUN, DONE_RUN, REPORT, make_reader, open_runs_screen
 from zktui.cli.handlers import runs as runs_handler
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import (
     JournalEvent,
     JournalKind,
-    NodeRun,
-    NodeStep,
-    PodRun,
-    PodStep,
-    RunStatus,
-    UnfinishedRun,
 )
 from zktui.maintenance.report.blind_spots import BlindSpot
 from zktui.maintenance.report.markdown import to_markdown
@@ -48,41 +41,6 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.table import Grid
 
 SIZES = pytest.mark.parametrize("size", [(80, 23), (140, 40)], ids=["80x23", "140x40"])
-MEMBERS = [f"{ENSEMBLE}-{n}" for n in range(3)]
-RUN_ID = "20260921-141008-k7a2"
-EVICTED = PodRun(PodKey("default", MEMBERS[2], "u2"), True, PodStep.UNSCHEDULABLE)
-INTERRUPTED = UnfinishedRun(
-    run_id=RUN_ID,
-    namespace="default",
-    holder=f"ann@desk/4242 ({RUN_ID})",
-    started=TIMESTAMP - 7200,
-    renewed=TIMESTAMP - 620,
-    status=RunStatus.RUNNING,
-    message=f"Waiting for {MEMBERS[2]} to be scheduled",
-    nodes=(
-        NodeRun(GKE.nodes[0], "n0", NodeStep.VERIFIED),
-        NodeRun(GKE.nodes[1], "n1", NodeStep.HOLD, (EVICTED,), True),
-        *(NodeRun(name, name, cordoned_by_us=True) for name in GKE.nodes[2:]),
-    ),
-    cordoned=GKE.nodes[1:],
-    members_down=(MEMBERS[2],),
-    note="kernel update",
-    options=Options(),
-    free=True,
-    wait=0.0,
-    confirmation="",
-    next_step=f"Hold {GKE.nodes[1]} until you confirm, then uncordon it.",
-    manual_commands=(f"kubectl uncordon {' '.join(GKE.nodes[1:])}",),
-)
-ABORTED = replace(
-    INTERRUPTED,
-    run_id="20260921-120001-b2c9",
-    holder="",
-    status=RunStatus.ABORTED,
-    nodes=INTERRUPTED.nodes[:2],
-    cordoned=GKE.nodes[1:2],
-    manual_commands=(f"kubectl uncordon {GKE.nodes[1]}",),
-)
 
 
 def make_past_run(nodes, run_id):
@@ -116,12 +74,6 @@ def make_past_run(nodes, run_id):
         probe=ProbeSummary(900, 3, 3.7, {}, sessions, gaps),
     )
     return replace(DONE_RUN, id=run_id, report=report)
-
-
-def make_world():
-    world = FakeWorld(name=ENSEMBLE, context=GKE.context, node_names=GKE.nodes)
-    world.set_ensemble(nodes=30)
-    return world
 
 
 def make_incident_world():

@@ -12,11 +12,11 @@ import pytest
 from syrupy.assertion import SnapshotAssertion
 
 from tests.ui.checks import sample_reports
-from tests.ui.checks.test_pane import open_checks_pane, run_checks_in_pane, select_row
+from tests.ui.checks.driver import open_checks_pane, run_checks_in_pane, select_row
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import read_screen, wait_for_paint
 from tests.ui.maintenance import run_states, work_states
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from tests.ui.maintenance.fake_service import FakeMaintenanceService
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp

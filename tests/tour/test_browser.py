@@ -17,7 +17,7 @@ import aiohttp
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.embedded.test_frontends import run_web_server
+from tests.embedded.web_server import run_web_server
 from tests.scenarios.cluster import wait_for
 
 CHROMIUM_FLAGS = (

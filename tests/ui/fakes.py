@@ -13,7 +13,7 @@ from tests.ui.fake_cluster import FakeCluster, FakeMembers
 from zktui.config.settings import Settings
 from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Remove, Reset, SourceFailure, SourceKind, Upsert, WatchedObject
-from zktui.core.interfaces import BrowserError, ClusterContext, LogBatch, LogRange, Znode
+from zktui.core.interfaces import BrowserError, ClusterContext, FaultChoice, LogBatch, LogRange, Znode
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import Container, DisruptionBudget, Node, OwnerReference, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.log_buffer import LogCursor, LogLine
@@ -31,11 +31,17 @@ from zktui.core.zookeeper.types import (
 from zktui.maintenance.service import MaintenanceService
 from zktui.operations.checks.model import Chapter, CheckReport
 from zktui.session import Session
+from zktui.util.errors import ZktuiError
 from zktui.util.natsort import sort_naturally
 
 NOW = 10_000.0
 TIMESTAMP = 1_790_000_000.0
 """The wall-clock time at `NOW`, 2026-09-21T14:13:20Z."""
+FOLLOWER = ServerMode.FOLLOWER
+LEADER = ServerMode.LEADER
+UNREACHABLE = ServerMode.UNREACHABLE
+KILL_LEADER = FaultChoice("kill-member", "leader", "Kill a member's process [/red]")
+CLEAR_FAULTS = FaultChoice("nothing", "", "Make everything whole again")
 
 
 class FakeClock:
@@ -405,3 +411,38 @@ class FakeBrowserSession:
 
     async def close(self) -> None:
         self.closed = True
+
+
+def add_ensemble(world: FakeWorld, name: str = "zoo", namespace: str = "default") -> EnsembleKey:
+    """Add another three-member ensemble. `world.poll` takes its members after those of the first ensemble."""
+    first = world.store.get_view().ensembles[0]
+    key = EnsembleKey(namespace, name, f"sts-{name}")
+    labels = {"app": name}
+    world.upsert(
+        SourceKind.STATEFULSETS,
+        replace(first.ensemble.statefulset, namespace=namespace, name=name, uid=key.uid, template_labels=labels),
+    )
+    for ordinal, member in enumerate(first.members):
+        pod = member.pod
+        assert pod.owner is not None
+        clone = replace(pod, namespace=namespace, name=f"{name}-{ordinal}", uid=f"uid-{name}-{ordinal}", labels=labels)
+        world.upsert(SourceKind.PODS, replace(clone, owner=replace(pod.owner, name=name, uid=key.uid)))
+    servers = tuple(Server(n + 1, f"{name}-{n}.zk-hs.{namespace}.svc") for n in range(3))
+    world.store.apply((ConfigUpdate(key, EnsembleConfig(servers), "", world.clock.now()),))
+    world.poll(FOLLOWER, LEADER, FOLLOWER, FOLLOWER, LEADER, FOLLOWER)
+    return key
+
+
+class FakeFaultInjector:
+    def __init__(self) -> None:
+        self.applied: list[FaultChoice] = []
+        self.error = ""
+
+    async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
+        return (CLEAR_FAULTS, KILL_LEADER), "frozen zk-1" if self.applied else ""
+
+    async def apply(self, choice: FaultChoice) -> str:
+        if self.error:
+            raise ZktuiError(self.error)
+        self.applied.append(choice)
+        return f"{choice.target} is killed"

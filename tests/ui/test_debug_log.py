@@ -3,7 +3,7 @@
 import re
 
 from tests.ui.fakes import FakeWorld
-from tests.unit.util.test_debug_file import logging_to, read_messages
+from tests.unit.util.debug_files import logging_to, read_messages
 from zktui.tui.app import ZktuiApp
 
 

@@ -9,6 +9,7 @@ from textual.pilot import Pilot
 from textual.widgets import Static
 
 from tests.ui.checks import sample_reports
+from tests.ui.checks.driver import get_pane, open_checks_pane, read_details, run_checks_in_pane, select_row
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.unit.operations.checks.builders import make_healthy_inventory
@@ -17,20 +18,12 @@ from zktui.operations.checks.runner import run_checks
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks import rows as check_rows
-from zktui.tui.checks.pane import ChecksGrid, ChecksPane
+from zktui.tui.checks.pane import ChecksGrid
 from zktui.tui.screens.help import HelpScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page
 
 WIDE, NARROW, LARGE = (120, 36), (80, 24), (160, 45)
-
-
-def get_pane(pilot: Pilot[None]) -> ChecksPane:
-    return get_main_screen(pilot).query_one(ChecksPane)
-
-
-def read_details(pilot: Pilot[None]) -> str:
-    return get_pane(pilot).query_one(Page).text
 
 
 def read_status(pilot: Pilot[None]) -> str:
@@ -39,29 +32,6 @@ def read_status(pilot: Pilot[None]) -> str:
 
 def list_row_uids(pilot: Pilot[None]) -> list[str]:
     return [row.uid for row in get_pane(pilot).query_one(ChecksGrid).rows]
-
-
-async def open_checks_pane(pilot: Pilot[None]) -> None:
-    await wait_for_paint(pilot)
-    await pilot.press("4")
-    await wait_until(pilot, lambda: get_pane(pilot).query_one(ChecksGrid).has_focus)
-
-
-async def run_checks_in_pane(
-    pilot: Pilot[None], world: FakeWorld, report: CheckReport = sample_reports.MIXED_REPORT
-) -> None:
-    """Open the pane and run all checks, with `report` as their result. Then list all of them, from the top."""
-    world.inspector.report = report
-    await open_checks_pane(pilot)
-    await pilot.press("r")
-    await wait_until(pilot, lambda: bool(get_pane(pilot).results) and not get_pane(pilot).is_checking)
-    if "showing only problems" in read_screen(pilot):
-        await pilot.press("p", "home")
-
-
-async def select_row(pilot: Pilot[None], uid: str) -> None:
-    assert get_pane(pilot).query_one(ChecksGrid).move_to(uid)
-    await pilot.pause()
 
 
 @pytest.mark.parametrize("size", [WIDE, NARROW, LARGE])

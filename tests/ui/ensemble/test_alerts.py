@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import pytest
-from msgspec.structs import replace
 
-from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.fakes import FOLLOWER, LEADER, UNREACHABLE, FakeWorld, add_ensemble, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from zktui.core.deltas import ConfigUpdate, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.core.zookeeper.types import EnsembleConfig, EnsembleKey, Server, ServerMode, VoterView
+from zktui.core.zookeeper.types import EnsembleConfig, Server, VoterView
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, Alert, RunActivity, find_worst_alert
@@ -21,29 +20,8 @@ from zktui.tui.support.member_problems import FirstSeenTracker
 
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
-FOLLOWER, LEADER, UNREACHABLE = ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE
 LONG_DELAY = 5.0
 """Seconds after which every kind of problem is shown."""
-
-
-def add_ensemble(world: FakeWorld, name: str = "zoo", namespace: str = "default") -> EnsembleKey:
-    """Add another three-member ensemble. `world.poll` takes its members after those of the first ensemble."""
-    first = world.store.get_view().ensembles[0]
-    key = EnsembleKey(namespace, name, f"sts-{name}")
-    labels = {"app": name}
-    world.upsert(
-        SourceKind.STATEFULSETS,
-        replace(first.ensemble.statefulset, namespace=namespace, name=name, uid=key.uid, template_labels=labels),
-    )
-    for ordinal, member in enumerate(first.members):
-        pod = member.pod
-        assert pod.owner is not None
-        clone = replace(pod, namespace=namespace, name=f"{name}-{ordinal}", uid=f"uid-{name}-{ordinal}", labels=labels)
-        world.upsert(SourceKind.PODS, replace(clone, owner=replace(pod.owner, name=name, uid=key.uid)))
-    servers = tuple(Server(n + 1, f"{name}-{n}.zk-hs.{namespace}.svc") for n in range(3))
-    world.store.apply((ConfigUpdate(key, EnsembleConfig(servers), "", world.clock.now()),))
-    world.poll(FOLLOWER, LEADER, FOLLOWER, FOLLOWER, LEADER, FOLLOWER)
-    return key
 
 
 class AlertReader:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from tests.ui.helpers import read_screen, wait_until
-from tests.ui.maintenance.test_wizard import start_wizard
+from tests.ui.maintenance.fake_service import start_wizard
 from tests.ui.pane_app import PaneApp, read_lines
 from zktui.config.settings import ScreenSettings, UserConfig
 from zktui.tui.app import ZktuiApp

@@ -2,55 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 from functools import partial
 
 from msgspec.structs import replace
 from textual.geometry import Region
-from textual.pilot import Pilot
 from textual.widget import Widget
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import PaneApp, get_border_title, read_lines, type_text, wait_until
-from zktui.core.cache.view import EnsembleView
+from tests.ui.logs.driver import open_log_pane
+from tests.ui.pane_app import PaneApp, read_lines, type_text, wait_until
 from zktui.core.deltas import SourceKind
 from zktui.logs.stream import END_MARKER_DELAY
 from zktui.session import Session
 from zktui.tui.logs.pane import LogPane
-from zktui.tui.widgets.footer import KeyBar
-
-
-class LogPaneDriver:
-    """Drives a `LogPane` in a single-pane app, backed by a `FakeWorld`."""
-
-    def __init__(self, world: FakeWorld, session: Session) -> None:
-        self.world = world
-        self.pane = LogPane(session)
-        self.app = PaneApp(self.pane)
-
-    @property
-    def view(self) -> EnsembleView:
-        return self.world.store.get_view().ensembles[0]
-
-    def list_footer_hints(self) -> list[str]:
-        """Return the descriptions of the footer's keys, in lower case."""
-        return [key.description.lower() for key in self.app.query_one(KeyBar).hints]
-
-    @property
-    def title(self) -> str:
-        return get_border_title(self.pane)
-
-    @property
-    def texts(self) -> list[str]:
-        return [self.pane.log_view.get_line(row).text for row in range(len(self.pane.log_view))]
-
-    def show(self) -> None:
-        self.pane.show(self.view)
-
-    def write(self, member: int, *texts: str, second: int = 0) -> None:
-        pod = self.view.members[member].pod.key
-        self.world.logs.write(pod, *texts, stamp=f"2026-09-21T14:00:{second:02d}.000000000Z")
 
 
 class RefreshRecorder:
@@ -64,21 +29,6 @@ class RefreshRecorder:
     def _refresh(self, widget: Widget, refresh: Callable[..., Widget], *regions: Region, **kwargs: bool) -> Widget:
         self.regions += regions or [widget.outer_size.region]
         return refresh(*regions, **kwargs)
-
-
-@asynccontextmanager
-async def open_log_pane(
-    world: FakeWorld, session: Session, size: tuple[int, int] = (100, 20)
-) -> AsyncGenerator[tuple[LogPaneDriver, Pilot[None]]]:
-    driver = LogPaneDriver(world, session)
-    async with driver.app.run_test(size=size) as pilot:
-        driver.show()
-        driver.pane.focus()
-        for member in range(3):
-            driver.write(member, f"from zk-{member}", f"again zk-{member}", second=member)
-        await wait_until(lambda: len(driver.texts) == 6, "six lines")
-        await pilot.pause()
-        yield driver, pilot
 
 
 async def test_member_logs_are_merged_and_title_shows_state(world: FakeWorld, session: Session) -> None:

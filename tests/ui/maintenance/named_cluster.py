@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from tests.real_names import ENSEMBLE
 from tests.ui.fakes import FakeWorld, make_node
 from tests.ui.helpers import wait_for_paint
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService, FakeServiceWizardDriver
+from tests.ui.maintenance.fake_service import FakeMaintenanceService, FakeServiceWizardDriver
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_named_world, no_edit
 from zktui.core.deltas import SourceKind
 from zktui.tui.app import ZktuiApp

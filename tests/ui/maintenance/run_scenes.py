@@ -13,7 +13,7 @@ from tests.real_names import ENSEMBLE
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService, FakeServiceWizardDriver
+from tests.ui.maintenance.fake_service import FakeMaintenanceService, FakeServiceWizardDriver
 from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode, ServerRole
 from zktui.maintenance.model.plan import NodePlan

@@ -10,8 +10,8 @@ from msgspec.structs import fields
 
 from tests.e2e import parity
 from tests.ui.helpers import read_screen
+from tests.ui.maintenance.fake_service import start_wizard
 from tests.ui.maintenance.named_cluster import SIZES
-from tests.ui.maintenance.test_wizard import start_wizard
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.tui.maintenance.option_editors import OPTION_EDITORS, OptionEditor
 from zktui.tui.maintenance.options import OptionsScreen

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
+from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_wizard
 from tests.ui.maintenance.named_cluster import SIZES
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
 from zktui.cli.handlers.maintain import format_plan
 from zktui.maintenance.model.errors import RunInProgressError, RunStartError
 from zktui.maintenance.model.options import Options

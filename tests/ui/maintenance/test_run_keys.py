@@ -13,9 +13,9 @@ from tests.real_names import GKE
 from tests.ui.fakes import make_node
 from tests.ui.helpers import list_notifications, read_screen
 from tests.ui.maintenance import run_states, work_states
+from tests.ui.maintenance.fake_service import FakeMaintenanceService
 from tests.ui.maintenance.run_scenes import add_nodes, get_pod, make_engine, make_world, open_run_screen, rename
 from tests.ui.maintenance.run_states import STATES
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.log_buffer import LogLine

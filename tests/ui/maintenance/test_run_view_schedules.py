@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from tests.ui.helpers import join_rows
 from tests.unit.maintenance.engine.work_helpers import advance_time
+from tests.unit.maintenance.schedules.mixes import MIXES
+from tests.unit.maintenance.schedules.node_work import WorkSchedule
 from tests.unit.maintenance.schedules.runner import Schedule
-from tests.unit.maintenance.schedules.test_node_work import WorkSchedule
-from tests.unit.maintenance.schedules.test_schedules import MIXES
 from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth

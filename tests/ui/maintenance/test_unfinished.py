@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import cast
 
@@ -14,8 +12,8 @@ from textual import events
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from tests.ui.maintenance.driver import SMALL, WIDE
+from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_app
 from zktui.cli.handlers.document import format_document
 from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
@@ -26,7 +24,6 @@ from zktui.maintenance.resume.document import (
     UnfinishedState,
     build_unfinished_document,
     get_unfinished_state,
-    seems_active,
 )
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
@@ -37,34 +34,6 @@ from zktui.tui.maintenance.unfinished import UnfinishedScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.util.document import Hint
-
-
-class UnfinishedRunDriver(WizardDriver):
-    service: FakeMaintenanceService
-    world: FakeWorld
-
-
-@asynccontextmanager
-async def start_app(
-    folder: Path, *runs: UnfinishedRun, size: tuple[int, int] = WIDE, read_only: bool = False
-) -> AsyncGenerator[UnfinishedRunDriver]:
-    """Start the app with the given unfinished runs."""
-    world = FakeWorld()
-    world.set_ensemble()
-    service = FakeMaintenanceService(read_only=read_only)
-    service.unfinished_runs = runs
-    app = ZktuiApp(world.make_session(folder, maintenance=cast(MaintenanceService, service)))
-    async with app.run_test(size=size) as pilot:
-        await wait_for_paint(pilot)
-        wizard = UnfinishedRunDriver(pilot, app)
-        wizard.service, wizard.world = service, world
-        await wizard.wait_until(lambda: service.scan_count > 0)
-        if runs and all(seems_active(run, TIMESTAMP) for run in runs):
-            await wizard.wait_until(lambda: "u show run" in read_screen(pilot))
-            await wizard.press("u")
-        if runs:
-            await wizard.wait_for_screen(UnfinishedScreen)
-        yield wizard
 
 
 async def test_unfinished_run_is_shown_at_startup_with_holder_and_state(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
+from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_wizard
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, Plan, PodDrainVerdict

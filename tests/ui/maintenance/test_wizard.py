@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncGenerator, Sequence
-from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import cast
 
@@ -12,23 +9,14 @@ import pytest
 from msgspec.structs import replace
 from rich.console import RenderableType
 from textual._compositor import LayoutUpdate
-from textual.pilot import Pilot
 from textual.screen import Screen
 
-from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
-from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
-from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError
-from zktui.maintenance.model.options import OptionChanges, Options
-from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, Action, GateName, Plan
-from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import CommandKind, JournalEvent, NodeStep, RunCommand, RunStatus, UnfinishedRun
-from zktui.maintenance.service import MaintenanceService
-from zktui.tui.app import ZktuiApp
-from zktui.tui.maintenance import open_wizard
+from tests.ui.maintenance.driver import SMALL, WIDE
+from tests.ui.maintenance.fake_service import start_wizard
+from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, GateName
+from zktui.maintenance.model.run import CommandKind, JournalEvent, NodeStep, RunCommand, RunStatus
 from zktui.tui.maintenance.dialogs import OVERRIDE_RISKS
 from zktui.tui.maintenance.logs import LogsScreen
 from zktui.tui.maintenance.run_screen import RunScreen
@@ -40,127 +28,6 @@ from zktui.tui.screens.too_small import TooSmallScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page
 from zktui.tui.widgets.table import Grid
-
-
-class FakeMaintenanceService:
-    """A maintenance service that returns the results set by the test and records its calls."""
-
-    def __init__(self, plan: Plan | None = None, *, read_only: bool = False) -> None:
-        self.plan = plan or run_states.make_review_plan()
-        self.read_only = read_only
-        self.can_exec = True
-        self.engine: run_states.FakeEngine | None = None
-        self.reviews: list[tuple[tuple[str, ...], Options]] = []
-        self.start_error: RunInProgressError | None = None
-        self.gate = asyncio.Event()
-        self.gate.set()
-        self.read_failures: tuple[ReadFailure, ...] = ()
-        self.unfinished_runs: tuple[UnfinishedRun, ...] = ()
-        self.scan_count = 0
-        self.cordon_calls: list[tuple[str, bool]] = []
-        self.cordon_errors: dict[str, RunStartError] = {}
-        self.takeovers: list[tuple[str, str, str]] = []
-        """The action, run ID and confirmation of each call to `resume` or `abandon`."""
-        self.resume_changes: list[OptionChanges | None] = []
-        self.action_error: RunStartError | None = None
-        self.notes: list[str] = []
-        """The note that each run was started with."""
-        self.remediations: list[tuple[Action, str]] = []
-        """The action and confirmation of each call to `remediate`."""
-        self.selected_nodes: tuple[str, ...] | NoNodesError = ("node-1", "node-2", "node-3")
-        """The result or error of `select_nodes`, which blocks until `gate` is set."""
-
-    async def select_nodes(
-        self, selector: str = "", *, ensemble_nodes: bool = False, ensemble: EnsembleKey | None = None
-    ) -> tuple[str, ...]:
-        assert (selector, ensemble_nodes) == ("", True)
-        await self.gate.wait()
-        if isinstance(self.selected_nodes, NoNodesError):
-            raise self.selected_nodes
-        return self.selected_nodes
-
-    async def set_cordon(self, node: Node, *, unschedulable: bool, only_run_id: str = "") -> str:
-        self.cordon_calls.append((node.name, unschedulable))
-        if node.name in self.cordon_errors:
-            raise self.cordon_errors[node.name]
-        return ""
-
-    async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
-        self.scan_count += 1
-        return self.unfinished_runs
-
-    async def remediate(self, action: Action, confirmation: str = "") -> str:
-        self.remediations.append((action, confirmation))
-        if self.action_error is not None:
-            raise self.action_error
-        self.plan = run_states.make_review_plan()
-        return "Done: a budget for zk."
-
-    async def resume(
-        self, run: UnfinishedRun, confirmation: str = "", *, changes: OptionChanges | None = None
-    ) -> run_states.FakeEngine:
-        self.resume_changes.append(changes)
-        return self._take_over("resume", run, confirmation)
-
-    async def abandon(self, run: UnfinishedRun, confirmation: str = "") -> run_states.FakeEngine:
-        return self._take_over("abandon", run, confirmation)
-
-    def _take_over(self, action: str, run: UnfinishedRun, confirmation: str) -> run_states.FakeEngine:
-        self.takeovers.append((action, run.run_id, confirmation))
-        if self.action_error is not None:
-            raise self.action_error
-        self.engine = run_states.make_engine(
-            run_states.STATES["hold-unschedulable" if action == "resume" else "aborted"]()
-        )
-        return self.engine
-
-    async def review(self, nodes: Sequence[str], options: Options) -> Plan:
-        self.reviews.append((tuple(nodes), options))
-        await self.gate.wait()
-        return self.plan
-
-    def start(self, plan: Plan, note: str = "") -> run_states.FakeEngine:
-        assert (plan.nodes, plan.unacknowledged) == (self.plan.nodes, ())
-        if self.start_error is not None:
-            raise self.start_error
-        self.notes.append(note)
-        self.engine = run_states.make_engine(run_states.STATES["acquire"]())
-        return self.engine
-
-
-class FakeServiceWizardDriver(WizardDriver):
-    """Drives the wizard on a `FakeMaintenanceService`."""
-
-    def __init__(self, pilot: Pilot[None], app: ZktuiApp, service: FakeMaintenanceService, world: FakeWorld) -> None:
-        super().__init__(pilot, app)
-        self.service = service
-        self.world = world
-
-    @property
-    def engine(self) -> run_states.FakeEngine:
-        assert self.service.engine is not None
-        return self.service.engine
-
-
-@asynccontextmanager
-async def start_wizard(
-    state_dir: Path, service: FakeMaintenanceService | None = None, run_state: str = "", size: tuple[int, int] = WIDE
-) -> AsyncGenerator[FakeServiceWizardDriver]:
-    """Open the wizard on a healthy ensemble. If `run_state` is given, open it on a run in that state."""
-    world = FakeWorld()
-    world.set_ensemble()
-    service = service or FakeMaintenanceService()
-    if run_state:
-        service.engine = run_states.make_engine(run_states.STATES[run_state]())
-    app = ZktuiApp(world.make_session(state_dir, maintenance=cast(MaintenanceService, service)))
-    async with app.run_test(size=size) as pilot:
-        wizard = FakeServiceWizardDriver(pilot, app, service, world)
-        if run_state and service.engine and service.engine.run.status.has_ended:
-            app.push_screen(RunScreen(app.session, service.engine))
-        else:
-            open_wizard(app, app.session, world.key)
-        await wizard.wait_for_screen(RunScreen if run_state else SelectNodesScreen)
-        yield wizard
 
 
 async def test_changes_on_covered_screen_do_not_redraw_wizard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,8 +11,7 @@ from msgspec.structs import replace
 from textual.events import Paste
 
 from tests.ui.helpers import list_notifications, read_screen
-from tests.ui.maintenance.test_wizard import start_wizard
-from tests.ui.maintenance.test_work_review import edit_work, open_review
+from tests.ui.maintenance.fake_service import edit_work, open_review, start_wizard
 from tests.ui.maintenance.work_states import OPTIONS
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import resolve_options

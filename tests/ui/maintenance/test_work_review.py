@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import re
-from contextlib import asynccontextmanager
 
 import pytest
 from msgspec.structs import replace
-from textual.events import Key
 
 from tests.ui.helpers import join_rows, read_screen
 from tests.ui.maintenance import run_states, work_states
-from tests.ui.maintenance.test_unfinished import start_app
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
+from tests.ui.maintenance.fake_service import edit_work, open_review, start_app
 from tests.ui.maintenance.work_states import OPTIONS
 from zktui.cli.handlers.maintain import format_plan
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, HoldKind, OptionChanges, Options, Until
@@ -27,29 +24,6 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.form import FormScreen
 
 SECRET_COMMAND = ExecCommand("curl [b]https://ann:hunter22@bmc/{node}")
-
-
-@asynccontextmanager
-async def open_review(folder, options=None, *, can_exec=True):
-    service = FakeMaintenanceService(run_states.make_plan(options))
-    service.can_exec = can_exec
-    async with start_wizard(folder, service, size=(80, 23)) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        yield wizard
-
-
-async def edit_work(wizard, *keys):
-    """Type the keys into the work's options in one burst, and return the options of the review that follows."""
-    reviews = len(wizard.service.reviews)
-    await wizard.press("x")
-    await wizard.wait_for_screen(OptionsScreen)
-    for key in (*keys, "enter"):
-        wizard.app.post_message(Key(key, " " if key == "space" else key if len(key) == 1 else None))
-    await wizard.wait_for_screen(ReviewScreen)
-    assert len(wizard.service.reviews) == reviews + 1
-    return wizard.service.reviews[-1][1]
 
 
 async def test_default_hold_follows_exec_and_until(tmp_path):

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from tests.ui.fakes import NOW, TIMESTAMP
 from tests.ui.helpers import join_rows, read_screen
 from tests.ui.maintenance import run_states, work_states
+from tests.ui.maintenance.fake_service import start_wizard
 from tests.ui.maintenance.run_scenes import build_view, read_details
-from tests.ui.maintenance.test_wizard import start_wizard
 from tests.ui.maintenance.work_states import REBOOTED, STATES, UNCHANGED
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_checks import CheckWait

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.ui.helpers import read_screen, wait_until
-from tests.ui.operations.test_operation_screen import WIDE, make_update, open_confirmation, open_operation
+from tests.ui.operations.driver import WIDE, make_update, open_confirmation, open_operation
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.session import Session

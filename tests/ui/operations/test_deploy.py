@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
-from tests.ui.operations.test_operation_screen import list_codes
+from tests.ui.operations.driver import list_codes
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success

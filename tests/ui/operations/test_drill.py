@@ -20,7 +20,7 @@ from tests.ui.helpers import (
     wait_for_paint,
     wait_until,
 )
-from tests.ui.operations.test_operation_screen import list_codes
+from tests.ui.operations.driver import list_codes
 from tests.unit.core.builders import make_statefulset
 from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process

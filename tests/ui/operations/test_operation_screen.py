@@ -2,28 +2,32 @@
 
 from __future__ import annotations
 
-import asyncio
 import dataclasses
 from pathlib import Path
-from typing import Any
 
 import pytest
-from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.operations.driver import (
+    NARROW,
+    WIDE,
+    FakeOperation,
+    list_codes,
+    make_rollout_service,
+    make_update,
+    open_confirmation,
+    open_operation,
+)
 from tests.ui.znodes.driver import send_burst
 from tests.unit.operations.rollout import simulator
 from zktui.cli.handlers.document import format_document
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.rollout.resources import ResourceRequirements
-from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.operations.summary import (
-    Obstacle,
     ObstacleCode,
-    OperationPreview,
     OperationResult,
     ProgressEvent,
 )
@@ -36,55 +40,6 @@ from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOp
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.util.crash_report import CrashReporter
-
-WIDE, NARROW = (120, 36), (80, 24)
-
-
-class FakeOperation:
-    """An operation that blocks until the test sets `gate`, or until it is stopped."""
-
-    title = "Restart of [/red]zk\x1b[2J"
-    verb = "restart"
-    can_stop = True
-
-    def __init__(self, *obstacles: str, can_start: bool = True) -> None:
-        problems = tuple(Obstacle(ObstacleCode.MEMBERS, text) for text in obstacles)
-        self.preview = OperationPreview("zk-2 goes first", (), problems, (), "zk" if obstacles else "", can_start)
-        self.result = OperationResult(True, "3 members were replaced.")
-        self.prepare_count = 0
-        self.confirmations: list[str] = []
-        self.gate = asyncio.Event()
-        self.stopped = False
-        self.on_progress: ProgressCallback = lambda event: None
-
-    async def prepare(self) -> OperationPreview:
-        self.prepare_count += 1
-        return self.preview
-
-    async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
-        self.confirmations.append(confirmation)
-        self.on_progress = on_progress
-        on_progress(ProgressEvent(TIMESTAMP, "zk-2 goes."))
-        await self.gate.wait()
-        return OperationResult(False, "stopped on request.") if self.stopped else self.result
-
-    def stop(self) -> None:
-        self.stopped = True
-        self.gate.set()
-
-
-async def open_operation(pilot: Pilot[None], operation: FakeOperation) -> OperationScreen:
-    await wait_for_paint(pilot)
-    app = get_app(pilot)
-    screen = OperationScreen(app.session, app.painter, app.operation_runner, operation)
-    pilot.app.push_screen(screen)
-    await wait_until(pilot, lambda: pilot.app.screen is screen and "zk-2" in read_screen(pilot))
-    return screen
-
-
-async def open_confirmation(pilot: Pilot[None]) -> None:
-    await pilot.press("s")
-    await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
 
 
 @pytest.mark.parametrize("size", [WIDE, NARROW])
@@ -207,32 +162,6 @@ async def test_quit_during_operation_asks_and_stops_it(session: Session) -> None
 
 
 # -- rolling updates
-
-
-def make_rollout_service(session: Session, world: simulator.RolloutSimulator) -> RolloutService:
-    clients = world.make_clients()
-    fields: dict[str, Any] = {
-        "cluster": clients.cluster,
-        "members": clients.members,
-        "clock": clients.clock,
-        "objects": clients.objects,
-    }
-    service = dataclasses.replace(session, **fields).rollouts
-    assert service is not None
-    return service
-
-
-def make_update(
-    session: Session,
-    world: simulator.RolloutSimulator,
-    action: UpdateAction,
-    resources: ResourceRequirements | None = None,
-) -> UpdateOperation:
-    return UpdateOperation(make_rollout_service(session, world), world.make_ensemble(), action, resources)
-
-
-def list_codes(preview: OperationPreview) -> list[str]:
-    return [obstacle.code for obstacle in preview.obstacles]
 
 
 async def execute_operation(operation: UpdateOperation) -> tuple[OperationResult, list[str]]:

@@ -10,15 +10,12 @@ from pathlib import Path
 import pytest
 
 import zktui.tui
-from tests.ui.checks.test_pane import read_details, run_checks_in_pane
-from tests.ui.ensemble.test_alerts import add_ensemble
-from tests.ui.fakes import TIMESTAMP, FakeWorld
+from tests.ui.checks.driver import read_details, run_checks_in_pane
+from tests.ui.fakes import TIMESTAMP, FakeFaultInjector, FakeWorld, add_ensemble
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from tests.ui.maintenance.test_unfinished import start_app
-from tests.ui.maintenance.test_wizard import start_wizard
-from tests.ui.reports.test_screen import BROKEN_RUN, DONE_RUN, UNATTENDED_RUN, make_reader, open_runs_screen
-from tests.ui.screens.test_fault_injection import FakeFaultInjector
+from tests.ui.maintenance.fake_service import start_app, start_wizard
+from tests.ui.reports.past_runs import BROKEN_RUN, DONE_RUN, UNATTENDED_RUN, make_reader, open_runs_screen
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp

@@ -2,32 +2,13 @@
 
 from __future__ import annotations
 
+from tests.ui.fakes import KILL_LEADER, FakeFaultInjector
 from tests.ui.helpers import list_notifications, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import WIDE
-from zktui.core.interfaces import FaultChoice
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.fault_injection import FaultMenuScreen
 from zktui.tui.screens.main import MainScreen
-from zktui.util.errors import ZktuiError
-
-KILL_LEADER = FaultChoice("kill-member", "leader", "Kill a member's process [/red]")
-CLEAR_FAULTS = FaultChoice("nothing", "", "Make everything whole again")
-
-
-class FakeFaultInjector:
-    def __init__(self) -> None:
-        self.applied: list[FaultChoice] = []
-        self.error = ""
-
-    async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
-        return (CLEAR_FAULTS, KILL_LEADER), "frozen zk-1" if self.applied else ""
-
-    async def apply(self, choice: FaultChoice) -> str:
-        if self.error:
-            raise ZktuiError(self.error)
-        self.applied.append(choice)
-        return f"{choice.target} is killed"
 
 
 async def test_selected_fault_is_applied_and_errors_are_shown(session: Session) -> None:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 
+import pytest
 from textual import events
 from textual.keys import _character_to_key  # Textual has no public API for key names
 from textual.pilot import Pilot
@@ -14,6 +15,7 @@ from tests.ui.fakes import FakeWorld
 from tests.ui.pane_app import PaneApp, get_border_title, read_lines, wait_until
 from zktui.session import Session
 from zktui.tui.widgets.footer import KeyBar
+from zktui.tui.znodes import edit
 from zktui.tui.znodes.pane import ZnodePane
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import DataView
@@ -96,3 +98,22 @@ def send_burst(pilot: Pilot[None], text: str) -> None:
     key_names = {"\n": "enter", "\t": "tab", "\x1b": "escape"}
     for char in text:
         pilot.app.post_message(events.Key(key_names.get(char) or _character_to_key(char), char))
+
+
+def stub_editor(monkeypatch: pytest.MonkeyPatch, *edits: Callable[[str], str]) -> list[str]:
+    """Replace the editor with a stub that applies the next of `edits` each time it opens.
+
+    Return the list of its inputs.
+    """
+    editor_inputs: list[str] = []
+
+    async def fake_edit_text(_app: object, text: str, _name: str) -> str:
+        editor_inputs.append(text)
+        return edits[len(editor_inputs) - 1](text)
+
+    monkeypatch.setattr(edit, "edit_text", fake_edit_text)
+    return editor_inputs
+
+
+async def wait_for_texts(driver: ZnodePaneDriver, *texts: str) -> None:
+    await wait_until(lambda: all(text in driver.read_screen() for text in texts), f"{texts} in\n{driver.read_screen()}")

@@ -6,11 +6,10 @@ from dataclasses import replace
 import pytest
 
 from tests.scenarios.cluster import wait_for
-from tests.ui.znodes.driver import open_znode_pane, send_burst
-from tests.ui.znodes.test_search_and_edit import wait_for_texts
-from tests.unit.clients.zookeeper.conftest import distribution  # noqa: F401 - a fixture
+from tests.ui.znodes.driver import open_znode_pane, send_burst, wait_for_texts
+from tests.unit.clients.zookeeper.conftest import authority, distribution, tls_files  # noqa: F401 - fixtures
 from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer
-from tests.unit.clients.zookeeper.test_znode_client_tls import TlsProxy, authority, tls_files  # noqa: F401 - fixtures
+from tests.unit.clients.zookeeper.tls_servers import TlsProxy
 from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import AclEntry, ClientCredentials, ConnectionLostError, CreateOp
 from zktui.znodes.acl import OPEN_ACL

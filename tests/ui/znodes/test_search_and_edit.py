@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gzip
 import zlib
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -12,10 +11,9 @@ from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.pane_app import read_lines, type_text, wait_until
-from tests.ui.znodes.driver import ZnodePaneDriver, open_znode_pane
+from tests.ui.znodes.driver import open_znode_pane, stub_editor, wait_for_texts
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.core.interfaces.znodes import CreateMode, SetDataOp, WatchEventType
-from zktui.tui.znodes import edit
 from zktui.tui.znodes.diff import DiffScreen
 from zktui.znodes.edit.conflict import has_conflict_markers, merge_with_markers
 
@@ -27,25 +25,6 @@ def memory() -> FakeSharedClient:
     )
     assert isinstance(client, FakeSharedClient)
     return client
-
-
-def stub_editor(monkeypatch: pytest.MonkeyPatch, *edits: Callable[[str], str]) -> list[str]:
-    """Replace the editor with a stub that applies the next of `edits` each time it opens.
-
-    Return the list of its inputs.
-    """
-    editor_inputs: list[str] = []
-
-    async def fake_edit_text(_app: object, text: str, _name: str) -> str:
-        editor_inputs.append(text)
-        return edits[len(editor_inputs) - 1](text)
-
-    monkeypatch.setattr(edit, "edit_text", fake_edit_text)
-    return editor_inputs
-
-
-async def wait_for_texts(driver: ZnodePaneDriver, *texts: str) -> None:
-    await wait_until(lambda: all(text in driver.read_screen() for text in texts), f"{texts} in\n{driver.read_screen()}")
 
 
 async def test_find_streams_matches_and_enter_goes_to_znode(

@@ -14,13 +14,13 @@ from aiohttp import web
 
 from tests.deadline import DEADLINE
 from tests.scenarios.cluster import wait_for
-from tests.unit.cli.test_help import PARSERS
+from tests.unit.cli.parsers import PARSERS
 from tests.unit.clients.kube.apiserver import ANY_PATH, make_page, route_by_query, stream_chunks
 from tests.unit.clients.kube.apiserver import respond_with as respond
 from tests.unit.clients.kube.conftest import collect_deltas, make_connection, server
 from tests.unit.clients.zookeeper.conftest import distribution, make_server
 from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_pod
-from tests.unit.util.test_debug_file import logging_to, patient_close, read_messages
+from tests.unit.util.debug_files import logging_to, patient_close, read_messages
 from zktui.cli.commands import status
 from zktui.cli.debug_flag import describe_invocation
 from zktui.cli.main import main

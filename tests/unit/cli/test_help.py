@@ -10,28 +10,19 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.deadline import DEADLINE
+from tests.unit.cli.parsers import PARSERS
 from zktui.cli import commands
-from zktui.cli.arguments import Parser, get_subcommands
 from zktui.cli.commands.rbac import ROLES, read_manifest
 from zktui.cli.parser import build_parser
 
 LAUNCH_SCRIPT = "import sys; sys.argv[0] = '{}'; from zktui.{} import {} as main; sys.exit(main())"
-
-
-def walk_parsers(parser: Parser) -> Iterator[Parser]:
-    yield parser
-    for subparser in get_subcommands(parser).values():
-        yield from walk_parsers(subparser)
-
-
-PARSERS = {parser.prog: parser for parser in walk_parsers(build_parser())}
 
 
 def run_python(code: str, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:

@@ -6,12 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from tests.local_shell import LocalExecutor
-from tests.unit.clients.zookeeper.servers import make_pod
 from tests.unit.core.builders import make_storage
+from tests.unit.core.containers import make_member
 from zktui.core.discovery.data_volumes import VolumeKind, find_storage
 from zktui.core.exec_batch import BatchingExecutor
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
-from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.member_storage import find_possible_shortage, find_shortage, read_storage
 from zktui.core.zookeeper.types import DataDirs
 
@@ -24,12 +23,6 @@ def root(tmp_path):
     (tmp_path / "proc/self").mkdir(parents=True)
     (tmp_path / "link").symlink_to("my volume")
     return tmp_path.resolve()
-
-
-def make_member(mount_path):
-    mounts = (("data", str(mount_path)),)
-    spec = PodSpec((Container("zookeeper", mounts=mounts),), mounts=mounts, claim_volumes=(("data", "data-zk-0"),))
-    return replace(make_pod("zk-0"), spec=spec)
 
 
 async def inspect(root, pod, data, log=""):

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_members
-from tests.unit.core.test_member_storage import make_member
+from tests.unit.core.containers import make_member
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
 from zktui.core.member_storage import find_data_size, read_storage
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, MemberStorage, ServerMode

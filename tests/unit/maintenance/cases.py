@@ -28,6 +28,7 @@ from zktui.core.kube.objects import (
 from zktui.core.zookeeper.peer_paths import PathResult, PathStatus
 from zktui.core.zookeeper.types import DataDirs, Ensemble, PeerAddress, ServerMode
 from zktui.maintenance.engine import lease_renewal
+from zktui.maintenance.gates.evaluate import GateInput
 from zktui.maintenance.model.options import NO_HOLD, Options
 from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
 from zktui.maintenance.model.run import (
@@ -412,3 +413,8 @@ def summarize(ctx):
             case effects.AnnotateNode(node) | effects.StartExec(node=node):
                 return f"{'annotate' if isinstance(effect, effects.AnnotateNode) else 'exec'} {node.name}"
     return next(node.step for node in ctx.run.nodes if node.name == "node-1")
+
+
+def build_gate_request(case, pod="zk-0", **fields):
+    member, fields = case.get_pod(pod), {"leases": {"default": LEASE}, "planned": case.planned, **fields}
+    return GateInput(case.ensemble, member.key, member.node, case.options, HOLDER, **fields)

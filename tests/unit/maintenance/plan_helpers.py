@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.real_names import ENSEMBLE
 from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
-from zktui.core.kube.objects import DisruptionBudget
+from zktui.core.kube.objects import DisruptionBudget, Taint
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import FindingLevel, Plan
 from zktui.maintenance.planner.build_plan import build_plan
@@ -21,6 +21,7 @@ from zktui.maintenance.snapshot.scope import SnapshotScope
 PLAN_OPTIONS = Options(ignore_daemonsets=True)
 ALL_NODES = ("node-1", "node-2", "node-3", "node-4")
 SnapshotEdit = Callable[[ClusterSnapshot], ClusterSnapshot]
+AUTOSCALER_TAINT = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
 
 
 def no_edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:

@@ -5,31 +5,16 @@ import logging
 import os
 import re
 import threading
-from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.util.debug_files import logging_to, patient_close, read_messages
 from zktui.util import debug_file
-from zktui.util.debug_file import DebugFileHandler
 from zktui.util.debug_log import describe_exception, is_enabled, log_request, main_log
 
-
-@pytest.fixture(autouse=True)
-def patient_close(monkeypatch):
-    monkeypatch.setattr(debug_file, "CLOSE_TIMEOUT", DEADLINE)
-
-
-@contextmanager
-def logging_to(path):
-    with closing(DebugFileHandler(path)) as handler:
-        handler.attach()
-        yield handler
-
-
-def read_messages(path):
-    return [line.split(" ", 3)[3] for line in path.read_text("utf-8").splitlines()]
+__all__ = ["patient_close"]
 
 
 def test_file_is_private_and_appended_to(tmp_path):

@@ -9,18 +9,13 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
+from tests.unit.cli.handlers.samples import make_log_line
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.core.deltas import SourceKind
-from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberDetail, ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path
-
-
-def make_log_line(member: int, second: float, text: str) -> LogLine:
-    prefix = "2026-09-21 14:00:00,123 [myid:1] - WARN  [main:Main@1] - "
-    return LogLine(f"zk-{member}", f"uid-zk-{member}", format_log_stamp(TIMESTAMP - 600 + second), prefix + text)
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.ui.fakes import TIMESTAMP, FakeLogs, FakeWorld
-from tests.unit.cli.handlers.test_incident import make_log_line
+from tests.unit.cli.handlers.samples import make_log_line
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.cli.handlers.plain import describe_cluster

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.snapshots.test_reports import ABORTED, make_world
+from tests.snapshots.unfinished_runs import ABORTED, make_world
 from zktui.cli.handlers import resume
 from zktui.cli.handlers.resume import ResumeRequest, run_resume
 from zktui.cli.handlers.unfinished import UnfinishedOverview

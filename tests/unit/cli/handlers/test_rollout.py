@@ -9,8 +9,8 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.operations.rollout.helpers import FakeApplyClient
 from tests.unit.operations.rollout.simulator import RolloutSimulator
-from tests.unit.operations.rollout.test_service import FakeApplyClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request
 from zktui.cli.handlers.deploy import run_deploy

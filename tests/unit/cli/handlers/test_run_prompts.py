@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from tests.unit.maintenance.engine.test_runner import start_run, wait_for_run_end
-from tests.unit.maintenance.planner.test_gate_forecast import AUTOSCALER_TAINT
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.plan_helpers import AUTOSCALER_TAINT
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.cli.handlers import run_prompts
 from zktui.maintenance.model.run import RunStatus

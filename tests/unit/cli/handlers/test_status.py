@@ -7,12 +7,12 @@ import json
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
+from tests.unit.cli.handlers.status_helpers import capture_status
 from tests.unit.core.builders import make_config, make_statefulset
 from zktui.cli.handlers.status import is_synced, run_status
 from zktui.core.cache.view import ClusterView
@@ -40,16 +40,6 @@ def make_restricted_world(kind: SourceKind) -> RestrictedWorld:
     world.forbidden_kind = kind
     world.set_ensemble()
     return world
-
-
-async def capture_status(
-    world: FakeWorld, folder: Path, capsys: pytest.CaptureFixture[str]
-) -> tuple[int, str, str, Any]:
-    """Run `zktui status` as text and as JSON. Return the exit code, stdout, stderr and JSON document."""
-    code = await run_status(world.make_session(folder))
-    out, err = capsys.readouterr()
-    assert await run_status(world.make_session(folder), "json") == code
-    return code, out, err, json.loads(capsys.readouterr().out)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
-from tests.unit.cli.handlers.test_status import capture_status
+from tests.unit.cli.handlers.status_helpers import capture_status
 from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
 from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import dataclasses
 import json
-from pathlib import Path
 from typing import Any, cast
 
 import pytest
 from msgspec.structs import replace
 
 from tests.ui.conftest import utc_timezone  # noqa: F401  # a fixture
+from tests.unit.cli.handlers.samples import LEASE_DENIED, NOW, PROD_RUN, RUN, STAGING_CONTEXT
 from zktui.cli.handlers.resume import ResumeRequest, select_run
 from zktui.cli.handlers.resume import _check_absent_run as check_absent_run  # pyright: ignore[reportPrivateUsage]
 from zktui.cli.handlers.resume import _check_resumable as check_resumable  # pyright: ignore[reportPrivateUsage]
@@ -19,57 +18,17 @@ from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import build_overview_document, format_overview
 from zktui.cli.main import main
 from zktui.cli.parser import build_parser
-from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, OptionChanges, Options
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
-from zktui.maintenance.resume.from_journals import JournaledRun
+from zktui.maintenance.model.run import RunStatus, UnfinishedRun
 from zktui.util.errors import BlockedError, NotPermittedError, UsageError
 
-NOW = 1_800_000_000.0
-RUN = UnfinishedRun(
-    run_id="20261123-210635-ab12",
-    namespace="default",
-    holder="ann@laptop/1 (20261123-210635-ab12)",
-    started=NOW - 725,
-    renewed=NOW - 90,
-    status=RunStatus.RUNNING,
-    message="zk-1 terminates",
-    nodes=(
-        NodeRun("node-1", "n1", NodeStep.VERIFIED),
-        NodeRun("node-2", "n2", NodeStep.DRAIN, cordoned_by_us=True),
-        NodeRun("node-3", "n3"),
-    ),
-    cordoned=("node-2",),
-    members_down=("zk-1",),
-    note="new kernel",
-    options=Options(hold=Hold(HoldKind.SECONDS, 1.0)),
-    free=True,
-    wait=0.0,
-    confirmation="",
-    next_step="Continue draining node-2: wait until zk-1 has left.",
-    manual_commands=("kubectl uncordon node-2",),
-)
 FOREIGN_RUN = replace(RUN, free=False, wait=24.0, confirmation=RUN.run_id)
 """Its owner on another machine has missed a renewal."""
 ACTIVE_RUN = replace(RUN, free=False, wait=None, confirmation=RUN.run_id)
-STAGING_CONTEXT = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
 EMPTY_OVERVIEW = UnfinishedOverview(STAGING_CONTEXT)
-LEASE_DENIED = ReadFailure("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
 NODES_TIMEOUT = ReadFailure("nodes", "no answer in 10 s")
-PROD_RUN = JournaledRun(
-    "20261123-210635-ab12",
-    dataclasses.replace(STAGING_CONTEXT, context="prod", server="https://prod:6443"),
-    "ann@laptop/1",
-    RunStatus.RUNNING,
-    (),
-    ("node-2",),
-    frozenset({"zoo"}),
-    NOW - 90,
-    in_progress=False,
-    ended_marker=Path("/state/runs/20261123-210635-ab12.over"),
-)
 
 
 @pytest.fixture(autouse=True)

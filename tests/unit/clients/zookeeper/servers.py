@@ -25,6 +25,7 @@ from zktui.demo.kubelet.process import _die_with_parent
 
 Address = tuple[str, int]
 REPLIES_DIR = Path(__file__).parent / "replies"
+Replies = dict[bytes, str]
 
 
 class RealClock:
@@ -243,3 +244,17 @@ def _read_thread_state(task: Path) -> str:
     with contextlib.suppress(OSError):
         return (task / "stat").read_text().rpartition(")")[2].split()[0]
     return "T"
+
+
+def reply_with(replies: Replies) -> Callable[[bytes, socket.socket], bytes | None]:
+    """Return a handler that sends `replies`, and closes a session request as a server without a quorum does."""
+
+    def reply(word: bytes, _sock: socket.socket) -> bytes | None:
+        text = replies.get(word)
+        return text.encode() if text is not None else None
+
+    return reply
+
+
+def make_disabled_reply(word: str) -> str:
+    return f"{word} is not executed because it is not in the whitelist.\n"

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import pytest
 
-from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, ScriptedServer, make_ensemble, make_pod
 from zktui.clients.zookeeper.znode_connect import InvalidAddressError, PodConnector, connect, parse_connect_string
 from zktui.core.interfaces import DialError
@@ -33,23 +33,6 @@ from zktui.core.interfaces.znodes import (
 )
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN_ACL
-
-
-@pytest.fixture(scope="module")
-def connect_string(local_ensemble: LocalEnsemble) -> str:
-    """The ensemble's connect string, once it is serving and /links exists."""
-    text = ",".join(f"{host}:{port}" for host, port in local_ensemble.addresses.values())
-    deadline = time.monotonic() + CLUSTER_DEADLINE
-    while True:
-        try:
-            client = connect(text, ClientCredentials(writable=True))
-        except ConnectionLostError:
-            assert time.monotonic() < deadline
-            time.sleep(0.2)
-            continue
-        client.commit([CreateOp("/links", None, OPEN_ACL)])
-        client.close()
-        return text
 
 
 @pytest.fixture

@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
-import socket
-import ssl
-import threading
 from collections.abc import Iterator
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.test_znode_client import connect_string  # noqa: F401 - a fixture
+from tests.unit.clients.zookeeper.tls_servers import TlsProxy
 from zktui.clients.zookeeper.protocol.sasl import DigestMd5, SaslError, parse_fields
 from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, TlsFiles
@@ -23,72 +18,16 @@ from zktui.znodes.progress import Progress
 from zktui.znodes.walk import walk
 
 
-class TlsProxy:
-    """A proxy that terminates TLS in front of a server, as the server's own secureClientPort would."""
-
-    def __init__(self, upstream: tuple[str, int], folder: Path, authority: CertificateAuthority) -> None:
-        issued = authority.issue(["127.0.0.1", "localhost"])
-        pem_file = folder / "server.pem"
-        pem_file.write_text(issued.certificate + issued.key)
-        self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self._context.load_cert_chain(pem_file)
-        self._context.verify_mode = ssl.CERT_REQUIRED
-        self._context.load_verify_locations(cadata=authority.certificate)
-        self._upstream = upstream
-        self._listener = socket.create_server(("127.0.0.1", 0))
-        self.port: int = self._listener.getsockname()[1]
-        threading.Thread(target=self._serve, daemon=True).start()
-
-    def _serve(self) -> None:
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self._forward, args=(self._listener.accept()[0],), daemon=True).start()
-
-    def _forward(self, raw_sock: socket.socket) -> None:
-        """Copy both directions in one thread, because an SSLSocket is not thread-safe."""
-        with ExitStack() as stack, contextlib.suppress(OSError):
-            server = stack.enter_context(socket.create_connection(self._upstream))
-            client = stack.enter_context(self._context.wrap_socket(raw_sock, server_side=True))
-            client.settimeout(0.002)
-            server.settimeout(0.002)
-            while True:
-                for source, sink in ((client, server), (server, client)):
-                    with contextlib.suppress(TimeoutError):
-                        if not (data := source.recv(1 << 16)):
-                            return
-                        sink.settimeout(5.0)
-                        sink.sendall(data)
-                        sink.settimeout(0.002)
-
-    def close(self) -> None:
-        with contextlib.suppress(OSError):
-            self._listener.shutdown(socket.SHUT_RDWR)
-        self._listener.close()
-
-
-@pytest.fixture
-def authority() -> CertificateAuthority:
-    return CertificateAuthority()
-
-
 @pytest.fixture
 def tls_proxy(
     local_ensemble: LocalEnsemble,
-    connect_string: str,  # noqa: F811 - the imported fixture
+    connect_string: str,
     tmp_path: Path,
     authority: CertificateAuthority,
 ) -> Iterator[TlsProxy]:
     proxy = TlsProxy(local_ensemble.addresses["zk-0"], tmp_path, authority)
     yield proxy
     proxy.close()
-
-
-@pytest.fixture
-def tls_files(tmp_path: Path, authority: CertificateAuthority) -> TlsFiles:
-    issued = authority.issue(["ann"])
-    for name, text in (("ca", authority.certificate), ("ann", issued.certificate), ("key", issued.key)):
-        (tmp_path / f"{name}.pem").write_text(text)
-    return TlsFiles(*(str(tmp_path / f"{name}.pem") for name in ("ca", "ann", "key")))
 
 
 @pytest.mark.sample

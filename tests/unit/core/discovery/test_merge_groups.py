@@ -9,46 +9,25 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report, make_statefulset
+from tests.unit.core.discovery.builders import (
+    SPEC,
+    ZOO_PODS,
+    make_config,
+    make_deployment_pod,
+    make_owner_groups,
+    make_pod,
+)
 from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.owner_groups import OwnerGroupRegistry, group_pods_by_owner
 from zktui.core.discovery.workloads import detect_ensembles
-from zktui.core.kube.labels import NO_LABELS, Labels
 from zktui.core.kube.objects import Container, OwnerReference, Pod, PodSpec
 from zktui.core.kube.overrides import Override, OverrideValue
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, Server, ServerMode, ServerRole
 
-SPEC = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),))
-
-
-def make_pod(name: str, owner: OwnerReference | None, namespace: str = "default", labels: Labels = NO_LABELS) -> Pod:
-    return Pod(namespace, name, f"uid-{name}", node="n1", phase="Running", labels=labels, owner=owner, spec=SPEC)
-
-
-def make_deployment_pod(name: str, revision: str = "5d9", namespace: str = "default") -> Pod:
-    """Return the pod of a Deployment with one replica."""
-    owner = OwnerReference("ReplicaSet", f"{name}-{revision}", f"rs-{name}-{revision}")
-    return make_pod(f"{name}-{revision}-x", owner, namespace, {"app": "zk", "pod-template-hash": revision})
-
-
-def make_config(*hosts: str, ids: dict[str, int] | None = None, version: str = "0") -> EnsembleConfig:
-    servers = tuple(Server(n, host) for n, host in enumerate(hosts, start=1))
-    return EnsembleConfig(servers, version, "conf", 1.0, server_ids=ids or {})
-
-
-def make_owner_groups(pods: Sequence[Pod], *configs: EnsembleConfig | None) -> list[OwnerGroup]:
-    return [
-        OwnerGroup(ensemble, owned, config)
-        for (ensemble, owned), config in zip(group_pods_by_owner(pods), configs, strict=True)
-    ]
-
 
 def summarize_merge(groups: Sequence[OwnerGroup]) -> list[tuple[str, list[str]]]:
     return [(merged.ensemble.name, [pod.name for pod in merged.pods]) for merged in merge_owner_groups(groups)]
-
-
-ZOO_PODS = [make_deployment_pod(f"zoo{n}") for n in (1, 2, 3)]
-"""The pods of three Deployments, each of which has its own Service."""
 
 
 def test_three_deployments_with_same_membership_are_one_ensemble() -> None:

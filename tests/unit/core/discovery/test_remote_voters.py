@@ -4,33 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tests.unit.core.builders import make_report, make_statefulset
-from tests.unit.core.discovery.test_merge_groups import make_pod
-from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
+from tests.unit.core.discovery.builders import NOW, make_part, make_reports
 from zktui.core.discovery.remote_voters import describe_remote_voters, evaluate_with_remote_voters
-from zktui.core.discovery.workloads import detect_ensembles
-from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import EnsembleConfig, Server, ServerMode
-
-HOSTS = ("zk-0.zk-hs.one.svc.cluster.local", "zk-1.zk-hs.one.svc.cluster.local", "zk-0.zk-hs.two.svc.cluster.local")
-NOW = 1000.5
-
-
-def make_part(namespace: str, *ids: int, hosts: tuple[str, ...] = HOSTS) -> MergedEnsemble:
-    (ensemble,) = detect_ensembles([make_statefulset(namespace=namespace, uid=f"sts-{namespace}")])
-    owner = OwnerReference("StatefulSet", "zk", f"sts-{namespace}")
-    pods = [replace(make_pod(f"zk-{n}", owner, namespace), uid=f"{namespace}-{n}") for n in range(len(ids))]
-    servers = tuple(Server(n, host) for n, host in enumerate(hosts, start=1))
-    config = EnsembleConfig(servers, "0", "conf", server_ids={p.uid: myid for p, myid in zip(pods, ids, strict=True)})
-    (merged,) = merge_owner_groups([OwnerGroup(ensemble, tuple(pods), config)])
-    return merged
-
-
-def make_reports(*parts: MergedEnsemble, leader: str):
-    pods = [pod for merged in parts for pod in merged.pods]
-    roles = {pod.uid: ServerMode.LEADER if pod.uid == leader else ServerMode.FOLLOWER for pod in pods}
-    return {pod.uid: make_report(pod.key, roles[pod.uid]) for pod in pods}
+from zktui.core.zookeeper.types import ServerMode
 
 
 def test_voter_in_watched_namespace_counts_for_quorum() -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.demo.kubelet.test_kubelet import NodeHarness, container_status
+from tests.unit.demo.kubelet.node_harness import NodeHarness, container_status
 from zktui.demo.kubelet.container_log import ContainerLog
 from zktui.demo.kubelet.runtime import PodLogOptions
 

@@ -5,31 +5,26 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.demo.kubelet.helpers import run_command
+from tests.unit.demo.kubelet.node_harness import NodeHarness, container_status
 from zktui.demo.cluster import load_manifest
-from zktui.demo.controllers.node_heartbeat import register_node
 from zktui.demo.kubelet import prober
 from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.container_log import ContainerLog
-from zktui.demo.kubelet.container_runner import ContainerRunner, KubeletDeps
+from zktui.demo.kubelet.container_runner import ContainerRunner
 from zktui.demo.kubelet.exec_commands import start_command
-from zktui.demo.kubelet.kubelet import Kubelet
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.pod_status import compute_pod_phase
-from zktui.demo.kubelet.process import ProcessSupervisor
 from zktui.demo.kubelet.runtime import ExecStartError, PodLogOptions
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 from zktui.demo.kubelet.zk_start_script import parse_start_command
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import JsonObject, find_condition, is_ready
 
@@ -37,87 +32,11 @@ SERVING_REPLY = "Zookeeper version: 3.9.4\nMode: follower\n"
 NOT_SERVING_REPLY = "This ZooKeeper instance is not currently serving requests\n"
 
 
-class NodeHarness:
-    """A store with one node and its kubelet."""
-
-    def __init__(self, directory: Path) -> None:
-        self.store = ObjectStore()
-        for name in ("default", "kube-node-lease"):
-            self.store.create("namespaces", {"metadata": {"name": name}})
-        self.network = ClusterNetwork(directory / "run")
-        register_node(self.store, self.network, 1, "v1")
-        self.supervisor = ProcessSupervisor()
-        distribution = ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
-        events = EventRecorder(self.store)
-        self.deps = KubeletDeps(self.store, events, self.network, self.supervisor, distribution, directory)
-        self.kubelet = Kubelet(self.deps)
-        self.kubelet.start()
-
-    async def stop(self) -> None:
-        await self.kubelet.stop()
-        await self.supervisor.close()
-        self.network.close()
-
-    def create_pod(self, name: str = "p", command: list[str] | None = None, **spec: Any) -> JsonObject:
-        container = {"name": "c", "image": "busybox:1", "command": command or ["sleep", "600"]}
-        container.update(spec.pop("container", {}))
-        body = {"metadata": {"name": name}, "spec": {"nodeName": "node-1", "containers": [container], **spec}}
-        return self.store.create("pods", body)
-
-    async def wait_for_pod(self, predicate: Callable[[JsonObject], object], name: str = "p") -> JsonObject:
-        """Wait until the pod satisfies `predicate`, and return it."""
-        async with asyncio.timeout(DEADLINE):
-            changes = self.store.subscribe("pods")
-            while True:
-                next_change = asyncio.ensure_future(anext(changes))
-                await asyncio.sleep(0)
-                pod = self.store.find("pods", "default", name)
-                if pod is not None and predicate(pod):
-                    next_change.cancel()
-                    await asyncio.gather(next_change, return_exceptions=True)
-                    return pod
-                await next_change
-
-    async def wait_for_deletion(self, name: str = "p") -> None:
-        async with asyncio.timeout(DEADLINE):
-            deleted = asyncio.Event()
-            remove_listener = self.store.add_listener(
-                lambda kind, _resource, obj: self._on_change(kind, obj, name, deleted)
-            )
-            if self.store.find("pods", "default", name) is not None:
-                await deleted.wait()
-            remove_listener()
-
-    @staticmethod
-    def _on_change(kind: str, obj: JsonObject, name: str, deleted: asyncio.Event) -> None:
-        if kind == "DELETED" and obj["metadata"]["name"] == name:
-            deleted.set()
-
-    async def wait_for_event(self, reason: str) -> None:
-        """Wait for an Event with the given reason."""
-        recorded = asyncio.Event()
-        remove_listener = self.store.add_listener(
-            lambda _kind, _resource, obj: recorded.set() if obj.get("reason") == reason else None
-        )
-        async with asyncio.timeout(DEADLINE):
-            if reason not in self.event_reasons():
-                await recorded.wait()
-        remove_listener()
-
-    def event_reasons(self) -> list[str]:
-        return [event["reason"] for event in self.store.list("events")[0]]
-
-
 @pytest.fixture
 async def node(tmp_path: Path) -> AsyncIterator[NodeHarness]:
     node = NodeHarness(tmp_path)
     yield node
     await node.stop()
-
-
-def container_status(pod: JsonObject) -> JsonObject:
-    """Return the status of the pod's only container, or a placeholder if the kubelet has not reported one yet."""
-    return pod["status"].get("containerStatuses", [{"restartCount": 0, "state": {}, "lastState": {}}])[0]
 
 
 async def test_pod_runs_and_is_cleaned_up_after_deletion(node: NodeHarness, tmp_path: Path):

@@ -8,25 +8,12 @@ from typing import Any
 
 import pytest
 
-from zktui.core.log_buffer import LogLine
+from tests.unit.logs.incident.helpers import BASE_TIME, make_line, scan
 from zktui.logs.incident.from_events import convert_kube_events
-from zktui.logs.incident.from_logs import SIGNATURES, IncidentScanner
-from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent, get_problem_label
+from zktui.logs.incident.from_logs import SIGNATURES
+from zktui.logs.incident.model import MAX_EVIDENCE_LINES, get_problem_label
 from zktui.logs.incident.timeline import build_timeline
 from zktui.logs.timestamps import format_log_stamp
-
-BASE_TIME = 1_790_000_000.0
-
-
-def make_line(second: float, text: str, pod: str = "zk-1") -> LogLine:
-    stamp = format_log_stamp(BASE_TIME + second)
-    return LogLine(pod, f"uid-{pod}", stamp, f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}")
-
-
-def scan(*lines: LogLine) -> list[IncidentEvent]:
-    scanner = IncidentScanner()
-    scanner.feed(lines)
-    return scanner.list_events()
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
-from tests.unit.logs.incident.test_incident import BASE_TIME, make_line, scan
+from tests.unit.logs.incident.helpers import BASE_TIME, make_line, scan
 from zktui.cli.handlers.document import format_document
 from zktui.core.kube.objects import ContainerExit
 from zktui.core.zookeeper.quorum import QuorumHealth

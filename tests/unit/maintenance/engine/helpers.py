@@ -12,6 +12,7 @@ from zktui.core.command_hints import ConnectionFlags
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import RemediationRejectedError
 from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import NodeStep, Run
 from zktui.maintenance.state.next_steps import list_next_steps
 
@@ -54,3 +55,22 @@ def list_advice(run: Run) -> list[str]:
     """Return the commands that the ending of a run suggests, in order."""
     steps = list_next_steps(run.id, run.outcome, ConnectionFlags(), keep_node=run.plan.options.keep_node)
     return [step.command for step in steps]
+
+
+async def review(harness, *nodes):
+    return await harness.run_until_complete(harness.service.review(nodes, FAST_OPTIONS))
+
+
+def list_member_evictions(harness):
+    return [call for call in harness.cluster.calls if call.startswith("evict zk")]
+
+
+async def wait_for_shortage(harness, engine):
+    """Wait for the closed quorum gate, and return its pod."""
+
+    def find_pods():
+        pods = engine.run.node.pods if engine.run.node else ()
+        return [pod for pod in pods for gate in pod.gates if gate.name is GateName.QUORUM and gate.final]
+
+    await harness.clock.advance_until(lambda: bool(find_pods()), 600)
+    return find_pods()[0]

@@ -4,16 +4,17 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import FAILED, NOW, THREE, TIMESTAMP, UNREAD, after, make_other_pod
-from tests.unit.maintenance.engine.test_check_wait_rules import (
+from tests.unit.maintenance.engine.hold_cases import (
     AGENTS,
     CAPACITY,
     CNI,
+    NEW_BOOT,
+    OLD_BOOT,
     UNCOUNTED,
     WEB,
     WORKLOADS,
     write_record,
 )
-from tests.unit.maintenance.engine.test_work_rules import NEW_BOOT, OLD_BOOT
 from zktui.core.kube.objects import ContainerExit, Taint
 from zktui.maintenance.engine import check_waits
 from zktui.maintenance.engine.baseline import record_baseline, track_baseline, track_ready_periods

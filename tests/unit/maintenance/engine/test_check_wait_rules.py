@@ -17,57 +17,47 @@ from tests.unit.maintenance.cases import (
     seen,
     summarize,
 )
-from tests.unit.maintenance.engine.test_work_rules import (
+from tests.unit.maintenance.engine.hold_cases import (
+    AGENT_AWAITED,
+    AGENT_MISSING,
+    AGENTS,
+    BASELINE,
+    CAPACITY,
+    CNI,
     CONTROL_PLANE,
     DUE,
     REPLACING,
     ROLE,
-    SUCCEEDED,
+    UNCOUNTED,
+    UNMET,
     VOLUME_IN_USE,
+    VOLUMES,
+    WEB,
+    WORKLOADS,
     ended,
+    waiting_for,
+    with_result,
+    write_record,
 )
 from zktui.core.kube.objects import PodSpec, ReplicaCounts
-from zktui.maintenance.engine import check_waits, lease_renewal
+from zktui.maintenance.engine import check_waits
 from zktui.maintenance.model.node_checks import (
     Agent,
     Baseline,
     Census,
     CheckResult,
     CheckStatus,
-    CheckWait,
     PoolRecord,
-    ReadyPeriod,
-    Workload,
 )
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
-from zktui.maintenance.state.lease_record import decode_record
 
-WEB = Workload("default", "ReplicaSet", "web", True, ready=3)
-UNCOUNTED = replace(WEB, ready=None)
-BASELINE = Baseline((Agent("default", "cni"),), workloads=(WEB,))
-CNI = make_other_pod("cni-1", "DaemonSet")
-AGENT_MISSING = (
-    SUCCEEDED.at(NodeStep.UNCORDON, baseline=BASELINE)
-    .also_read(daemonsets={("default", "cni"): seen(PodSpec())})
-    .observed_state(ready_periods={CNI.uid: ReadyPeriod((), NOW - 10)})
-)
 PENDING_WEB = make_other_pod(
     "web-9", node="", ready=False, reason="Unschedulable", spec=PodSpec(node_affinity=bind_to("node-1", "node-3"))
 )
 DEFERRED = AGENT_MISSING.at(baseline=replace(BASELINE, agents_deferred=True))
-AGENTS, CAPACITY, VOLUMES, WORKLOADS = NodeCheck.AGENTS, NodeCheck.CAPACITY, NodeCheck.VOLUMES, NodeCheck.WORKLOADS
-UNMET = CheckStatus.UNMET
-
-
-def with_result(case, check, status=UNMET, name="node-1"):
-    return case.at(name=name, checks=(CheckResult(check, status, "detail"),))
-
-
-def waiting_for(case, check, name="node-1"):
-    return with_result(case, check, name=name).run(check_wait=CheckWait(check, name, "", "detail", NOW))
 
 
 def ready_pods(case, ready):
@@ -317,15 +307,6 @@ def test_unmet_check_is_journaled_again_only_for_a_new_problem(case, events):
 def test_check_that_passes_does_not_end_the_wait_for_another():
     case = waiting_for(CONTROL_PLANE, NodeCheck.CONTROL_PLANE).read("pods_by_node", UNREAD, "node-2")
     assert case.apply(check_waits.wait_before_command).run.check_wait.check is NodeCheck.CONTROL_PLANE
-
-
-AGENT_AWAITED = waiting_for(AGENT_MISSING, AGENTS)
-
-
-def write_record(ctx):
-    """Let the run save its progress, and return the record that it sends to the Lease."""
-    lease_renewal.store_progress(ctx)
-    return decode_record(ctx.effects[-1].lease.annotations[STATE_ANNOTATION])
 
 
 @for_each(

@@ -16,11 +16,21 @@ from tests.unit.maintenance.cases import (
     seen,
     summarize,
 )
-from tests.unit.maintenance.engine.test_check_wait_rules import AGENT_AWAITED, AGENTS, write_record
-from tests.unit.maintenance.engine.test_eviction_rules import CLOSED, EMPTY, MEMBER, OPEN, WEB, WEB_BLOCKED
-from tests.unit.maintenance.engine.test_uncordon_rules import AFTER_HOLD, ASK, NO_AGENT, UNKNOWN_SERVER, heartbeats
-from tests.unit.maintenance.engine.test_work_rules import DUE, RUNNING, SUCCEEDED
-from tests.unit.maintenance.gates.test_remediation_rules import STRANDED
+from tests.unit.maintenance.engine.drain_cases import CLOSED, EMPTY, MEMBER, OPEN, WEB, WEB_BLOCKED
+from tests.unit.maintenance.engine.hold_cases import (
+    AFTER_HOLD,
+    AGENT_AWAITED,
+    AGENTS,
+    ASK,
+    DUE,
+    NO_AGENT,
+    RUNNING,
+    SUCCEEDED,
+    UNKNOWN_SERVER,
+    heartbeats,
+    write_record,
+)
+from tests.unit.maintenance.gates.stranded_members import STRANDED
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import PodSpec
 from zktui.maintenance.engine import commands, evict, state_machine

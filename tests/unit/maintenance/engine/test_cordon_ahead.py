@@ -9,22 +9,21 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import list_advice, uncordon_externally
-from tests.unit.maintenance.engine.test_state_machine import (
-    FAST_OPTIONS,
+from tests.unit.maintenance.engine.scenarios import (
     Scenario,
     at_step,
     auto_resume,
     combine_hooks,
     has_event,
+    make_cordon_ahead_scenario,
     make_scenario,
     trigger_once,
 )
-from tests.unit.maintenance.schedules.runner import HOLDER
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 from zktui.maintenance.state.effects import Change, CordonNode
 from zktui.maintenance.state.next_steps import format_uncordon_commands
@@ -37,17 +36,6 @@ from zktui.maintenance.state.node_annotations import (
 
 RUN_KEY = "zktui/run"
 SCALE_DOWN, DO_NOT_DISRUPT = AUTOSCALER_ANNOTATIONS
-
-
-def make_cordon_ahead_scenario(
-    hook: Callable[[Scenario], None] = lambda _: None, options: Options = FAST_OPTIONS
-) -> Scenario:
-    """Return a run of node-4 and then node-2, in which node-2 is cordoned ahead."""
-    scenario = make_scenario(("node-4", "node-2"), hook, options)
-    first, second = scenario.plan.nodes
-    scenario.plan = replace(scenario.plan, nodes=(replace(first, cordon_ahead=("node-2",)), second))
-    scenario.first_engine.state = create_state("run-1", scenario.plan, (scenario.world.get_ensemble(),), HOLDER)
-    return scenario
 
 
 def lose_cordon_reply(

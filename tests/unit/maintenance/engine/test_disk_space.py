@@ -4,12 +4,18 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_storage
-from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.engine.helpers import (
+    list_member_evictions,
+    review,
+    start_run,
+    wait_for_run_end,
+    wait_for_shortage,
+)
 from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.zookeeper.types import MemberStorage
-from zktui.maintenance.model.plan import FindingLevel, GateName
+from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
 
 SHORT, ENOUGH = make_storage(73), make_storage(74)
@@ -21,25 +27,6 @@ DENIED = MemberStorage(0, error="no permission for pods/exec", denied=True)
 @pytest.fixture
 def harness(tmp_path):
     return make_harness(tmp_path)
-
-
-async def review(harness, *nodes):
-    return await harness.run_until_complete(harness.service.review(nodes, FAST_OPTIONS))
-
-
-def list_evictions(harness):
-    return [call for call in harness.cluster.calls if call.startswith("evict zk")]
-
-
-async def wait_for_shortage(harness, engine):
-    """Wait for the closed quorum gate, and return its pod."""
-
-    def find_pods():
-        pods = engine.run.node.pods if engine.run.node else ()
-        return [pod for pod in pods for gate in pod.gates if gate.name is GateName.QUORUM and gate.final]
-
-    await harness.clock.advance_until(lambda: bool(find_pods()), 600)
-    return find_pods()[0]
 
 
 @pytest.mark.parametrize(
@@ -76,7 +63,7 @@ async def test_shortage_after_the_last_open_gate_still_stops_the_eviction(harnes
     harness.cluster.on_lease_write = lambda: fill_disk() if engine.run.node else None
     engine = await start_run(harness, ("node-1",))
     await wait_for_shortage(harness, engine)
-    assert list_evictions(harness) == []
+    assert list_member_evictions(harness) == []
 
 
 async def test_new_shortage_resists_an_override_and_ends_when_space_is_freed(harness):
@@ -86,7 +73,7 @@ async def test_new_shortage_resists_an_override_and_ends_when_space_is_freed(har
     engine.send_command(RunCommand(CommandKind.OVERRIDE, pod.pod.name))
     inspected, deadline = len(harness.members.inspections), harness.clock.now() + 60
     await harness.clock.advance_until(lambda: harness.clock.now() >= deadline, 600)
-    assert len(list_evictions(harness)) == 1
+    assert len(list_member_evictions(harness)) == 1
     assert len(harness.members.inspections) - inspected <= 3 * 13, "each member is inspected every 5 s at most"
     harness.cluster.on_evict = lambda _: None
     harness.members.storage["zk-2"] = ENOUGH

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_state_machine import FAST_OPTIONS, Scenario, make_scenario
-from tests.unit.maintenance.schedules.runner import HOLDER, read_snapshot
+from tests.unit.maintenance.engine.scenarios import Scenario, make_scenario
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, read_snapshot
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import CommandKind, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan

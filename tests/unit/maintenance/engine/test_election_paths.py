@@ -5,8 +5,13 @@ from itertools import combinations, pairwise
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_disk_space import list_evictions, review, wait_for_shortage
+from tests.unit.maintenance.engine.helpers import (
+    list_member_evictions,
+    review,
+    start_run,
+    wait_for_run_end,
+    wait_for_shortage,
+)
 from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
@@ -36,7 +41,7 @@ async def test_path_that_is_lost_during_the_run_holds_the_next_eviction_and_is_r
     harness.members.tried.clear()
     await wait_for_shortage(harness, engine)
     await harness.run_until_complete(harness.clock.sleep(100))
-    assert len(list_evictions(harness)) == 1
+    assert len(list_member_evictions(harness)) == 1
     harness.cluster.on_evict = lambda _: None
     harness.world.lost_paths.clear()
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
@@ -60,13 +65,13 @@ async def test_path_that_times_out_does_not_restart_the_stabilization_period(har
 async def test_names_that_an_evicted_pod_served_hold_the_member(harness):
     harness.cluster.on_evict = lambda _: harness.world.lose_paths(PathKind.NAME)
     await wait_for_shortage(harness, await start_run(harness, ("node-1",)))
-    assert any(call.startswith("evict") for call in harness.cluster.calls) and list_evictions(harness) == []
+    assert any(call.startswith("evict") for call in harness.cluster.calls) and list_member_evictions(harness) == []
 
 
 async def test_object_that_is_deleted_during_the_run_holds_the_next_eviction(harness):
     harness.cluster.on_evict = lambda pod: harness.cluster.deleted_objects.update(["jaas"] * ("zk" in pod.name))
     pod = await wait_for_shortage(harness, await start_run(harness, ALL_NODES))
-    assert "Secret jaas does not exist" in pod.note and len(list_evictions(harness)) == 1
+    assert "Secret jaas does not exist" in pod.note and len(list_member_evictions(harness)) == 1
     harness.cluster.on_evict = lambda _: None
     harness.cluster.deleted_objects.clear()
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE

@@ -9,15 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import delete_first_member, list_advice
-from tests.unit.maintenance.engine.test_state_machine import (
-    FAST_OPTIONS,
-    Scenario,
-    at_step,
-    has_event,
-    make_scenario,
-    trigger_once,
-)
-from tests.unit.maintenance.schedules.runner import HOLDER, read_snapshot
+from tests.unit.maintenance.engine.scenarios import Scenario, at_step, has_event, make_scenario, trigger_once
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, read_snapshot
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
 from zktui.maintenance.engine.state_machine import create_state

@@ -4,7 +4,6 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from tests.tables import for_each, row
-from tests.unit.core.builders import make_budget
 from tests.unit.maintenance.cases import (
     FAILED,
     FIVE,
@@ -20,15 +19,23 @@ from tests.unit.maintenance.cases import (
     make_other_pod,
     summarize,
 )
-from tests.unit.maintenance.engine.test_node_step_rules import get_event
+from tests.unit.maintenance.engine.drain_cases import (
+    CLOSED,
+    EMPTY,
+    MEMBER,
+    OPEN,
+    WEB,
+    WEB_BLOCKED,
+    WEB_BUDGET,
+    get_event,
+)
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, StatusCause, Success
-from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import evict
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
@@ -37,12 +44,7 @@ from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.waits import Awaited
 
-EMPTY = THREE.own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("job-1"))
-MEMBER, WEB = EMPTY.track("zk-0"), EMPTY.track("web-1")
-WEB_BUDGET = make_budget(name="web", selector=Selector.from_labels({"app": "web"}), resource_version="1")
-WEB_BLOCKED = WEB.change(budgets=(*THREE.budgets, replace(WEB_BUDGET, disruptions_allowed=0)))
 PEER_DOWN = MEMBER.down("zk-2")
-OPEN, CLOSED = (Gate(GateName.QUORUM, status, "", NOW) for status in (GateStatus.OK, GateStatus.BLOCKED))
 
 
 def list_recorded_evictions(ctx):

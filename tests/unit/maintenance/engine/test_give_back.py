@@ -14,8 +14,8 @@ from tests.unit.maintenance.cases import (
     summarize,
     with_paths,
 )
+from tests.unit.maintenance.engine.held_runs import OPTIONS
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_uncordon import OPTIONS
 from tests.unit.maintenance.sim.fakes import FakeQuorumBoundMemberClient, make_harness
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import NoResponse

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_cordon_ahead import make_cordon_ahead_scenario
+from tests.unit.maintenance.engine.scenarios import make_cordon_ahead_scenario
 from tests.unit.maintenance.engine.work_helpers import (
     REBOOT,
     advance_time,

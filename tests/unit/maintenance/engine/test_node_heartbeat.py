@@ -5,8 +5,8 @@ import math
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.held_runs import break_quorum, start_held_run
 from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_uncordon import break_quorum, start_held_run
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from tests.unit.maintenance.sim.journals import find_events

@@ -17,37 +17,27 @@ from tests.unit.maintenance.cases import (
     seen,
     summarize,
 )
+from tests.unit.maintenance.engine.drain_cases import BARE, COMMAND, advance
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode, VoterView
 from zktui.maintenance.engine import cordon_ahead, node_steps, pause, state_machine
 from zktui.maintenance.model.node_checks import Baseline, Workload
-from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import (
     NodeStep,
     PodStep,
 )
-from zktui.maintenance.state.effects import AnnotateNode, AppendEvent, CordonNode, ReadSnapshot, TimerInput
+from zktui.maintenance.state.effects import AnnotateNode, CordonNode, ReadSnapshot, TimerInput
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.maintenance.state.waits import Awaited
 
-COMMAND = ExecCommand("reboot")
 NEXT = THREE.at(NodeStep.ACQUIRE)
 FOREIGN_CORDON = NEXT.cordoned_by("")
 WAITS = NodeStep.ACQUIRE  # the node stays at this step, and nothing is sent
 UNREADABLE = NEXT.read("target_nodes", FAILED)
 CONTROL_PLANE = {"node-role.kubernetes.io/control-plane": ""}
 WEB = Workload("default", "ReplicaSet", "web", True)
-BARE = make_other_pod("bare", owner=None)
-
-
-def advance(case, has_lease=True):
-    return case.apply(node_steps.advance_node, has_leases=has_lease)
-
-
-def get_event(ctx, kind):
-    return next(e.event for e in ctx.effects if isinstance(e, AppendEvent) and e.event.kind == kind)
 
 
 def advance_again(ctx, case):

@@ -5,8 +5,8 @@ import json
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.held_runs import break_quorum
 from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_uncordon import break_quorum
 from tests.unit.maintenance.engine.work_helpers import (
     EXEC,
     REBOOT,

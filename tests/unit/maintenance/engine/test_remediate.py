@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.gates.test_remediations import get_discard_action, make_stranded_member_world
+from tests.unit.maintenance.gates.stranded_members import get_discard_action, make_stranded_member_world
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, PodKey, Taint, VolumeClaim

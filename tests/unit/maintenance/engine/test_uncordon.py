@@ -7,43 +7,21 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
+from tests.unit.maintenance.engine.held_runs import HOLD_SECONDS, OPTIONS, break_quorum, start_held_run
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import FakeQuorumBoundMemberClient, Harness, make_harness
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 
-HOLD_SECONDS = 14.0
 UNCORDON_TIMEOUT = 5.7
 """The seconds for two rounds of polls of unresponsive members, one more for the node's heartbeat, and the Lease."""
-OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, HOLD_SECONDS))
-
-
-async def start_held_run(
-    state_dir: Path, options: Options = OPTIONS, later: tuple[str, ...] = ()
-) -> tuple[Harness, Engine]:
-    """Run until node-2 is held. Its member waits for the uncordon, because no other node can take it."""
-    harness = make_harness(state_dir, spare_nodes=0, ordered=False)
-    harness.members = FakeQuorumBoundMemberClient(harness.world, harness.clock)
-    harness.service._members = harness.members  # pyright: ignore[reportPrivateUsage]  # set by the harness
-    plan = await harness.run_until_complete(harness.service.review(("node-2", *later), options))
-    assert plan.can_start, plan.stops
-    engine = harness.service.start(plan)
-    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
-    return harness, engine
-
-
-def break_quorum(harness: Harness, seconds: float = 600.0) -> None:
-    """Freeze one of the two remaining members, so that the quorum is lost."""
-    follower = next(p for p in harness.world.list_members() if p.node and p.uid != harness.world.leader)
-    harness.world.freeze(follower, seconds)
 
 
 async def test_held_node_is_uncordoned_after_hold_without_quorum(tmp_path: Path) -> None:

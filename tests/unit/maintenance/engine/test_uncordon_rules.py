@@ -21,20 +21,29 @@ from tests.unit.maintenance.cases import (
     summarize,
     with_claim,
 )
-from tests.unit.maintenance.engine.test_node_step_rules import BARE, COMMAND, advance, get_event
+from tests.unit.maintenance.engine.drain_cases import BARE, COMMAND, advance, get_event
+from tests.unit.maintenance.engine.hold_cases import (
+    AFTER_HOLD,
+    ASK,
+    LEAVE,
+    NEVER_HELD,
+    NO_AGENT,
+    TIMED,
+    UNKNOWN_SERVER,
+    heartbeats,
+)
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine import hold, node_heartbeat, node_steps
 from zktui.maintenance.model.node_checks import Agent, Baseline
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
-from zktui.maintenance.model.options import Hold, HoldKind, Until
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     SAVED_AUTOSCALER_ANNOTATION,
     NodeStep,
     PodStep,
 )
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state import node_annotations
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
 from zktui.maintenance.state.waits import Awaited
@@ -42,7 +51,6 @@ from zktui.maintenance.state.waits import Awaited
 WITH_QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
 DRAINED = THREE.own_cordon(NodeStep.DRAINED).add(BARE).observed_state(quorums=WITH_QUORUM)
 REJOINING = THREE.at(NodeStep.REJOIN).add(BARE)
-UNKNOWN_SERVER = {"unknown_server": ReplacementTracker("owner")}
 
 
 @for_each(
@@ -87,7 +95,6 @@ def test_wait_for_members_to_rejoin(case, has_lease, expected):
 
 
 HELD = THREE.own_cordon(NodeStep.HOLD)
-TIMED, ASK, LEAVE = Hold(HoldKind.SECONDS, 9.0), Hold(HoldKind.ASK), Hold(HoldKind.LEAVE)
 SUCCEEDED = NodeWork("a", 1, ExecResult(ExecStatus.SUCCEEDED, 0), outcome=WorkOutcome.COMPLETED)
 
 
@@ -143,16 +150,9 @@ def test_seconds_until_the_user_can_release_a_node(case, expected):
     assert hold.get_release_delay(case.context) == expected
 
 
-NEVER_HELD = THREE.own_cordon(NodeStep.UNCORDON).at(durations=((NodeStep.DRAIN, 5.0), (NodeStep.HOLD, 0.0)))
-AFTER_HOLD = NEVER_HELD.at(durations=((NodeStep.HOLD, 5.0),))
 AFTER_COMMAND = NEVER_HELD.given(exec=COMMAND).at(work=SUCCEEDED)
 AFTER_REBOOT = AFTER_COMMAND.given(until=Until.REBOOTED).hold_state(reboot_seen=("b", NOW))
 WAITS = NodeStep.UNCORDON  # the node stays at this step, and nothing is sent
-NO_AGENT = Baseline((Agent("default", "cni"),))
-
-
-def heartbeats(case, count, **fields):
-    return case.hold_state(heartbeat=Heartbeat("node-1", "1", NOW, "1", count, **fields))
 
 
 def quorum_lost(case, step=PodStep.UNSCHEDULABLE, health=QuorumHealth.NO_QUORUM):

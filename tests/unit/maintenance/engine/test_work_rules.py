@@ -4,10 +4,23 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import FAILED, NOW, THREE, UNREAD, after, list_events, make_other_pod, seen, summarize
-from tests.unit.maintenance.engine.test_node_step_rules import get_event
+from tests.unit.maintenance.cases import FAILED, NOW, UNREAD, after, list_events, make_other_pod, seen, summarize
+from tests.unit.maintenance.engine.drain_cases import get_event
+from tests.unit.maintenance.engine.hold_cases import (
+    COMMAND_FAILED,
+    CONTROL_PLANE,
+    DUE,
+    NEW_BOOT,
+    OLD_BOOT,
+    REBOOTING,
+    REPLACING,
+    ROLE,
+    RUNNING,
+    SUCCEEDED,
+    VOLUME_IN_USE,
+    ended,
+)
 from zktui.core.kube.objects import Lease, NodeInfo
-from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import exec_steps, node_steps, node_work, until
 from zktui.maintenance.model.node_work import (
@@ -22,28 +35,12 @@ from zktui.maintenance.model.node_work import (
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import AttachExec, StopExec, UpdateLease
-from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
+from zktui.maintenance.state.run_state import Heartbeat
 from zktui.maintenance.state.waits import Awaited
 
-OLD_BOOT, NEW_BOOT = NodeInfo("a"), NodeInfo("b")
-QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
-DUE = (
-    THREE.own_cordon(NodeStep.HOLD)
-    .pod("zk-0", node="node-4")
-    .given(exec=ExecCommand("reboot"))
-    .at(work=NodeWork("a"), health=NodeHealth(OLD_BOOT, OLD_BOOT))
-    .observed_state(quorums=QUORUM)
-)
 QUORUM_UNKNOWN = DUE.observed_state(quorums={})
 LANDED = DUE.add(make_other_pod("web-1"))
-ROLE = {"node-role.kubernetes.io/control-plane": ""}
-CONTROL_PLANE = DUE.node(labels=ROLE).node("node-2", labels=ROLE)
 PEER_NOT_READY = CONTROL_PLANE.node("node-2", ready=False)
-VOLUME_IN_USE = DUE.node(volumes_in_use=("kubernetes.io/csi/ebs^a",))
-
-
-def ended(case, status, code=None, **fields):
-    return case.at(work=NodeWork("a", 1, ExecResult(status, code), **fields))
 
 
 def rebooted(case, heartbeats=1):
@@ -52,9 +49,6 @@ def rebooted(case, heartbeats=1):
     return case.hold_state(reboot_seen=("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", heartbeats))
 
 
-RUNNING = ended(DUE, ExecStatus.RUNNING)
-SUCCEEDED, COMMAND_FAILED = ended(DUE, ExecStatus.SUCCEEDED, 0), ended(DUE, ExecStatus.FAILED, 1)
-REBOOTING, REPLACING = SUCCEEDED.given(until=Until.REBOOTED), SUCCEEDED.given(until=Until.REPLACED)
 CUT_OFF = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE)
 CUT_OFF_RETRY = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE, retry_requested=True)
 FAILURE_ACCEPTED = ended(REBOOTING, ExecStatus.FAILED, 1, failure_accepted=True)

@@ -15,7 +15,6 @@ from tests.unit.maintenance.cases import (
     DENIED,
     FAILED,
     FIVE,
-    HOLDER,
     LEASE,
     NOW,
     ONE,
@@ -25,6 +24,7 @@ from tests.unit.maintenance.cases import (
     TWO,
     UNREAD,
     bind_to,
+    build_gate_request,
     make_case,
     seen,
     under_controller,
@@ -36,7 +36,7 @@ from tests.unit.maintenance.cases import (
 )
 from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
-from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
+from zktui.maintenance.gates.evaluate import MovedMember, evaluate_gates, evaluate_shared_gates
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.model.options import Until
@@ -48,13 +48,10 @@ ANOTHER_HOLDER = "bob@desk/1 (run-2)"
 ROLLOUT_HOLDER = "bob@desk/1 (rollout 1)"
 
 
-def build_request(case, pod="zk-0", **fields):
-    member, fields = case.get_pod(pod), {"leases": {"default": LEASE}, "planned": case.planned, **fields}
-    return GateInput(case.ensemble, member.key, member.node, case.options, HOLDER, **fields)
-
-
 def evaluate(name, case, **fields):
-    return next(gate for gate in evaluate_gates(case.snapshot, build_request(case, **fields), NOW) if gate.name is name)
+    return next(
+        gate for gate in evaluate_gates(case.snapshot, build_gate_request(case, **fields), NOW) if gate.name is name
+    )
 
 
 def summarize(gate):
@@ -75,7 +72,7 @@ IN_DISRUPTED_PODS = NEEDS_UNCORDON.budget(disruptions_allowed=0, disrupted_pods=
 
 
 def test_all_gates_wait_for_a_pod_that_is_not_listed():
-    gates = evaluate_gates(THREE.remove("zk-0").snapshot, build_request(THREE), NOW)
+    gates = evaluate_gates(THREE.remove("zk-0").snapshot, build_gate_request(THREE), NOW)
     assert [gate.status for gate in gates] == [GateStatus.WAITING] * 6
 
 
@@ -87,7 +84,7 @@ def test_stale_pod_list_closes_each_open_gate(name):
 
 def test_stale_pod_list_closes_the_shared_gates_and_leaves_a_blocked_one_blocked():
     case = THREE.read("pods", STALE).lease_is(holder=ANOTHER_HOLDER)
-    gates = evaluate_shared_gates(case.snapshot, build_request(case), case.get_pod("zk-0"), NOW)
+    gates = evaluate_shared_gates(case.snapshot, build_gate_request(case), case.get_pod("zk-0"), NOW)
     assert [summarize(gate) for gate in gates] == ["waiting", "waiting", "blocked final"]
 
 

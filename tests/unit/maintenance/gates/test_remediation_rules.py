@@ -15,6 +15,7 @@ from tests.unit.maintenance.cases import (
     with_claim,
     with_second_statefulset,
 )
+from tests.unit.maintenance.gates.stranded_members import STRANDED
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import OwnerReference, PodSpec
 from zktui.maintenance.gates.remediations import RemediationRejectedError, describe_proposed_limit, plan_remediation
@@ -42,7 +43,6 @@ def test_out_of_service_is_rejected(case, expected):
     assert plan(case, ActionKind.OUT_OF_SERVICE, "node-1") == expected
 
 
-STRANDED = with_claim(THREE, bind_to("node-9")).pending("zk-0")
 NOT_STRANDED = "no-stranded-volume"
 
 

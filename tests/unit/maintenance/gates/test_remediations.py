@@ -9,8 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import raises_rejection
-from tests.unit.maintenance.engine.test_state_machine import (
-    FAST_OPTIONS,
+from tests.unit.maintenance.engine.scenarios import (
     Scenario,
     at_step,
     auto_resume,
@@ -19,9 +18,14 @@ from tests.unit.maintenance.engine.test_state_machine import (
     make_scenario,
     trigger_once,
 )
+from tests.unit.maintenance.gates.stranded_members import (
+    get_discard_action,
+    make_stranded_member_world,
+    read_full_snapshot,
+)
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_budgets, edit_members, get_finding_codes, make_world
-from tests.unit.maintenance.schedules.runner import read_snapshot
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
+from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.objects import Lease, Taint
 from zktui.core.zookeeper.types import ServerMode
@@ -36,40 +40,11 @@ from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunSta
 from zktui.maintenance.model.plan import Action, ActionKind, FindingLevel, GateName
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, TaintNode
 from zktui.maintenance.state.journal import read_journal
 
 POWERED_OFF = "powered off"
 CREATE_BUDGET_ACTION = Action(ActionKind.CREATE_BUDGET, f"{NAMESPACE}/zk", "make a budget")
-
-
-def read_full_snapshot(world: SimWorld) -> ClusterSnapshot:
-    return read_snapshot(
-        world, SnapshotScope((world.get_ensemble(),), tuple(world.nodes), for_gates=True, for_drain_filters=True)
-    )
-
-
-def make_stranded_member_world() -> SimWorld:
-    """Return a world in which zk-1 is Pending, because the node that its volume is bound to was deleted."""
-    world = make_world(local_volumes=True, ordered=False)
-    del world.nodes["node-2"]
-    pod = world.find_pod("zk-1")
-    assert pod is not None
-    world.delete_pod(pod)
-    world.advance(10)
-    pending_pod = world.find_pod("zk-1")
-    assert pending_pod is not None and not pending_pod.node and world.has_quorum()
-    return world
-
-
-def get_discard_action(world: SimWorld) -> Action:
-    snapshot = read_full_snapshot(world)
-    pod = next(p for p in snapshot.get_member_pods(world.get_ensemble()) if p.name == "zk-1")
-    action = find_discard_action(pod, snapshot)
-    assert action is not None
-    return action
 
 
 # -- dead nodes --

@@ -14,6 +14,7 @@ from tests.unit.maintenance.cases import (
     THREE,
     TIMESTAMP,
     TWO,
+    build_gate_request,
     make_case,
     seen,
     under_controller,
@@ -21,7 +22,6 @@ from tests.unit.maintenance.cases import (
     with_paths,
     with_weights,
 )
-from tests.unit.maintenance.gates.test_gate_rules import build_request
 from zktui.core.kube.objects import POD_NAME_LABEL, Container, VolumeClaim
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathStatus
@@ -190,7 +190,7 @@ def test_objects_that_the_restarted_member_needs_must_exist(case, restart, expec
 @for_each({"drain": row(node="node-1", is_open=False), "rollout": row(node="", is_open=True)})
 def test_only_a_drain_needs_the_old_templates_objects_below_the_partition(node, is_open):
     case = lacking(IN_PODS).statefulset(partition=1, update_revision="zk-new")
-    quorum, *_ = evaluate_shared_gates(case.snapshot, replace(build_request(case), node=node), case.pods[0], NOW)
+    quorum, *_ = evaluate_shared_gates(case.snapshot, replace(build_gate_request(case), node=node), case.pods[0], NOW)
     assert quorum.is_open is is_open
 
 

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_pod, make_statefulset
-from tests.unit.maintenance.gates.test_evaluate import BLOCKED, LEASE, OK, WAITING, GateCase
+from tests.unit.maintenance.gates.gate_inputs import BLOCKED, LEASE, OK, WAITING, GateCase
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Lease, Pod

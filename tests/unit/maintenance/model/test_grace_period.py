@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
-from tests.unit.maintenance.resume.test_from_leases import (
+from tests.unit.maintenance.resume.interrupted_runs import (
     assert_run_completes,
     get_unfinished_run,
     make_resume_harness,

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.state.test_lease_record import corrupt_value, make_state
+from tests.unit.maintenance.state.samples import corrupt_value, make_state
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep

@@ -16,7 +16,7 @@ from tests.unit.maintenance.plan_helpers import (
     make_drain_plan,
     make_world,
 )
-from tests.unit.maintenance.report.test_report import make_event
+from tests.unit.maintenance.report.helpers import make_event
 from zktui.cli.handlers.maintain import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.core.kube.objects import Pod

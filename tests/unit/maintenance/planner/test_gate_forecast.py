@@ -6,7 +6,7 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plan_helpers import ALL_NODES, PLAN_OPTIONS, make_drain_plan, make_world
+from tests.unit.maintenance.plan_helpers import ALL_NODES, AUTOSCALER_TAINT, PLAN_OPTIONS, make_drain_plan, make_world
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.cli.handlers.maintain import get_plan_exit_code
@@ -17,7 +17,6 @@ from zktui.maintenance.model.plan import FindingLevel, GateName
 from zktui.maintenance.model.run import RunStatus
 
 KURED_TAINT = Taint("weave.works/kured-node-reboot", "PreferNoSchedule")
-AUTOSCALER_TAINT = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
 OPTIONS = Options(ignore_daemonsets=True, dwell=1.0, hold=Hold(HoldKind.SECONDS, 0.0), delete_emptydir_data=True)
 
 

@@ -7,8 +7,8 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.report.test_report import T0, make_event, make_quorum_event, read_summary
-from tests.unit.maintenance.resume.test_from_leases import (
+from tests.unit.maintenance.report.helpers import T0, make_event, make_quorum_event, read_summary
+from tests.unit.maintenance.resume.interrupted_runs import (
     MANUAL_HOLD_OPTIONS,
     get_unfinished_run,
     make_resume_harness,

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.report.test_report import make_event, make_quorum_event
+from tests.unit.maintenance.report.helpers import make_event, make_quorum_event
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import NoResponse, ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply
 from zktui.core.kube.objects import Pod

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.report.test_report import T0, make_event, make_quorum_event
+from tests.unit.maintenance.report.helpers import T0, make_event, make_quorum_event
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.as_json import encode_report

@@ -10,48 +10,15 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from zktui.maintenance.model.run import JournalEvent, JsonValue
+from tests.unit.maintenance.report.helpers import make_event, make_quorum_event, read_summary
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report import archive
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, list_runs, salvage_events, save_report
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
-from zktui.maintenance.report.document import build_report_document
 from zktui.maintenance.report.markdown import escape_markdown, to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
 from zktui.maintenance.state.journal import FileJournal
-from zktui.util.document import Fields, to_raw_text
-
-T0 = 1_800_000_000.0
-
-
-def make_event(seq: int, kind: str, text: str = "", offset: float = 0.0, **data: JsonValue) -> JournalEvent:
-    return JournalEvent(seq, T0 + offset, kind, text, data=data)
-
-
-def make_quorum_event(
-    seq: int,
-    serving: int,
-    leader: str,
-    polled: tuple[float, float],
-    previous_poll: tuple[float, float] | None,
-    epoch: int = 1,
-) -> JournalEvent:
-    """Return the event for an observation of three voters that differs from the previous one."""
-    health = "quorum" if leader and serving >= 2 else "no quorum"
-    data: dict[str, JsonValue] = {"ensemble": "default/zk", "serving": serving, "voters": 3, "health": health}
-    data |= {
-        "leader": leader,
-        "epoch": epoch,
-        "reading": [*polled],
-        "before": [*previous_poll] if previous_poll else None,
-    }
-    return JournalEvent(seq, T0 + polled[1], "quorum", "", data=data)
-
-
-def read_summary(report) -> dict[str, str]:
-    """Return the values of all of the report's fields by label."""
-    blocks = (block for section in build_report_document(report) for block in section.blocks)
-    return {label: to_raw_text(value) for block in blocks if isinstance(block, Fields) for label, value in block.rows}
 
 
 def test_outage_bounds_come_from_poll_times() -> None:

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.resume.test_from_leases import make_resume_harness, start_and_kill_run
+from tests.unit.maintenance.resume.interrupted_runs import make_resume_harness, start_and_kill_run
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Harness
+from tests.unit.stored_files import STORED_JOURNALS_DIR
 from zktui.core.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
@@ -22,8 +23,6 @@ from zktui.maintenance.state.journal_metadata import context_to_json, find_conte
 
 PROD = ClusterContext("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
 STAGING = ClusterContext("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")
-STORED_JOURNALS_DIR = Path(__file__).parents[1] / "stored"
-"""Journals written by zktui 0.1, which do not record their cluster."""
 
 
 async def make_interrupted_run(folder: Path, context: ClusterContext | None = PROD) -> Harness:

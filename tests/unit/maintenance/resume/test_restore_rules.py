@@ -12,15 +12,22 @@ from tests.unit.maintenance.cases import (
     TIMESTAMP,
     after,
     list_events,
-    make_other_pod,
     summarize,
 )
-from zktui.core.kube.objects import NodeInfo
+from tests.unit.maintenance.resume.restore_cases import (
+    CORDON,
+    CORDONED,
+    DRAINING,
+    EVICTION,
+    HEALTH,
+    MEMBER,
+    WEB,
+    make_record,
+)
 from zktui.maintenance.engine import cordon_ahead, give_back, node_steps
 from zktui.maintenance.engine.observe import observe
-from zktui.maintenance.model.node_work import NodeHealth
 from zktui.maintenance.model.plan import Finding, FindingLevel, NodePlan
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
 from zktui.maintenance.resume.restore import (
     ResumeInput,
     list_members_down,
@@ -29,22 +36,12 @@ from zktui.maintenance.resume.restore import (
     restore_state,
 )
 from zktui.maintenance.state.journal import EvictionStatus
-from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import StepContext
 
-CORDONED, DRAINING = THREE.cordoned_by(RUN_ID), THREE.own_cordon(NodeStep.DRAIN)
 FINISHED = THREE.at(NodeStep.VERIFIED)
 OWNER_FORGOTTEN = DRAINING.node(cordon_managers=("ancient-changes",))
-HEALTH = NodeHealth(NodeInfo("a"), NodeInfo("a"))
-MEMBER, WEB = THREE.get_pod("zk-0"), make_other_pod("web-0")
-CORDON, EVICTION = ("cordon", "node-1"), ("evict", MEMBER.uid)
 PAST = PastEviction(MEMBER.key, "node-1", TIMESTAMP - 9, TIMESTAMP - 8, TIMESTAMP - 3)
-
-
-def make_record(case, **fields):
-    run = {"run_id": RUN_ID, "holder": HOLDER, "started": TIMESTAMP - 100, "status": RunStatus.RUNNING, "current": 0}
-    return LeaseRecord(options=case.options, ensembles=(case.ensemble.key,), nodes=case.node_runs, **run | fields)
 
 
 def resume(case, journal=EvictionStatus.UNKNOWN, past=None, same_clock=False, **record):

@@ -3,24 +3,19 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import THREE, TIMESTAMP
-from tests.unit.maintenance.resume.test_restore_rules import HEALTH, make_record
+from tests.unit.maintenance.cases import THREE
+from tests.unit.maintenance.resume.restore_cases import COMPLETED, HEALTH, UNSTARTED, journal, make_record
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork, WorkOutcome
 from zktui.maintenance.model.options import ExecCommand
-from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeStep
+from zktui.maintenance.model.run import JournalKind, NodeStep
 from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running, restore_finished_work, restore_work
 from zktui.maintenance.state.lease_format import EXEC_INTENT
 
 HELD = THREE.given(exec=ExecCommand("reboot")).at(NodeStep.HOLD)
 ANNOUNCED, INFO = (EXEC_INTENT, "node-1"), {"bootId": "a"}
-UNSTARTED, COMPLETED = NodeWork(), NodeWork(outcome=WorkOutcome.COMPLETED)
 RUNNING = NodeWork(attempts=1, result=ExecResult(ExecStatus.RUNNING))
 FAILED = NodeWork(attempts=1, result=ExecResult(ExecStatus.FAILED, 1))
 TO_RETRY = replace(FAILED, retry_requested=True, resumed_after_failure=True)
-
-
-def journal(kind, node="node-1", **data):
-    return (JournalEvent(1, TIMESTAMP, kind, "", node, data=data),)
 
 
 @for_each(

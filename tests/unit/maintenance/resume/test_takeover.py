@@ -24,8 +24,7 @@ from tests.unit.maintenance.cases import (
     with_claim,
     with_second_statefulset,
 )
-from tests.unit.maintenance.resume.test_restore_rules import DRAINING, EVICTION, HEALTH, make_record
-from tests.unit.maintenance.resume.test_restore_work_rules import COMPLETED, journal
+from tests.unit.maintenance.resume.restore_cases import COMPLETED, DRAINING, EVICTION, HEALTH, journal, make_record
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import NodeInfo, PodSpec
 from zktui.core.zookeeper.types import DataDirs, EnsembleKey

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import list_advice, start_run
 from tests.unit.maintenance.engine.work_helpers import REBOOT, advance_time, choose, make_work_harness
-from tests.unit.maintenance.resume.test_from_leases import kill_run
+from tests.unit.maintenance.resume.interrupted_runs import kill_run
 from zktui.core.interfaces import Rejection, Success
 from zktui.maintenance.engine import exec_steps
 from zktui.maintenance.gates.exec_checks import ExecVerdict

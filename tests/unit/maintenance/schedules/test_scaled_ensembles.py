@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.schedules.mixes import make_schedule
 from tests.unit.maintenance.schedules.runner import Schedule
-from tests.unit.maintenance.schedules.test_schedules import make_schedule
 from zktui.core.zookeeper import quorum, quorum_verifier
 from zktui.core.zookeeper.types import EnsembleConfig, Member, VoterView
 from zktui.maintenance.gates import quorum_rule

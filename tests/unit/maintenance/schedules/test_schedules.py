@@ -18,7 +18,6 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.maintenance.schedules.busy import BusySchedule
 from tests.unit.maintenance.schedules.coverage import Coverage, CoveragePoint
 from tests.unit.maintenance.schedules.directed import (
-    DIRECTED_SCHEDULES,
     AutoscalerTaint,
     DiskFullInHold,
     DiskFullInRejoin,
@@ -26,6 +25,7 @@ from tests.unit.maintenance.schedules.directed import (
     ProcessSuspension,
 )
 from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
+from tests.unit.maintenance.schedules.mixes import BUSY, DIRECTED, make_schedule
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import (
@@ -49,44 +49,8 @@ SEED = os.environ.get("SEED", "")
 FIXED_SEEDS = range(20)
 MAX_SEARCH_SEEDS = 2000
 """The number of seeds to search when the recorded seeds no longer reach their target."""
-DIRECTED = "directed"
-BUSY = "busy"
-MIXES = {
-    "calm": FaultProfile(),
-    "aimed": FaultProfile(loss_rate=0.02, targeted_events=1),
-    "lossy": FaultProfile(reject_rate=0.15, loss_rate=0.15, slow_rate=0.05, read_error_rate=0.05, lost_path_rate=0.2),
-    "stormy": FaultProfile(
-        reject_rate=0.05,
-        loss_rate=0.05,
-        slow_rate=0.05,
-        read_error_rate=0.02,
-        events=3,
-        targeted_events=2,
-        rival_rate=0.2,
-        lost_path_rate=0.2,
-    ),
-    "worst": FaultProfile(
-        reject_rate=0.15,
-        loss_rate=0.15,
-        slow_rate=0.15,
-        read_error_rate=0.05,
-        journal_error_rate=0.003,
-        events=6,
-        targeted_events=2,
-        rival_rate=0.4,
-        lost_path_rate=0.2,
-    ),
-}
 NEW_SEED_COUNTS = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10, BUSY: 15}
 """The number of new seeds that are explored for each mix."""
-
-
-def make_schedule(mix: str, seed: int) -> Schedule:
-    if mix == DIRECTED:
-        return DIRECTED_SCHEDULES[seed % len(DIRECTED_SCHEDULES)](seed)
-    if mix == BUSY:
-        return BusySchedule(seed)
-    return Schedule(seed, MIXES[mix], node_count=1 + seed % 3, horizon=90, randomized=True)
 
 
 def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
+from tests.unit.maintenance.schedules.mixes import MIXES
 from tests.unit.maintenance.schedules.runner import Schedule
-from tests.unit.maintenance.schedules.test_schedules import MIXES
 from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.snapshot import drain_filters
 

@@ -9,7 +9,7 @@ from typing import cast
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_pod, make_report, make_statefulset
-from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_config, make_deployment_pod
+from tests.unit.core.discovery.builders import ZOO_PODS, make_config, make_deployment_pod
 from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient, ServerClient
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success

@@ -13,7 +13,7 @@ from typing import cast
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.snapshot.test_placement import DRIVER, SELECTOR, ZONE_LABEL, make_node, make_scheduled_pod
+from tests.unit.maintenance.snapshot.builders import DRIVER, SELECTOR, ZONE_LABEL, make_node, make_scheduled_pod
 from zktui.core.interfaces import KubeClient, Rejection, Reply, Success
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import AffinityTerm, AttachLimits, PersistentVolume, Pod, PodSpec, VolumeClaim

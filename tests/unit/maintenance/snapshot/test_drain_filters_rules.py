@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import ABSENT, FAILED, THREE, TIMESTAMP, UNREAD, make_other_pod, seen
-from tests.unit.maintenance.engine.test_eviction_rules import WEB_BUDGET
+from tests.unit.maintenance.engine.drain_cases import WEB_BUDGET
 from zktui.core.kube.objects import Container, OwnerReference, PodSpec
 from zktui.core.kube.overrides import Override, OverrideValue
 from zktui.maintenance.snapshot.cluster_snapshot import OwnerKey

@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from tests.unit.core.discovery.test_remote_voters import NOW, make_part, make_reports
+from tests.unit.core.discovery.builders import NOW, make_part, make_reports
 from zktui.core.discovery.merge_groups import MergedEnsemble
 from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
 from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success

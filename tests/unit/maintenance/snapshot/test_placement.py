@@ -7,6 +7,13 @@ import random
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.snapshot.builders import (
+    DRIVER,
+    SELECTOR,
+    ZONE_LABEL,
+    make_node,
+    make_scheduled_pod,
+)
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import (
     HOSTNAME_TOPOLOGY,
@@ -15,7 +22,6 @@ from zktui.core.kube.objects import (
     AttachLimits,
     HostPort,
     Node,
-    OwnerReference,
     PersistentVolume,
     Pod,
     PodSpec,
@@ -28,32 +34,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
 from zktui.maintenance.snapshot.scheduling_state import NOT_READ_REASON, build_scheduling_state
 
-ZK_LABELS = {"app": "zk"}
-SELECTOR = Selector.from_labels(ZK_LABELS)
-ZONE_LABEL = "topology.kubernetes.io/zone"
 HOSTNAME_TERM = AffinityTerm(HOSTNAME_TOPOLOGY, SELECTOR)
-
-
-def make_node(name: str, zone: str = "a", **fields: object) -> Node:
-    labels = {HOSTNAME_TOPOLOGY: name, ZONE_LABEL: zone, "disk": "ssd" if name != "b" else "hdd"}
-    base = Node(name, f"uid-{name}", ready=True, labels=labels, cpu=1000, memory=1000, pod_limit=3)
-    return replace(base, **fields)  # pyright: ignore[reportArgumentType] - fields of a Node, checked by replace
-
-
-def make_scheduled_pod(
-    name: str, node_name: str, spec: PodSpec | None = None, labels: dict[str, str] | None = None
-) -> Pod:
-    owner = OwnerReference("StatefulSet", "zk", "sts")
-    return Pod(
-        "default",
-        name,
-        f"uid-{name}",
-        node=node_name,
-        phase="Running",
-        labels=labels or ZK_LABELS,
-        owner=owner,
-        spec=spec or PodSpec(),
-    )
 
 
 def make_snapshot(nodes: list[Node], pods: list[Pod]) -> ClusterSnapshot:
@@ -236,9 +217,6 @@ def test_volume_zone_labels_restrict_nodes(labels: dict[str, str], topology: Req
         volumes=Observation(0, (PersistentVolume("pv-0", "v", topology=(topology,)),)),
     )
     assert (find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes == ("b",)) is fits
-
-
-DRIVER = "ebs.csi.aws.com"
 
 
 def make_attach_scenario(attach_limits: Observation[tuple[AttachLimits, ...]]) -> tuple[Pod, ClusterSnapshot]:

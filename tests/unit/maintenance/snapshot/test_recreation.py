@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_budget, make_pod
-from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_config, make_deployment_pod, make_owner_groups
-from tests.unit.core.discovery.test_merge_groups import make_pod as make_owned_pod
+from tests.unit.core.discovery.builders import ZOO_PODS, make_config, make_deployment_pod, make_owner_groups
+from tests.unit.core.discovery.builders import make_pod as make_owned_pod
 from zktui.core.discovery.merge_groups import merge_owner_groups
 from zktui.core.discovery.owner_groups import group_pods_by_owner
 from zktui.core.kube.objects import OwnerReference, Pod

@@ -6,7 +6,7 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_runner import FAST_OPTIONS
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
 from zktui.cli.handlers.maintain import get_plan_exit_code

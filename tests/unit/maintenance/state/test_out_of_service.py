@@ -8,8 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import raises_rejection
-from tests.unit.maintenance.engine.test_state_machine import (
-    FAST_OPTIONS,
+from tests.unit.maintenance.engine.scenarios import (
     Scenario,
     at_step,
     auto_resume,
@@ -18,7 +17,7 @@ from tests.unit.maintenance.engine.test_state_machine import (
     make_scenario,
     trigger_once,
 )
-from tests.unit.maintenance.schedules.runner import read_snapshot
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, read_snapshot
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.gates.remediations import (

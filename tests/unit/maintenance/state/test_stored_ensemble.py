@@ -7,15 +7,13 @@ import json
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_statefulset
-from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_config, make_deployment_pod, make_owner_groups
-from tests.unit.maintenance.state.test_lease_record import make_state
+from tests.unit.core.discovery.builders import ZOO_CONFIG, ZOO_PODS, make_deployment_pod, make_owner_groups
+from tests.unit.maintenance.state.samples import make_state
 from zktui.core.discovery.merge_groups import OwnerGroup, merge_owner_groups
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, owner_groups_to_json
-
-ZOO_CONFIG = make_config("zoo1", "zoo2", "zoo3")
 
 
 def round_trip(ensemble: Ensemble, *current_groups: Ensemble) -> Ensemble | None:

@@ -6,7 +6,6 @@ import asyncio
 import json
 import math
 import shlex
-import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ from typing import Any
 import pytest
 
 from tests.unit.operations.drills.fakes import CLUSTER_CONTEXT, ORIGINAL_UID, DrillHarness
+from tests.unit.operations.drills.storage_runs import interrupt_drill, review_drill, run_drill
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
@@ -22,23 +22,10 @@ from zktui.operations.drills.storage_recovery import (
     FINISHED_FILE,
     INSTRUCTIONS_FILE,
     MANIFEST_FILE,
-    DrillRecovery,
     list_other_cluster_drills,
     list_unfinished_drills,
     to_manifest,
 )
-
-
-async def review_drill(harness: DrillHarness, **options: bool) -> Any:
-    return await harness.wait_for(harness.drills.review_storage(harness.world.get_ensemble(), **options))
-
-
-async def run_drill(harness: DrillHarness, **options: bool) -> Any:
-    review = await review_drill(harness, **options)
-    accept_outage = options.get("accept_outage", False)
-    return await harness.wait_for(
-        harness.drills.run_storage_drill(review, "zk", harness.events.append, accept_outage=accept_outage)
-    )
 
 
 def get_drill_dir(harness: DrillHarness) -> Path:
@@ -283,7 +270,7 @@ async def test_cancellation_waits_until_statefulset_is_recreated(tmp_path: Path)
 @pytest.mark.parametrize("stage", ["before", "deleted", "created"])
 async def test_interrupted_drill_can_be_finished_from_disk(tmp_path: Path, stage: str) -> None:
     harness = DrillHarness(tmp_path)
-    unfinished = await _interrupt_drill(harness, stage)
+    unfinished = await interrupt_drill(harness, stage)
     assert (unfinished.namespace, unfinished.name, unfinished.uid) == ("default", "zk", ORIGINAL_UID)
     # A new drill cannot start until the interrupted one is finished.
     if harness.cluster.statefulset_uid == ORIGINAL_UID:
@@ -299,45 +286,9 @@ async def test_interrupted_drill_can_be_finished_from_disk(tmp_path: Path, stage
     assert harness.drills.list_unfinished() == ()
 
 
-async def _interrupt_drill(harness: DrillHarness, stage: str) -> DrillRecovery:
-    """Leave the drill's files as they are at this stage, with no process running it, and return the drill."""
-    backup_dir = harness.state_dir / "copy"
-
-    def back_up_files() -> None:
-        shutil.copytree(harness.state_dir / "drills", backup_dir / "drills")
-
-    if stage == "before":
-        harness.objects.on_delete = lambda: back_up_files() or Rejection(500, "", "died", 0.0)
-    else:
-
-        def crash_during_create() -> Any:
-            back_up_files()
-            if stage == "created":
-                harness.cluster.statefulset_uid = "sts-again"
-            return Rejection(500, "", "died", 0.0)
-
-        harness.objects.on_create = crash_during_create
-    review = await review_drill(harness)
-    task = asyncio.ensure_future(harness.drills.run_storage_drill(review, "zk", harness.events.append))
-    await harness.clock.advance_until(backup_dir.exists)
-    znodes = dict(harness.write_checker.znodes)
-    task.add_done_callback(lambda t: t.cancelled() or t.exception())
-    await harness.clock.advance_until(task.done)
-    harness.write_checker.znodes.update(znodes)
-    if stage == "deleted":
-        harness.cluster.statefulset_uid = ""
-    harness.objects.on_create = harness.objects.on_delete = lambda: None
-    shutil.rmtree(harness.state_dir / "drills")
-    shutil.copytree(backup_dir / "drills", harness.state_dir / "drills")
-    harness.events.clear()
-    (unfinished,) = harness.drills.list_unfinished()
-    assert not unfinished.is_running
-    return unfinished
-
-
 async def test_drill_of_other_cluster_or_with_corrupt_record_is_not_listed(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
-    unfinished = await _interrupt_drill(harness, "deleted")
+    unfinished = await interrupt_drill(harness, "deleted")
     record = unfinished.folder / "drill.json"
     record.write_text(record.read_text().replace("https://prod:6443", "https://other:6443"))
     assert harness.drills.list_unfinished() == ()

@@ -8,13 +8,9 @@ import shlex
 import pytest
 
 from tests.unit.core.builders import make_storage
+from tests.unit.operations.rollout.helpers import DEPLOY_SPEC, FakeApplyClient, make_service, make_service_with_client
+from tests.unit.operations.rollout.other_writers import PRAVEGA, make_managed_simulator, owned_by
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator
-from tests.unit.operations.rollout.test_service import (
-    DEPLOY_SPEC,
-    FakeApplyClient,
-    make_service,
-    make_service_with_client,
-)
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import check_findings, get_exit_code
 from zktui.core.command_hints import ConnectionFlags, use_cluster
@@ -34,10 +30,6 @@ FLUX_LABELS = {f"{FLUX}name": "apps", f"{FLUX}namespace": "flux-system"}
 HELM_LABELS = {"app.kubernetes.io/managed-by": "Helm", "app.kubernetes.io/instance": "release"}
 
 
-def owned_by(api_version, kind="ZookeeperCluster", controller=True):
-    return {"ownerReferences": [{"apiVersion": api_version, "kind": kind, "name": "z", "controller": controller}]}
-
-
 def written_by(*managers, field="f:updateStrategy"):
     return {"managedFields": [{"manager": manager, "fieldsV1": {"f:spec": {field: {}}}} for manager in managers]}
 
@@ -45,13 +37,6 @@ def written_by(*managers, field="f:updateStrategy"):
 def make_document(metadata, pod_labels=None):
     template = {"metadata": {"labels": pod_labels or {}}}
     return {"metadata": {"name": "zk", "namespace": "ns", **metadata}, "spec": {"template": template}}
-
-
-PRAVEGA = owned_by("zookeeper.pravega.io/v1beta1")
-
-
-def make_simulator(metadata=PRAVEGA, **fields):
-    return RolloutSimulator(metadata=metadata, template={"spec": {"containers": [{"name": "zookeeper"}]}}, **fields)
 
 
 async def plan_update(sim, action):
@@ -113,7 +98,7 @@ def test_manager_is_found(metadata, manager):
     ],
 )
 async def test_restart_command_targets_the_operator_in_this_cluster(metadata, pod_labels, start, setting):
-    plan = await plan_update(make_simulator(), UpdateAction.RESTART)
+    plan = await plan_update(make_managed_simulator(), UpdateAction.RESTART)
     with use_cluster(ConnectionFlags("prod", "/my config")):
         (finding,) = check_manager(make_document(metadata, pod_labels), 0.0, plan)
     words = shlex.split(finding.command)
@@ -123,7 +108,7 @@ async def test_restart_command_targets_the_operator_in_this_cluster(metadata, po
 
 @pytest.mark.parametrize("action", UpdateAction)
 async def test_every_update_warns_and_can_start(action, capsys):
-    sim = make_simulator()
+    sim = make_managed_simulator()
     if action is UpdateAction.RESUME:
         sim.update_revision = NEW_REVISION
     preview = build_update_preview(await plan_update(sim, action))
@@ -140,7 +125,7 @@ async def test_every_update_warns_and_can_start(action, capsys):
 @pytest.mark.parametrize("metadata", [PRAVEGA, {"labels": FLUX_LABELS}])
 @pytest.mark.parametrize("fault", ["member down", "no disk space"])
 async def test_restart_that_can_lose_quorum_is_not_offered(metadata, fault):
-    sim = make_simulator(metadata)
+    sim = make_managed_simulator(metadata)
     if fault == "member down":
         sim.servers["zk-0"].broken = True
     else:
@@ -150,7 +135,7 @@ async def test_restart_that_can_lose_quorum_is_not_offered(metadata, fault):
 
 
 async def test_resources_are_changed_in_the_custom_resource_after_the_cost_is_stated():
-    sim = make_simulator()
+    sim = make_managed_simulator()
     sim.servers["zk-0"].broken = True
     warning = get_warning(await plan_update(sim, UpdateAction.SET_RESOURCES))
     assert json.loads(shlex.split(warning.command)[-1]) == {"spec": {"pod": {"resources": {"requests": {"cpu": "1"}}}}}
@@ -159,7 +144,7 @@ async def test_resources_are_changed_in_the_custom_resource_after_the_cost_is_st
 
 async def test_unknown_operator_gets_no_command():
     for action in UpdateAction.RESTART, UpdateAction.SET_RESOURCES:
-        assert get_warning(await plan_update(make_simulator(owned_by("example.org/v1")), action)).command == ""
+        assert get_warning(await plan_update(make_managed_simulator(owned_by("example.org/v1")), action)).command == ""
 
 
 async def pause(sim, should_stop=lambda: False):
@@ -170,7 +155,7 @@ async def pause(sim, should_stop=lambda: False):
 
 @pytest.mark.parametrize("delay", [0, 2, PAUSE_WATCH_SECONDS - 1])
 async def test_pause_that_the_manager_resets_is_blocked(delay):
-    sim = make_simulator()
+    sim = make_managed_simulator()
     reset_at = sim.time + delay
     sim.hooks.append(lambda sim: sim.time >= reset_at and setattr(sim, "partition", None))
     assert get_exit_code(await pause(sim)) == EXIT_BLOCKED
@@ -178,13 +163,13 @@ async def test_pause_that_the_manager_resets_is_blocked(delay):
 
 
 async def test_pause_that_holds_is_done_after_the_watch():
-    sim = make_simulator()
+    sim = make_managed_simulator()
     started_at = sim.time
     assert (get_exit_code(await pause(sim)), sim.partition, sim.time - started_at) == (0, 3, PAUSE_WATCH_SECONDS)
 
 
 async def test_interrupted_watch_leaves_the_pause_unverified():
-    assert (await pause(make_simulator(), lambda: True)).cause is AbortCause.OUTCOME_UNKNOWN
+    assert (await pause(make_managed_simulator(), lambda: True)).cause is AbortCause.OUTCOME_UNKNOWN
 
 
 @pytest.mark.parametrize(
@@ -197,7 +182,7 @@ async def test_interrupted_watch_leaves_the_pause_unverified():
 )
 async def test_helm_release_is_named_only_for_a_lasting_change(metadata):
     for action, count in ((UpdateAction.SET_RESOURCES, 1), (UpdateAction.RESTART, 0), (UpdateAction.PAUSE, 0)):
-        findings = (await plan_update(make_simulator(metadata), action)).findings
+        findings = (await plan_update(make_managed_simulator(metadata), action)).findings
         assert ["Helm release release " in f.text for f in findings if f.code == HELM_CODE] == [True] * count
 
 

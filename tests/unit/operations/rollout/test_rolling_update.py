@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import itertools
 import re
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.operations.rollout.helpers import TEMPLATE_PATCH, run_rollout
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator, _FakeKubeClient
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
@@ -20,21 +20,10 @@ from zktui.operations.rollout.preconditions import find_obstacles
 from zktui.operations.rollout.rolling_update import (
     AbortCause,
     RollingUpdate,
-    RolloutResult,
     RolloutStatus,
 )
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
-from zktui.operations.summary import ProgressEvent, ProgressKind
-
-TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
-
-
-async def run_rollout(
-    sim: RolloutSimulator, patch: dict[str, Any] | None = TEMPLATE_PATCH, **options: Any
-) -> tuple[RolloutResult, list[ProgressEvent]]:
-    events: list[ProgressEvent] = []
-    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=60.0, **options)
-    return await update.run(patch), events
+from zktui.operations.summary import ProgressKind
 
 
 async def test_partition_releases_members_one_by_one_from_highest_ordinal() -> None:

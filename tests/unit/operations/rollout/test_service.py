@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any, cast
-
 import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_statefulset
+from tests.unit.operations.rollout.helpers import (
+    DEPLOY_SPEC,
+    FakeApplyClient,
+    get_obstacle_codes,
+    make_service,
+    make_service_with_client,
+)
 from tests.unit.operations.rollout.simulator import RolloutSimulator
-from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.errors import ConfirmationMissingError, LeaseDeniedError, ReadOnlyError, RunStartError
 from zktui.operations.rollout.apply import to_json
 from zktui.operations.rollout.deploy import find_size_conflict
@@ -19,19 +23,8 @@ from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.rolling_update import RolloutStatus
-from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressEvent
-
-DEPLOY_SPEC = DeploySpec("default", "zk", 3)
-
-
-def make_service(sim: RolloutSimulator, *, read_only: bool = False) -> RolloutService:
-    return RolloutService(sim.make_clients(), read_only=read_only)
-
-
-def get_obstacle_codes(plan: Any) -> list[ObstacleCode]:
-    return [o.code for o in plan.obstacles]
 
 
 async def test_restart_is_planned_without_changes_and_then_executed() -> None:
@@ -110,43 +103,6 @@ async def test_read_only_mode_plans_but_does_not_execute() -> None:
 
 
 # Deploys
-
-
-class FakeApplyClient:
-    """A client in which all resources exist except `missing`. Applying the StatefulSet changes its template."""
-
-    def __init__(self, sim: RolloutSimulator, *missing: str, rejected_resource: str = "") -> None:
-        self._sim = sim
-        self._objects: Any = sim.make_clients().objects
-        self.create = self._objects.create
-        self._missing = missing
-        self._rejected_resource = rejected_resource
-        self.applied: list[str] = []
-
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
-        if resource.plural in self._missing:
-            return Rejection(404, "NotFound", "not found", 0.0)
-        return await self._objects.read(resource, namespace, name)
-
-    async def patch(
-        self, resource: ApiResource, namespace: str, name: str, patch: Document, **options
-    ) -> Reply[Document]:
-        return await self._objects.patch(resource, namespace, name, patch, **options)
-
-    async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
-        if not dry_run and resource.plural == self._rejected_resource:
-            return Rejection(403, "Forbidden", "no", 0.0)
-        if not dry_run:
-            self.applied.append(get_text(document, "kind"))
-            if resource.plural == "statefulsets":
-                self._sim.apply_patch({"spec": {"template": document["spec"]["template"]}})
-        return Success(document, 0.0)
-
-
-def make_service_with_client(sim: RolloutSimulator, client: FakeApplyClient) -> RolloutService:
-    return RolloutService(replace(sim.make_clients(), objects=cast(Any, client)), read_only=False)
 
 
 async def test_deploy_with_changed_template_replaces_members_one_by_one() -> None:

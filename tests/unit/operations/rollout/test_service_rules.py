@@ -4,10 +4,9 @@ from unittest.mock import AsyncMock
 
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_storage
+from tests.unit.operations.rollout.helpers import DATA_LOSS_CODE, get_obstacle_codes, make_service, plan_update
+from tests.unit.operations.rollout.other_writers import make_managed_simulator
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
-from tests.unit.operations.rollout.test_manager_advice import make_simulator
-from tests.unit.operations.rollout.test_service import get_obstacle_codes, make_service
-from tests.unit.operations.rollout.test_shared_gates import DATA_LOSS_CODE, plan_update
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.rolling_update import AbortCause, RolloutStatus
@@ -62,7 +61,7 @@ async def test_full_disk_is_no_finding_if_no_member_is_replaced():
     cause=AbortCause.OUTCOME_UNKNOWN,
 )
 async def test_pause_under_an_operator_while_reads_time_out(patches, is_interrupted, status, cause):
-    sim = make_simulator(patch_failures=list(patches))
+    sim = make_managed_simulator(patch_failures=list(patches))
     service, plan = make_service(sim), await plan_update(sim, UpdateAction.PAUSE)
     service.clients.objects.read = AsyncMock(side_effect=[TIMEOUT] * 100)  # A watch without an end runs out of these.
     result = await service.execute_update(plan, "", lambda _: None, lambda: is_interrupted)

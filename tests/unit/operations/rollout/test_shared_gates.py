@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_statefulset, make_storage
-from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
-from tests.unit.operations.rollout.test_rolling_update import run_rollout
+from tests.unit.operations.rollout.helpers import (
+    DATA_LOSS_CODE,
+    UNDO_PATCH,
+    make_stuck_rollout,
+    plan_update,
+    run_restart,
+    run_rollout,
+)
+from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
@@ -27,44 +32,14 @@ from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.revisions import Revision, is_rollback
-from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
+from zktui.operations.rollout.rolling_update import AbortCause, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
-from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
+from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressKind
 
-UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
 SCRIPTS = RequiredObject("ConfigMap", "scripts")
-DATA_LOSS_CODE = "data-loss:default/zk-0"
 SPEC_WITHOUT_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), durable_volumes=())
-
-
-async def plan_update(sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART) -> UpdatePlan:
-    return await RolloutService(sim.make_clients(), read_only=False).plan_update(
-        sim.make_ensemble(), UpdateRequest(action)
-    )
-
-
-async def run_restart(sim: RolloutSimulator, *acknowledged: str) -> RolloutResult:
-    """Run `rollout restart --yes --override zk`, with these codes acknowledged."""
-    plan = await plan_update(sim)
-    waivers = Waivers(acknowledged=frozenset(acknowledged))
-    service = RolloutService(sim.make_clients(), read_only=False)
-    return await service.execute_update(plan, plan.confirmation, lambda _: None, timeout=60.0, waivers=waivers)
-
-
-def make_stuck_rollout(**fields: Any) -> RolloutSimulator:
-    """Return a held rollout in which zk-2 runs the new template, and zk-1 does not start with it."""
-    sim = RolloutSimulator(
-        partition=1,
-        annotations={HELD_ANNOTATION: "0"},
-        update_revision=NEW_REVISION,
-        fails_on=("zk-1", NEW_REVISION),
-        **fields,
-    )
-    sim.servers["zk-2"].revision = sim.servers["zk-1"].revision = NEW_REVISION
-    sim.servers["zk-1"].broken = True
-    return sim
 
 
 @pytest.mark.parametrize(("spare", "partitions"), [(None, [5]), (0, [5, 4, 5])])

@@ -6,14 +6,16 @@ import itertools
 
 import pytest
 
-from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator, _FakeDynamicClient
-from tests.unit.operations.rollout.test_rolling_update import TEMPLATE_PATCH, run_rollout
-from tests.unit.operations.rollout.test_service import (
+from tests.unit.operations.rollout.helpers import (
     DEPLOY_SPEC,
+    TEMPLATE_PATCH,
     FakeApplyClient,
     make_service,
     make_service_with_client,
+    run_rollout,
 )
+from tests.unit.operations.rollout.other_writers import add_annotation, interfere, remove_partition, revert_template
+from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator, _FakeDynamicClient
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import ChangeOptions, build_progress_printer, build_result_fields, get_exit_code
 from zktui.core.interfaces import NoResponse, Success
@@ -27,39 +29,13 @@ from zktui.operations.summary import ProgressKind
 ALL = ("zk-2", "zk-1", "zk-0")
 
 
-def remove_partition(sim):
-    sim.partition = None
-
-
-def revert_template(sim):
-    sim.template, sim.update_revision = {}, OLD_REVISION
-
-
 def revert_all(sim):
     remove_partition(sim)
     revert_template(sim)
 
 
-def add_annotation(sim):
-    sim.template, sim.update_revision = {"metadata": {"annotations": {"a": "b", "c": "d"}}}, "zk-other"
-
-
 def overwrite_all(sim):
     sim.partition, sim.template, sim.update_revision = 0, {"metadata": {"labels": {"x": "y"}}}, "zk-other"
-
-
-def interfere(sim, change, when):
-    """Make the change once. The returned list then holds its time and the number of earlier patches."""
-    moment = []
-
-    def hook(_):
-        if not moment and when():
-            change(sim)
-            sim.generation += 1
-            moment.extend((sim.time, len(sim.patches)))
-
-    sim.hooks.append(hook)
-    return moment
 
 
 def render(result):

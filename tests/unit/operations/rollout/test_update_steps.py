@@ -5,6 +5,8 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_storage
+from tests.unit.operations.rollout.helpers import UNDO_PATCH, make_stuck_rollout, run_restart, run_rollout
+from tests.unit.operations.rollout.other_writers import add_annotation, interfere, remove_partition, revert_template
 from tests.unit.operations.rollout.simulator import (
     NEW_REVISION,
     OLD_REVISION,
@@ -14,9 +16,6 @@ from tests.unit.operations.rollout.simulator import (
     _FakeKubeClient,
     _FakeMemberClient,
 )
-from tests.unit.operations.rollout.test_rolling_update import run_rollout
-from tests.unit.operations.rollout.test_shared_gates import UNDO_PATCH, make_stuck_rollout, run_restart
-from tests.unit.operations.rollout.test_takeover import add_annotation, interfere, remove_partition, revert_template
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.zookeeper.types import ServerMode, Zxid
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.stored_files import RELEASED_DIR
 from tests.unit.znodes.editing import apply_edit, undo_last
 from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import ConnectionLostError
@@ -23,7 +24,6 @@ from zktui.znodes.transfer.diff import DifferenceKind, diff_trees
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
 from zktui.znodes.transfer.export_format import read_subtree
 
-RELEASED_DIR = Path(__file__).parents[1] / "released"
 HEADER, ROOT, END = b'{"format": "zktui/znodes/v1"}\n', b'{"path": "/", "text": "v"}\n', b'{"end": 1}\n'
 VALID_EXPORT = HEADER + ROOT + END
 SAMPLE = {"/": b'{"colour":"green"}', "/binary": b"\0\xff\x1f binary", "/empty": b"", "/null": None}

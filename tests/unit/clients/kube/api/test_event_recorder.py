@@ -8,9 +8,9 @@ from aiohttp import web
 
 from tests.unit.clients.kube.apiserver import FakeApiServer, make_error_response, reset_connection, respond_with
 from tests.unit.clients.kube.conftest import ConnectionFactory
+from tests.unit.clients.kube.samples import NODE_EVENT
 from zktui.core.interfaces import EventSpec, NoResponse, Rejection, Success
 
-NODE_EVENT = EventSpec("v1", "Node", "", "node-1", "uid-1", "ZktuiCordoned", "cordoned for maintenance by ann")
 STATEFULSET_EVENT = EventSpec("apps/v1", "StatefulSet", "zoo", "zk", "uid-2", "ZktuiStopped", "x" * 3000, warning=True)
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.clients.kube.api.test_pod_logs import (
+from tests.unit.clients.kube.api.log_helpers import (
     POD_PATH,
     RUNNING,
     follow_log,

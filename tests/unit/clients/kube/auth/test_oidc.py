@@ -7,8 +7,8 @@ from contextlib import closing
 import pytest
 
 from tests.unit.clients.kube.apiserver import ENDLESS_RESPONSES, FakeApiServer, respond_with, trickle
-from tests.unit.clients.kube.auth.test_renewal import make_jwt
 from tests.unit.clients.kube.conftest import WITH_TLS
+from tests.unit.clients.kube.credentials import make_jwt
 from zktui.clients.kube.auth import oidc
 from zktui.clients.kube.connect import connect
 from zktui.util.errors import ZktuiError

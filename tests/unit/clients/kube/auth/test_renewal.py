@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import base64
 import json
 import os
 import shutil
@@ -28,9 +27,8 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
 )
 from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS, ConnectionFactory
-from tests.unit.clients.kube.rest.test_endpoint import write_plugin
-from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
-from tests.unit.clients.kube.streaming.test_upgrade import respond_with_text
+from tests.unit.clients.kube.credentials import make_jwt, write_plugin
+from tests.unit.clients.kube.stream_handlers import PORT_FORWARD_PATH, respond_with_text
 from zktui.clients.kube.auth import oidc
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest import endpoint
@@ -354,11 +352,6 @@ def test_plugin_is_detached_from_terminal_after_first_login(
     assert get_accepted_token(connection) == "new"
     first_sid, renewal_sid = map(int, (tmp_path / "sessions").read_text().split())
     assert first_sid == os.getsid(0) != renewal_sid
-
-
-def make_jwt(lifetime: float) -> str:
-    claims = base64.urlsafe_b64encode(json.dumps({"exp": time.time() + lifetime}).encode()).decode()
-    return f"e30.{claims.rstrip('=')}.x"
 
 
 def test_oidc_token_is_refreshed_and_saved_to_kubeconfig(

@@ -17,8 +17,7 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, respond_with, stream_chunks
 from tests.unit.clients.kube.conftest import FAST_INTERVALS
 from tests.unit.clients.kube.proxyserver import FakeProxy, run_proxy
-from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH, make_exec_handler
-from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH, echo
+from tests.unit.clients.kube.stream_handlers import EXEC_PATH, PORT_FORWARD_PATH, echo, make_exec_handler
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.net import http1, proxy_tunnel
 from zktui.clients.kube.net.proxy import ProxyError, find_proxy

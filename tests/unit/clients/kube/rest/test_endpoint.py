@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import stat
 import threading
 from contextlib import closing
 from pathlib import Path
@@ -13,7 +12,6 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from tests.unit.clients.kube.api.test_event_recorder import NODE_EVENT
 from tests.unit.clients.kube.apiserver import (
     ANY_PATH,
     FakeApiServer,
@@ -23,6 +21,8 @@ from tests.unit.clients.kube.apiserver import (
     unauthorized,
 )
 from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS, ConnectionFactory
+from tests.unit.clients.kube.credentials import write_plugin
+from tests.unit.clients.kube.samples import NODE_EVENT
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import Success
@@ -45,14 +45,6 @@ def get_prepare_error(path: str) -> ZktuiError:
         return exc_info.value
     finally:
         connection.close()
-
-
-def write_plugin(folder: Path, body: str) -> str:
-    """Write a credential plugin with this shell script, and return the kubeconfig user that runs it."""
-    script = folder / "plugin"
-    script.write_text(f"#!/bin/sh\n{body}\n")
-    script.chmod(script.stat().st_mode | stat.S_IXUSR)
-    return "{exec: {apiVersion: client.authentication.k8s.io/v1, command: ./plugin, interactiveMode: Never}}"
 
 
 def test_missing_kubeconfig_is_usage_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

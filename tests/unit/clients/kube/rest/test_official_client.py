@@ -13,9 +13,7 @@ from aiohttp import web
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ANY_PATH, POD_KEY, respond_with, stream_chunks
 from tests.unit.clients.kube.conftest import WITH_TLS
-from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH
-from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
-from tests.unit.clients.kube.streaming.test_upgrade import make_pod_handler
+from tests.unit.clients.kube.stream_handlers import EXEC_PATH, PORT_FORWARD_PATH, make_pod_handler
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.rest import official_client
 from zktui.core.interfaces import Rejection, Success

@@ -9,13 +9,11 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, Handler, make_error_response, stall
+from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, make_error_response, stall
 from tests.unit.clients.kube.conftest import WITH_TLS, ConnectionFactory
+from tests.unit.clients.kube.stream_handlers import EXEC_PATH, SUCCESS_STATUS, make_exec_handler
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
-
-EXEC_PATH = "/api/v1/namespaces/zoo/pods/zk-0/exec"
-SUCCESS_STATUS: dict[str, Any] = {"metadata": {}, "status": "Success"}
 
 
 def make_exit_status(code: int) -> dict[str, Any]:
@@ -27,24 +25,6 @@ def make_exit_status(code: int) -> dict[str, Any]:
         "reason": "NonZeroExitCode",
         "details": {"causes": [{"reason": "ExitCode", "message": str(code)}]},
     }
-
-
-def make_exec_handler(
-    *messages: tuple[int, bytes], status: object = SUCCESS_STATUS, protocol: str = "v5.channel.k8s.io"
-) -> Handler:
-    """Return a handler that sends the (channel, bytes) messages and then `status`, or no status if that is None."""
-
-    async def handler(request: web.Request) -> web.StreamResponse:
-        ws = web.WebSocketResponse(protocols=[protocol])
-        await ws.prepare(request)
-        for channel, data in messages:
-            await ws.send_bytes(bytes([channel]) + data)
-        if status is not None:
-            await ws.send_bytes(b"\x03" + (status if isinstance(status, bytes) else json.dumps(status).encode()))
-        await ws.close()
-        return ws
-
-    return handler
 
 
 async def run_command(connection: ClusterConnection, *command: str, **options: Any) -> Reply[ExecResult]:

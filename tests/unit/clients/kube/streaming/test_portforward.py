@@ -15,42 +15,17 @@ from aiohttp import WSMsgType, web
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, make_error_response, stall
 from tests.unit.clients.kube.conftest import WITH_TLS, ConnectionFactory
+from tests.unit.clients.kube.stream_handlers import PORT_FORWARD_PATH, accept_port_forward, echo, read_all
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.streaming.websocket import BINARY, FrameError, FrameReader
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
-
-PORT_FORWARD_PATH = "/api/v1/namespaces/zoo/pods/zk-0/portforward"
-
-
-async def accept_port_forward(request: web.Request) -> web.WebSocketResponse:
-    ws = web.WebSocketResponse(protocols=["v4.channel.k8s.io"])
-    await ws.prepare(request)
-    port = int(request.query["ports"]).to_bytes(2, "little")
-    await ws.send_bytes(b"\0" + port)
-    await ws.send_bytes(b"\1" + port)
-    return ws
-
-
-async def echo(request: web.Request) -> web.StreamResponse:
-    ws = await accept_port_forward(request)
-    async for message in ws:
-        if message.type is WSMsgType.BINARY:
-            await ws.send_bytes(message.data)
-    return ws
 
 
 def dial_pod(connection: ClusterConnection) -> socket.socket:
     sock = connection.dialer.dial(POD_KEY, 2181, DEADLINE)
     sock.settimeout(DEADLINE)
     return sock
-
-
-def read_all(sock: socket.socket) -> bytes:
-    received = b""
-    while data := sock.recv(65536):
-        received += data
-    return received
 
 
 @WITH_TLS

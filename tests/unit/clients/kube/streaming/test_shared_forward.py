@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ANY_PATH, POD_KEY
-from tests.unit.clients.kube.streaming.test_upgrade import NGINX
+from tests.unit.clients.kube.stream_handlers import NGINX
 from tests.unit.clients.zookeeper.servers import REPLIES_DIR, OffsetClock, RealClock, make_ensemble, make_pod
 from zktui.clients.kube.streaming import shared_forward
 from zktui.clients.zookeeper.admin import member_poller

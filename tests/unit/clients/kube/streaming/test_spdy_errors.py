@@ -13,8 +13,7 @@ from aiohttp import web
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer
 from tests.unit.clients.kube.conftest import ConnectionFactory
-from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH, read_all
-from tests.unit.clients.kube.streaming.test_upgrade import NGINX
+from tests.unit.clients.kube.stream_handlers import NGINX, PORT_FORWARD_PATH, read_all
 from zktui.clients.kube.streaming import portforward
 from zktui.core.interfaces import DialError
 from zktui.demo.apiserver import spdy

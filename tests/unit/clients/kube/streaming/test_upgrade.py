@@ -14,7 +14,6 @@ import socket
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -33,9 +32,16 @@ from tests.unit.clients.kube.apiserver import (
     unauthorized,
 )
 from tests.unit.clients.kube.conftest import ConnectionFactory
-from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH
-from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
-from tests.unit.demo.conftest import FakeRuntime, make_member_pod
+from tests.unit.clients.kube.stream_handlers import (
+    EXEC_PATH,
+    GATEWAYS,
+    NGINX,
+    PORT_FORWARD_PATH,
+    forbid,
+    make_pod_handler,
+    respond_with_text,
+    upgrade_required,
+)
 from zktui.clients.kube.streaming import upgrade
 from zktui.clients.kube.streaming.channels import WebSocketChannels
 from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpdyChannels
@@ -44,21 +50,6 @@ from zktui.core.interfaces import DialError, Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.portforward import TUNNEL_PROTOCOL, serve_portforward
 from zktui.util import spdy
-
-
-def make_pod_handler(serve: Any) -> Handler:
-    async def handler(request: web.Request) -> web.StreamResponse:
-        info = SimpleNamespace(
-            namespace="zoo",
-            name="zk-0",
-            query=request.query,
-            get_bool_param=lambda name: request.query.get(name) == "true",
-        )
-        pod = make_member_pod("zk-0", "node-1")
-        pod["metadata"]["uid"] = POD_KEY.uid
-        return await serve(request, info, pod, FakeRuntime())
-
-    return handler
 
 
 def get_protocol(request: web.Request) -> str:
@@ -74,36 +65,6 @@ def make_gateway(reject: Handler, allowed: str, serve: Any) -> Handler:
         return await (make_pod_handler(serve) if get_protocol(request) == allowed else reject)(request)
 
     return handler
-
-
-def respond_with_text(code: int, text: str, **headers: str) -> Handler:
-    async def handler(_: web.Request) -> web.StreamResponse:
-        return web.Response(status=code, text=text, headers=headers)
-
-    return handler
-
-
-def forbid(verb: str, resource: str) -> Handler:
-    async def handler(_: web.Request) -> web.StreamResponse:
-        return make_error_response(403, "Forbidden", f'User "u" cannot {verb} resource "{resource}"')
-
-    return handler
-
-
-async def upgrade_required(_: web.Request) -> web.StreamResponse:
-    """Respond like an API server behind a gateway that drops Upgrade headers."""
-    return make_error_response(400, "BadRequest", "Upgrade request required")
-
-
-GATEWAYS = {
-    "nginx": respond_with_text(400, "<html><h1>400 Bad Request</h1></html>", Server="nginx"),
-    "unknown path": respond_with_text(404, "no such page"),
-    "no upgrade": respond_with_text(200, "welcome"),
-    "bad gateway": respond_with_text(502, ""),
-    "headers dropped": upgrade_required,
-    "connection reset": reset_connection,
-    "get forbidden": forbid("get", "pods/portforward"),
-}
 
 
 @pytest.fixture
@@ -226,9 +187,6 @@ def test_server_restart_does_not_change_protocol(server: FakeApiServer, make_con
         with pytest.raises(DialError, match="refused"):
             connection.dialer.dial(POD_KEY, 2181, 3.0)
     assert [get_protocol(request) for request in server.received] == ["WebSocket", "WebSocket"]
-
-
-NGINX = GATEWAYS["nginx"]
 
 
 def test_working_protocol_is_tried_first_after_outage(

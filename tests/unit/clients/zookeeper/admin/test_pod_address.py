@@ -19,8 +19,8 @@ from tests.unit.clients.zookeeper.servers import (
     load_reply,
     make_ensemble,
     make_pod,
+    reply_with,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import reply_with
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success

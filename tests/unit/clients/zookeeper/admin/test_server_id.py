@@ -12,16 +12,17 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
+from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
     RealClock,
     ServerFactory,
     load_reply,
+    make_disabled_reply,
     make_ensemble,
     make_pod,
+    reply_with,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import make_disabled_reply, reply_with
 from zktui.clients.zookeeper.admin.server_id import ServerIdentity, identity_from_session, parse_configuration
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError

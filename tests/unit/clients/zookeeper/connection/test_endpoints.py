@@ -4,16 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import socket
-import ssl
-import threading
 from collections.abc import AsyncGenerator, AsyncIterator, Generator
 
 import pytest
 from msgspec.structs import replace
 
-from tests.deadline import DEADLINE
-from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
 from tests.unit.clients.zookeeper.fake_admin import (
     NOT_SERVING,
     VOTERS,
@@ -21,15 +16,18 @@ from tests.unit.clients.zookeeper.fake_admin import (
     make_admin_handler,
     make_server_stats,
 )
+from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
     RealClock,
     ScriptedServer,
     ServerFactory,
     load_reply,
+    make_disabled_reply,
     make_ensemble,
     make_pod,
+    reply_with,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import make_disabled_reply, reply_with
+from tests.unit.clients.zookeeper.tls_servers import FakeTlsServer
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success
@@ -37,7 +35,7 @@ from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.quorum import assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
-from zktui.demo.certificates import CertificateAuthority, KeyPair
+from zktui.demo.certificates import CertificateAuthority
 
 NAMES: tuple[str, ...] = ("zk-0", "zk-1", "zk-2")
 ROLES: dict[str, str] = dict(zip(NAMES, ("follower", "leader", "follower"), strict=True))
@@ -155,50 +153,6 @@ async def test_removal_is_blocked_when_weights_are_unknown(make_server: ServerFa
             harness.serve_admin(name)
         for reason in await harness.get_removal_reasons():
             assert "weights; zoo.cfg: pods/exec is forbidden" in reason
-
-
-class FakeTlsServer:
-    """A TLS-only server. If `client_ca` is given, clients need a certificate that it issued."""
-
-    def __init__(self, replies: dict[bytes, str], client_ca: CertificateAuthority | None) -> None:
-        self._context = KeyPair.create_self_signed("127.0.0.1").create_server_context()
-        if client_ca is not None:
-            self._context.verify_mode = ssl.CERT_REQUIRED
-            self._context.load_verify_locations(cadata=client_ca.certificate)
-        self._replies = replies
-        self._listener = socket.create_server(("127.0.0.1", 0))
-        self.address = self._listener.getsockname()[:2]
-        self.began_with_tls: list[bool] = []
-        """Whether each connection began with a TLS handshake."""
-        self._thread = threading.Thread(target=self._serve, daemon=True)
-        self._thread.start()
-
-    def _serve(self) -> None:
-        while True:
-            try:
-                sock, _ = self._listener.accept()
-            except OSError:
-                return
-            threading.Thread(target=self._handle_connection, args=(sock,), daemon=True).start()
-
-    def _handle_connection(self, sock: socket.socket) -> None:
-        with sock, contextlib.suppress(OSError):
-            sock.settimeout(5.0)
-            # Four bytes are not yet a TLS record, so wait for more, as Netty does.
-            first = sock.recv(5, socket.MSG_PEEK)
-            self.began_with_tls.append(first[:1] == b"\x16")
-            if not self.began_with_tls[-1]:
-                while sock.recv(1024):
-                    pass
-                return
-            with self._context.wrap_socket(sock, server_side=True) as tls:
-                tls.sendall(self._replies[tls.recv(4)].encode())
-
-    def close(self) -> None:
-        with contextlib.suppress(OSError):
-            self._listener.shutdown(socket.SHUT_RDWR)
-        self._listener.close()
-        self._thread.join(DEADLINE)
 
 
 @pytest.mark.parametrize("needs_client_cert", [False, True])

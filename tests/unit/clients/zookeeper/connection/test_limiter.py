@@ -15,8 +15,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
 from tests.unit.clients.zookeeper.fake_admin import make_admin_handler
+from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
     Address,
     LocalEnsemble,
@@ -27,9 +27,9 @@ from tests.unit.clients.zookeeper.servers import (
     load_reply,
     make_ensemble,
     make_pod,
+    reply_with,
     wait_until,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import reply_with
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT
 from zktui.clients.zookeeper.connection.limiter import CountedExecutor

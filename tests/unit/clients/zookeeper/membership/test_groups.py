@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
+from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
     RealClock,

@@ -7,7 +7,7 @@ import errno
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 
 import pytest
 
@@ -18,30 +18,16 @@ from tests.unit.clients.zookeeper.servers import (
     ServerFactory,
     find_leaked_threads,
     load_reply,
+    make_disabled_reply,
     make_ensemble,
     make_pod,
+    reply_with,
 )
 from zktui.clients.zookeeper.connection.predial import DIAL_TIMEOUT
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError, NoResponse, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode
-
-Replies = dict[bytes, str]
-
-
-def reply_with(replies: Replies) -> Callable[[bytes, socket.socket], bytes | None]:
-    """Return a handler that sends `replies`, and closes a session request as a server without a quorum does."""
-
-    def reply(word: bytes, _sock: socket.socket) -> bytes | None:
-        text = replies.get(word)
-        return text.encode() if text is not None else None
-
-    return reply
-
-
-def make_disabled_reply(word: str) -> str:
-    return f"{word} is not executed because it is not in the whitelist.\n"
 
 
 @pytest.fixture

@@ -9,12 +9,7 @@ import pytest
 
 from tests.unit.core.builders import FakeClock
 from tests.unit.operations.checks.manifest_inventory import make_inventory
-from tests.unit.operations.checks.rules.test_fixes import (
-    NAMESPACE,
-    TOPOLOGIES,
-    make_server_lines,
-    make_statefulset_objects,
-)
+from tests.unit.operations.checks.topologies import NAMESPACE, TOPOLOGIES, make_server_lines, make_statefulset_objects
 from zktui.core.interfaces import ApiResource, ExecResult, LogBatch, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.core.zookeeper.test_secrets_stay_in_pod import Container
+from tests.unit.core.containers import LocalContainer
 from zktui.operations.checks.inventory.probes import find_script_path
 
 
@@ -28,7 +28,7 @@ def test_script_is_found(command, path):
 
 @pytest.mark.parametrize("line", ["echo probe-$((1 + 1))", "echo imok > promoted"])
 async def test_script_on_the_path_is_read_and_not_run(tmp_path, line):
-    container = Container(tmp_path, "ps")
+    container = LocalContainer(tmp_path, "ps")
     container.write("bin/ready.sh", f"#!/bin/sh\n{line}\n").chmod(0o755)
     inspection = await container.inspect({"spec": {"containers": [make_container("ready.sh")]}})
     assert inspection.get_output("probe ready.sh").value.endswith(line)

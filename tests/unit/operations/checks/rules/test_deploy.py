@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 import pytest
@@ -17,29 +16,18 @@ from tests.unit.operations.checks.builders import (
     make_healthy_inventory,
     run_check,
 )
+from tests.unit.operations.checks.rules.samples import (
+    APP_LABELS,
+    CLIENT_SERVICE,
+    HEADLESS_SERVICE,
+    make_pdb,
+    make_service,
+)
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.types import EnsembleConfig, Member, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.deploy import check_deployment
-
-APP_LABELS = {"app": "zk"}
-
-
-def make_service(name: str, cluster_ip: str, port: int, selector: Mapping[str, str] = APP_LABELS) -> dict[str, Any]:
-    return {
-        "metadata": {"name": name},
-        "spec": {"clusterIP": cluster_ip, "selector": selector, "ports": [{"port": port}]},
-    }
-
-
-def make_pdb(name: str = "zk-pdb", selector: Any = None, **spec: Any) -> dict[str, Any]:
-    fields = spec or {"maxUnavailable": 1}
-    selector = {"matchLabels": APP_LABELS} if selector is None else selector
-    return {"apiVersion": "policy/v1", "metadata": {"name": name}, "spec": {"selector": selector, **fields}}
-
-
-HEADLESS_SERVICE, CLIENT_SERVICE = make_service("zk-hs", "None", 2888), make_service("zk-cs", "10.96.0.10", 2181)
 
 
 def make_deployed_inventory(**overrides: Any) -> Inventory:

@@ -20,6 +20,7 @@ from tests.unit.maintenance.plan_helpers import (
 )
 from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.operations.checks.builders import list_names, list_numbers, make_healthy_inventory
+from tests.unit.operations.checks.rules.samples import NODES, make_preview_inventory
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, Plan, RemedyKind
@@ -28,21 +29,6 @@ from zktui.operations.checks.inventory.drain_preview import DRAIN_OPTIONS, Drain
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckResult
 from zktui.operations.checks.rules.maintenance import check_maintenance
-
-NODES = ("node-1", "node-2", "node-3")
-
-
-def make_preview_inventory(
-    cluster: SimWorld, edit: SnapshotEdit = no_edit, options: Options = PLAN_OPTIONS
-) -> Inventory:
-    def make_plan(*names: str) -> Plan:
-        plan = make_drain_plan(cluster, names, options, edit)
-        # The simulated servers tick fast, so their session timeouts may be shorter than a client's failover time.
-        return replace(plan, findings=tuple(f for f in plan.findings if f.code != "session-timeout"))
-
-    combined = make_plan(*NODES)
-    by_node = {name: make_plan(name) for name in NODES}
-    return replace(make_healthy_inventory(), drain_preview=Lookup(DrainPreview(combined, by_node), ""))
 
 
 def run_maintenance_checks(

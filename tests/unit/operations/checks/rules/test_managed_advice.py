@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.cases import THREE, with_paths
 from tests.unit.operations.checks.builders import PS_OUTPUT, make_exec_result, with_command_result
 from tests.unit.operations.checks.manifest_inventory import make_inventory, make_owner_references
-from tests.unit.operations.checks.rules.test_fixes import format_host, make_server_lines, make_statefulset_objects
+from tests.unit.operations.checks.topologies import format_host, make_server_lines, make_statefulset_objects
 from zktui.cli.handlers.document import format_document
 from zktui.maintenance.gates.restart_checks import check_restart_facts
 from zktui.maintenance.snapshot.dependencies import Restart

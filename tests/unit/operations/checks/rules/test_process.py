@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import make_report, make_storage
+from tests.unit.core.builders import make_storage
 from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     POD_NAMES,
@@ -22,44 +22,18 @@ from tests.unit.operations.checks.builders import (
     with_command_result,
     with_storage,
 )
-from zktui.core.zookeeper.types import Member, ServerMode
+from tests.unit.operations.checks.rules.samples import (
+    DATA_DIR_LISTING,
+    RESOURCES,
+    make_pod_document,
+    make_process_inventory,
+    make_statefulset_document,
+)
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.process import check_process
 
-DATA_DIR_LISTING = "drwxrwsr-x 4 zookeeper zookeeper 4096 Nov 23 20:00 /var/lib/zookeeper/data\n"
-RESOURCES = {"requests": {"cpu": "500m", "memory": "1Gi"}}
 ALL_PASS = dict.fromkeys(POD_NAMES, CheckResult.PASS)
-
-
-def make_pod_document(resources: Mapping[str, Any] | None = None, **security: Any) -> dict[str, Any]:
-    fields = security or {"runAsUser": 1000, "runAsNonRoot": True, "fsGroup": 1000}
-    container = {"name": "zookeeper", "resources": RESOURCES if resources is None else resources}
-    return {"spec": {"containers": [container], "securityContext": fields}, "status": {"qosClass": "Burstable"}}
-
-
-def make_statefulset_document(
-    strategy_type: str = "RollingUpdate", policy: str = "Parallel", **rolling_update: Any
-) -> dict[str, Any]:
-    strategy = {"type": strategy_type, "rollingUpdate": rolling_update}
-    return {
-        "spec": {"updateStrategy": strategy, "podManagementPolicy": policy},
-        "status": {"updateRevision": "zk-new", "currentRevision": "zk-new"},
-    }
-
-
-def make_process_inventory(leader: str = "zk-2", **overrides: Any) -> Inventory:
-    inventory = with_command_result(make_healthy_inventory(), "data-folder", make_exec_result(DATA_DIR_LISTING))
-    pods = tuple(replace(p, labels={**p.labels, "controller-revision-hash": "zk-new"}) for p in inventory.pods)
-    modes = {p.name: ServerMode.LEADER if p.name == leader else ServerMode.FOLLOWER for p in pods}
-    fields: dict[str, Any] = {
-        "pods": pods,
-        "members": tuple(Member(p, make_report(p.key, modes[p.name])) for p in pods),
-        "pod_documents": {name: make_pod_document() for name in POD_NAMES},
-        "statefulset": Lookup(make_statefulset_document(), ""),
-        **overrides,
-    }
-    return replace(inventory, **fields)
 
 
 def run_process_check(inventory: Inventory, name: str) -> Check:

@@ -30,21 +30,13 @@ from tests.unit.operations.checks.builders import (
     run_check,
     with_command_result,
 )
+from tests.unit.operations.checks.rules.samples import PS_WITH_SHELL, TUTORIAL_PROBE_SCRIPT
 from zktui.core.zookeeper.processes import parse_processes
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.inventory.probes import ProbeTarget, find_script_path, parse_probe
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.process_failure import check_process_failure
 from zktui.util.text import format_rfc3339
-
-TUTORIAL_PROBE_SCRIPT = """#!/usr/bin/env bash
-OK=$(echo ruok | nc 127.0.0.1 $1)
-if [ "$OK" == "imok" ]; then
-	exit 0
-else
-	exit 1
-fi
-"""
 
 
 def run_failure_check(inventory: Inventory, name: str) -> Check:
@@ -381,11 +373,6 @@ def test_exits_check_is_unknown_without_container_status() -> None:
     assert get_member_results(run_failure_check(inventory, "exits")) == ONE_UNKNOWN
 
 
-PS_WITH_SHELL = PS_OUTPUT.replace(
-    "zookeep+       1       0  1 20:00 ?        00:00:09 java",
-    "zookeep+       1       0  0 20:00 ?        00:00:00 sh -c start-zookeeper --servers=3\n"
-    "zookeep+       7       1  1 20:00 ?        00:00:09 /usr/bin/java",
-)
 PS_WITH_TINI = PS_WITH_SHELL.replace("sh -c start-zookeeper --servers=3", "/sbin/tini -- start-zookeeper")
 
 

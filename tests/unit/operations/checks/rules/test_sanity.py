@@ -9,31 +9,21 @@ from tests.unit.operations.checks.builders import (
     ONE_FAILS,
     ONE_UNKNOWN,
     ONE_WARNS,
-    POD_NAMES,
     get_member_results,
     list_names,
     list_numbers,
     make_healthy_inventory,
     run_check,
 )
-from zktui.core.zookeeper.types import Zxid
-from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
+from tests.unit.operations.checks.rules.samples import ZXIDS, make_check_with_read, make_write_check
+from zktui.core.zookeeper.write_check import StepFailure, WriteCheckResult
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckResult
 from zktui.operations.checks.rules.sanity import check_sanity
 from zktui.operations.checks.runner import run_checks
 
-ZXIDS = {name: Zxid(0x500000010 + n) for n, name in enumerate(POD_NAMES)}
 CONNECTION_LOST = StepFailure("the connection was lost")
 ACL_DENIED = StepFailure("not permitted by its ACL", member_at_fault=False)
-
-
-def make_write_check() -> WriteCheckResult:
-    writes = tuple(WriteResult(name, f"/zktui-sanity-1-{name}", 0.004, ZXIDS[name]) for name in POD_NAMES)
-    reads = tuple(
-        ReadResult(r, w, 0.003, 0.002, ZXIDS[w], matches=True) for r in POD_NAMES for w in POD_NAMES if r != w
-    )
-    return WriteCheckResult(writes, reads, (), 15.0)
 
 
 def make_inventory_with_write_check(write_check: WriteCheckResult) -> Inventory:
@@ -44,16 +34,6 @@ def make_check_with_write(member: str, **changes: object) -> WriteCheckResult:
     write_check = make_write_check()
     writes = tuple(replace(w, **changes) if w.member == member else w for w in write_check.writes)  # pyright: ignore[reportArgumentType]  # fields by name
     return replace(write_check, writes=writes)
-
-
-def make_check_with_read(member: str, **changes: object) -> WriteCheckResult:
-    """Return a successful write check in which the member's read of zk-0's znode has these changes."""
-    write_check = make_write_check()
-    reads = tuple(
-        replace(r, **changes) if (r.member, r.writer) == (member, "zk-0") else r  # pyright: ignore[reportArgumentType]  # fields by name
-        for r in write_check.reads
-    )
-    return replace(write_check, reads=reads)
 
 
 def run_sanity_check(inventory: Inventory, name: str) -> Check:

@@ -1,0 +1,19 @@
+"""Runs one chapter of `zktui check`, and reads its report."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.scenarios.cluster import ScenarioCluster
+
+
+def run_chapter(cluster: ScenarioCluster, chapter: str, code: int = 0) -> dict[str, Any]:
+    """Run one chapter and return its checks, keyed by their codes without the prefix."""
+    result = cluster.zktui("check", chapter, "-o", "json")
+    assert result.code == code, result
+    (ensemble,) = result.json()["ensembles"]
+    return {check["code"].partition(".")[2]: check for check in ensemble["checks"]}
+
+
+def list_messages(check: Any) -> list[str]:
+    return [evidence["message"] for evidence in check["evidence"]]

@@ -1,0 +1,28 @@
+"""Moments at which a run was interrupted, with the record and the journal to restore it from."""
+
+from __future__ import annotations
+
+from tests.unit.maintenance.cases import HOLDER, RUN_ID, THREE, TIMESTAMP, make_other_pod
+from zktui.core.kube.objects import NodeInfo
+from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkOutcome
+from zktui.maintenance.model.run import JournalEvent, NodeStep, RunStatus
+from zktui.maintenance.state.lease_record import LeaseRecord
+
+CORDONED = THREE.cordoned_by(RUN_ID)
+DRAINING = THREE.own_cordon(NodeStep.DRAIN)
+HEALTH = NodeHealth(NodeInfo("a"), NodeInfo("a"))
+MEMBER = THREE.get_pod("zk-0")
+WEB = make_other_pod("web-0")
+CORDON = ("cordon", "node-1")
+EVICTION = ("evict", MEMBER.uid)
+UNSTARTED = NodeWork()
+COMPLETED = NodeWork(outcome=WorkOutcome.COMPLETED)
+
+
+def make_record(case, **fields):
+    run = {"run_id": RUN_ID, "holder": HOLDER, "started": TIMESTAMP - 100, "status": RunStatus.RUNNING, "current": 0}
+    return LeaseRecord(options=case.options, ensembles=(case.ensemble.key,), nodes=case.node_runs, **run | fields)
+
+
+def journal(kind, node="node-1", **data):
+    return (JournalEvent(1, TIMESTAMP, kind, "", node, data=data),)

@@ -1,0 +1,104 @@
+"""Plans and runs updates of the simulated StatefulSet."""
+
+from __future__ import annotations
+
+from typing import Any, cast
+
+from msgspec.structs import replace
+
+from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
+from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
+from zktui.core.kube.unstructured import Document, get_text
+from zktui.operations.rollout.manifest import DeploySpec
+from zktui.operations.rollout.partition import HELD_ANNOTATION
+from zktui.operations.rollout.preconditions import Waivers
+from zktui.operations.rollout.rolling_update import RollingUpdate, RolloutResult
+from zktui.operations.rollout.service import RolloutService
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
+from zktui.operations.summary import ObstacleCode, ProgressEvent
+
+TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
+DEPLOY_SPEC = DeploySpec("default", "zk", 3)
+UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
+DATA_LOSS_CODE = "data-loss:default/zk-0"
+
+
+async def run_rollout(
+    sim: RolloutSimulator, patch: dict[str, Any] | None = TEMPLATE_PATCH, **options: Any
+) -> tuple[RolloutResult, list[ProgressEvent]]:
+    events: list[ProgressEvent] = []
+    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=60.0, **options)
+    return await update.run(patch), events
+
+
+def make_service(sim: RolloutSimulator, *, read_only: bool = False) -> RolloutService:
+    return RolloutService(sim.make_clients(), read_only=read_only)
+
+
+def get_obstacle_codes(plan: Any) -> list[ObstacleCode]:
+    return [o.code for o in plan.obstacles]
+
+
+class FakeApplyClient:
+    """A client in which all resources exist except `missing`. Applying the StatefulSet changes its template."""
+
+    def __init__(self, sim: RolloutSimulator, *missing: str, rejected_resource: str = "") -> None:
+        self._sim = sim
+        self._objects: Any = sim.make_clients().objects
+        self.create = self._objects.create
+        self._missing = missing
+        self._rejected_resource = rejected_resource
+        self.applied: list[str] = []
+
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+        if resource.plural in self._missing:
+            return Rejection(404, "NotFound", "not found", 0.0)
+        return await self._objects.read(resource, namespace, name)
+
+    async def patch(
+        self, resource: ApiResource, namespace: str, name: str, patch: Document, **options
+    ) -> Reply[Document]:
+        return await self._objects.patch(resource, namespace, name, patch, **options)
+
+    async def apply(
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Document]:
+        if not dry_run and resource.plural == self._rejected_resource:
+            return Rejection(403, "Forbidden", "no", 0.0)
+        if not dry_run:
+            self.applied.append(get_text(document, "kind"))
+            if resource.plural == "statefulsets":
+                self._sim.apply_patch({"spec": {"template": document["spec"]["template"]}})
+        return Success(document, 0.0)
+
+
+def make_service_with_client(sim: RolloutSimulator, client: FakeApplyClient) -> RolloutService:
+    return RolloutService(replace(sim.make_clients(), objects=cast(Any, client)), read_only=False)
+
+
+async def plan_update(sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART) -> UpdatePlan:
+    return await RolloutService(sim.make_clients(), read_only=False).plan_update(
+        sim.make_ensemble(), UpdateRequest(action)
+    )
+
+
+async def run_restart(sim: RolloutSimulator, *acknowledged: str) -> RolloutResult:
+    """Run `rollout restart --yes --override zk`, with these codes acknowledged."""
+    plan = await plan_update(sim)
+    waivers = Waivers(acknowledged=frozenset(acknowledged))
+    service = RolloutService(sim.make_clients(), read_only=False)
+    return await service.execute_update(plan, plan.confirmation, lambda _: None, timeout=60.0, waivers=waivers)
+
+
+def make_stuck_rollout(**fields: Any) -> RolloutSimulator:
+    """Return a held rollout in which zk-2 runs the new template, and zk-1 does not start with it."""
+    sim = RolloutSimulator(
+        partition=1,
+        annotations={HELD_ANNOTATION: "0"},
+        update_revision=NEW_REVISION,
+        fails_on=("zk-1", NEW_REVISION),
+        **fields,
+    )
+    sim.servers["zk-2"].revision = sim.servers["zk-1"].revision = NEW_REVISION
+    sim.servers["zk-1"].broken = True
+    return sim
