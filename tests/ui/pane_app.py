@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
-from collections.abc import Callable
 from typing import cast
 
 from textual.app import ComposeResult
@@ -12,19 +9,10 @@ from textual.content import Content
 from textual.pilot import Pilot
 from textual.widget import Widget
 
-from tests.deadline import DEADLINE
 from zktui.core.log_buffer import LogLine
 from zktui.tui.support.theme import THEMES
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp
-
-
-async def wait_until(condition: Callable[[], object], description: str = "the condition") -> None:
-    """Wait until `condition` is true, and fail after `DEADLINE` seconds."""
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out after {DEADLINE} s waiting for {description}"
-        await asyncio.sleep(0.005)
 
 
 class PaneApp(OrderedKeysApp):

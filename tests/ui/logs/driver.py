@@ -8,7 +8,8 @@ from contextlib import asynccontextmanager
 from textual.pilot import Pilot
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import PaneApp, get_border_title, wait_until
+from tests.ui.pane_app import PaneApp, get_border_title
+from tests.waiting import wait_until
 from zktui.core.cache.view import EnsembleView
 from zktui.session import Session
 from zktui.tui.logs.pane import LogPane

@@ -8,7 +8,8 @@ from contextlib import asynccontextmanager
 import pytest
 from rich.segment import Segment
 
-from tests.ui.pane_app import PaneApp, make_log_line, read_lines, wait_until
+from tests.ui.pane_app import PaneApp, make_log_line, read_lines
+from tests.waiting import wait_until
 from zktui.tui.logs import wrapping
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.widgets.page import Page

@@ -7,7 +7,8 @@ import random
 
 import pytest
 
-from tests.ui.pane_app import PaneApp, wait_until
+from tests.ui.pane_app import PaneApp
+from tests.waiting import wait_until
 from zktui.core.log_buffer import LogLine
 from zktui.logs import backfill, stream
 from zktui.logs.buffer import LogBuffer

@@ -11,7 +11,8 @@ from textual.widget import Widget
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.logs.driver import open_log_pane
-from tests.ui.pane_app import PaneApp, read_lines, type_text, wait_until
+from tests.ui.pane_app import PaneApp, read_lines, type_text
+from tests.waiting import wait_until
 from zktui.core.deltas import SourceKind
 from zktui.logs.stream import END_MARKER_DELAY
 from zktui.session import Session

@@ -9,7 +9,8 @@ import pytest
 from textual.pilot import Pilot
 from textual.signal import Signal
 
-from tests.ui.pane_app import PaneApp, make_log_line, read_lines, wait_until
+from tests.ui.pane_app import PaneApp, make_log_line, read_lines
+from tests.waiting import wait_until
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.tui.logs import base_view

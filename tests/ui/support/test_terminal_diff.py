@@ -12,7 +12,7 @@ from textual._compositor import ChopsUpdate, Compositor, LayoutUpdate
 from textual.geometry import Region
 from textual.strip import Strip
 
-from tests.ui.pane_app import wait_until
+from tests.waiting import wait_until
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.support.terminal_diff import TerminalDiffFilter

@@ -8,8 +8,9 @@ from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import wait_for_paint
-from tests.ui.pane_app import PaneApp, wait_until
+from tests.ui.pane_app import PaneApp
 from tests.ui.znodes.driver import open_znode_pane, send_burst, wait_for_toasts
+from tests.waiting import wait_until
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.pane import LogPane

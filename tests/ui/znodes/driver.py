@@ -12,7 +12,8 @@ from textual.pilot import Pilot
 from textual.widgets._toast import Toast  # Textual does not export the toast widget
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import PaneApp, get_border_title, read_lines, wait_until
+from tests.ui.pane_app import PaneApp, get_border_title, read_lines
+from tests.waiting import wait_until
 from zktui.session import Session
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.znodes import edit

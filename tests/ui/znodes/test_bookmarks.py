@@ -5,8 +5,9 @@ from __future__ import annotations
 from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import type_text, wait_until
+from tests.ui.pane_app import type_text
 from tests.ui.znodes.driver import open_znode_pane
+from tests.waiting import wait_until
 from zktui.session import Session
 
 PATHS = ("/brokers/ids/0", "/brokers/ids/10", "/brokers/topics", "/brokers-old", "/config")

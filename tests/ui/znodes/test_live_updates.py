@@ -10,8 +10,9 @@ from types import SimpleNamespace
 import pytest
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import read_lines, type_text, wait_until
+from tests.ui.pane_app import read_lines, type_text
 from tests.ui.znodes.driver import open_znode_pane, wait_for_toasts
+from tests.waiting import wait_until
 from zktui.core.interfaces import BrowserError
 from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session

@@ -10,8 +10,9 @@ from msgspec.structs import replace
 from textual.widgets import Input
 
 from tests.ui.fakes import FakeBrowserSession, FakeWorld
-from tests.ui.pane_app import read_lines, type_text, wait_until
+from tests.ui.pane_app import read_lines, type_text
 from tests.ui.znodes.driver import open_znode_pane, wait_for_toasts
+from tests.waiting import wait_until
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import BrowserError
 from zktui.core.kube.objects import Pod

@@ -10,9 +10,10 @@ import pytest
 from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import read_lines, type_text, wait_until
+from tests.ui.pane_app import read_lines, type_text
 from tests.ui.znodes.driver import open_znode_pane, stub_editor, wait_for_texts
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
+from tests.waiting import wait_until
 from zktui.core.interfaces.znodes import CreateMode, SetDataOp, WatchEventType
 from zktui.tui.znodes.diff import DiffScreen
 from zktui.znodes.edit.conflict import has_conflict_markers, merge_with_markers

@@ -8,11 +8,11 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from tests.ui.pane_app import wait_until
 from tests.ui.znodes.driver import open_znode_pane, send_burst, stub_editor, wait_for_texts
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from tests.unit.znodes.editing import apply_edit
 from tests.unit.znodes.fake_client import FakeZnodeClient
+from tests.waiting import wait_until
 from zktui.core.interfaces.znodes import (
     AclEntry,
     ConnectionLostError,

@@ -19,7 +19,8 @@ from tests.unit.clients.kube.apiserver import ANY_PATH, make_page, route_by_quer
 from tests.unit.clients.kube.apiserver import respond_with as respond
 from tests.unit.clients.kube.conftest import collect_deltas, make_connection, server
 from tests.unit.clients.zookeeper.conftest import distribution, make_server
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_pod
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_pod
+from tests.unit.clocks import RealClock
 from tests.unit.util.debug_files import logging_to, patient_close, read_messages
 from zktui.cli.commands import status
 from zktui.cli.debug_flag import describe_invocation

@@ -1,4 +1,4 @@
-"""Builders of domain objects, and a fake clock, for the tests of the core model."""
+"""Builders of domain objects for the tests of the core model."""
 
 from __future__ import annotations
 
@@ -18,22 +18,6 @@ from zktui.core.zookeeper.types import (
 )
 
 LABELS = {"app": "zk"}
-
-
-class FakeClock:
-    """A clock that advances only when the test sets `time` or calls `sleep`."""
-
-    def __init__(self, now: float = 1000.0) -> None:
-        self.time = now
-
-    def now(self) -> float:
-        return self.time
-
-    def timestamp(self) -> float:
-        return 1_700_000_000.0 + self.time
-
-    async def sleep(self, seconds: float) -> None:
-        self.time += seconds
 
 
 def make_statefulset(name: str = "zk", image: str = "zookeeper:3.9", **changes: object) -> StatefulSet:

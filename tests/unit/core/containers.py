@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
-from tests.unit.core.builders import FakeClock
+from tests.unit.clocks import FakeClock
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.operations.checks.inventory.containers import ContainerInspector

@@ -12,7 +12,6 @@ from typing import Any
 import aiohttp
 import pytest
 
-from tests.deadline import DEADLINE
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.certificates import KeyPair
 from zktui.demo.kubelet.runtime import ExecProcess, PodLogOptions
@@ -199,9 +198,3 @@ def create_client_context(certificate: KeyPair) -> ssl.SSLContext:
 def find_stub_distribution(_progress: ProgressCallback) -> ZooKeeperDistribution:
     """Replace `find_distribution` in tests that start a cluster without members, so that they need no Java."""
     return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
-
-
-async def wait_until(predicate: Callable[[], object]) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not predicate():  # noqa: ASYNC110 - the state can only be polled
-            await asyncio.sleep(0.01)

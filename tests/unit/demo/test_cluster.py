@@ -15,7 +15,8 @@ import pytest
 import yaml
 
 from tests.deadline import DEADLINE
-from tests.unit.demo.conftest import find_stub_distribution, wait_until
+from tests.unit.demo.conftest import find_stub_distribution
+from tests.waiting import wait_until
 from zktui.cli import bootstrap, main, parser
 from zktui.cli.demo_launcher import launch_demo
 from zktui.demo import __main__ as demo_main

@@ -12,7 +12,8 @@ import aiohttp
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.demo.conftest import create_client_context, find_stub_distribution, wait_until
+from tests.unit.demo.conftest import create_client_context, find_stub_distribution
+from tests.waiting import wait_until
 from zktui.demo import node_faults
 from zktui.demo.cluster import DemoCluster
 from zktui.demo.fault_client import CONTROL_PATH

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import wait_until
+from tests.waiting import wait_until
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import InitContainer, Pod
 from zktui.core.log_buffer import LogLine

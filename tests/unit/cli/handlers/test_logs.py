@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
-from tests.ui.pane_app import wait_until
+from tests.waiting import wait_until
 from zktui.cli.handlers.log_format import TextFormatter, should_use_color
 from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.core.deltas import SourceKind

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import os
@@ -26,26 +25,6 @@ from zktui.demo.kubelet.process import _die_with_parent
 Address = tuple[str, int]
 REPLIES_DIR = Path(__file__).parent / "replies"
 Replies = dict[bytes, str]
-
-
-class RealClock:
-    def now(self) -> float:
-        return time.monotonic()
-
-    def timestamp(self) -> float:
-        return time.time()
-
-    async def sleep(self, seconds: float) -> None:
-        await asyncio.sleep(seconds)
-
-
-class OffsetClock(RealClock):
-    """A real clock whose monotonic time has an offset that tests advance."""
-
-    offset = 0.0
-
-    def now(self) -> float:
-        return super().now() + self.offset
 
 
 class LoopbackDialer:
@@ -220,13 +199,6 @@ def make_ensemble() -> Ensemble:
 
 def load_reply(name: str) -> str:
     return (REPLIES_DIR / f"{name}.txt").read_text()
-
-
-async def wait_until(condition: Callable[[], object], description: str = "the condition") -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {description}"
-        await asyncio.sleep(0.01)
 
 
 def find_leaked_threads(before: set[threading.Thread]) -> list[str]:

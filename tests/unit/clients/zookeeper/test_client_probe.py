@@ -16,14 +16,9 @@ from kazoo.security import OPEN_ACL_UNSAFE, make_acl  # pyright: ignore[reportUn
 from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.unit.clients.zookeeper.servers import (
-    LocalEnsemble,
-    LoopbackDialer,
-    RealClock,
-    make_ensemble,
-    make_pod,
-    wait_until,
-)
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient

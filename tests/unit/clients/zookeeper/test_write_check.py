@@ -12,7 +12,8 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl  # pyright: ignore[reportUnknownVariableType] - untyped
 
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper import write_check
 from zktui.clients.zookeeper.write_check import SessionWriteChecker
 from zktui.core.interfaces import DialError, NoResponse, Rejection, Success

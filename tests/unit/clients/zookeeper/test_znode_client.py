@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import socket
 import threading
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
 
-from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, ScriptedServer, make_ensemble, make_pod
+from tests.waiting import block_until
 from zktui.clients.zookeeper.znode_connect import InvalidAddressError, PodConnector, connect, parse_connect_string
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.znodes import (
@@ -103,9 +102,9 @@ def test_recursive_watch_reports_changes_and_session_loss(connect_string: str, c
     client.commit([SetDataOp("/w/a", b"1", 0)])
     client.commit([DeleteOp("/w/a", 1)])
     expected = [(WatchEventType.CREATED, "/a"), (WatchEventType.CHANGED, "/a"), (WatchEventType.DELETED, "/a")]
-    _wait_until(lambda: events == expected, events)
+    block_until(lambda: events == expected, events)
     watcher.close()
-    _wait_until(lambda: events[3:4] == [(WatchEventType.SESSION_LOST, "/")], events)
+    block_until(lambda: events[3:4] == [(WatchEventType.SESSION_LOST, "/")], events)
     with pytest.raises(ConnectionLostError):
         watcher.read(["/"])
 
@@ -192,13 +191,6 @@ def test_connect_to_non_zookeeper_server_fails() -> None:
             connect("{}:{}".format(*server.address), ClientCredentials())
     finally:
         server.close()
-
-
-def _wait_until(condition: object, message: object) -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not condition():  # type: ignore[operator]
-        assert time.monotonic() < deadline, message
-        time.sleep(0.01)
 
 
 def test_threads_sharing_client_get_their_own_replies(client):

@@ -7,7 +7,8 @@ import asyncio
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.core.builders import FakeClock, make_budget, make_config, make_pod, make_report, make_statefulset
+from tests.unit.clocks import FakeClock
+from tests.unit.core.builders import make_budget, make_config, make_pod, make_report, make_statefulset
 from zktui.core.cache.store import Store, natural_sort_key
 from zktui.core.cache.view import SourceState
 from zktui.core.deltas import (

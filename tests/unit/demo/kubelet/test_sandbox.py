@@ -15,7 +15,8 @@ from typing import Any, cast
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.demo.conftest import find_stub_distribution, wait_until
+from tests.unit.demo.conftest import find_stub_distribution
+from tests.waiting import wait_until
 from zktui.demo.cluster import DemoCluster, IsolationError
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.container import RunningContainer

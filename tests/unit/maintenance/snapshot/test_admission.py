@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from tests.unit.core.builders import FakeClock
+from tests.unit.clocks import FakeClock
 from tests.unit.maintenance.cases import NOW, THREE
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.zookeeper.types import MemberDetail, MemberStorage

@@ -3,7 +3,7 @@
 from unittest.mock import AsyncMock
 
 from tests.tables import for_each, row
-from tests.unit.core.builders import FakeClock
+from tests.unit.clocks import FakeClock
 from tests.unit.maintenance.cases import DENIED, FAILED, NOW, THREE, TIMESTAMP, seen
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Container, PodSpec

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.tables import for_each, row
-from tests.unit.core.builders import FakeClock
+from tests.unit.clocks import FakeClock
 from tests.unit.maintenance.cases import FAILED, NOW, OPEN_PATH, THREE, TIMESTAMP, UNREAD, with_paths
 from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus

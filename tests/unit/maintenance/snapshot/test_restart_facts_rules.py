@@ -5,7 +5,8 @@ from unittest.mock import AsyncMock
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.core.builders import FakeClock, make_storage
+from tests.unit.clocks import FakeClock
+from tests.unit.core.builders import make_storage
 from tests.unit.maintenance.cases import NOW, ONE
 from zktui.core.interfaces import NoResponse
 from zktui.core.kube.objects import Container, PodSpec

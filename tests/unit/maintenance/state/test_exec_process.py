@@ -17,6 +17,8 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.cluster import run_in_pty
+from tests.unit.clocks import FakeClock
+from tests.waiting import wait_until
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus
@@ -42,17 +44,10 @@ os._exit(0)
 """Starts a command and exits without any cleanup."""
 
 
-class ManualClock:
+class SleepCountingClock(FakeClock):
     """A clock that only the test advances. Its sleeps are short and real."""
 
-    time = 0.0
     sleep_count = 0
-
-    def now(self) -> float:
-        return self.time
-
-    def timestamp(self) -> float:
-        return self.time
 
     async def sleep(self, seconds: float) -> None:
         self.sleep_count += 1
@@ -64,7 +59,7 @@ class Shell:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.clock = ManualClock()
+        self.clock = SleepCountingClock(0.0)
         self.launcher = ShellLauncher(folder, CONTEXT, self.clock)
         self.lines: list[str] = []
         self.output_path = get_output_path(folder, RUN, NODE.name, 1)
@@ -90,12 +85,6 @@ class Shell:
         target = self.clock.sleep_count + 3
         await wait_until(lambda: task.done() or self.clock.sleep_count >= target)
         assert not task.done()
-
-
-async def wait_until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not condition():  # noqa: ASYNC110 - it depends on another process
-            await asyncio.sleep(0.01)
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.core.builders import FakeClock
+from tests.unit.clocks import FakeClock
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError

@@ -59,7 +59,7 @@ def log_in(monkeypatch: pytest.MonkeyPatch) -> Iterator[ConnectionFactory]:
         connection.close()
 
 
-class FakeClock:
+class FakeTimeModule:
     """A stand-in for the `time` module whose wall clock can be advanced, so that credentials expire at once."""
 
     monotonic = staticmethod(time.monotonic)
@@ -73,8 +73,8 @@ class FakeClock:
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
-    fake_clock = FakeClock()
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeTimeModule:
+    fake_clock = FakeTimeModule()
     for module in (endpoint, oidc):
         monkeypatch.setattr(module, "time", fake_clock)
     return fake_clock
@@ -169,7 +169,7 @@ def set_plugin_status(folder: Path, **fields: str) -> None:
 
 
 def test_slow_plugin_renews_in_background(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     accept_only(server, "one", "two")
     set_plugin_status(tmp_path, token="one", expirationTimestamp=format_one_hour_from_now())
@@ -211,7 +211,7 @@ def test_concurrent_requests_share_one_renewal(
     server: FakeApiServer,
     tmp_path: Path,
     log_in: ConnectionFactory,
-    clock: FakeClock,
+    clock: FakeTimeModule,
     monkeypatch: pytest.MonkeyPatch,
     has_expiry: bool,
 ) -> None:
@@ -240,7 +240,7 @@ def wait_for_file(file: Path) -> None:
 
 
 def test_failed_early_renewal_is_reported_only_after_expiry(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     accept_only(server, "one")
     set_plugin_status(tmp_path, token="one", expirationTimestamp=format_one_hour_from_now())
@@ -307,7 +307,7 @@ def test_long_token_echoed_by_gateway_is_not_leaked(
 
 
 def test_renewed_certificate_replaces_client(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     def make_certificate_status() -> dict[str, str]:
         key_pair = KeyPair.create_self_signed("me")
@@ -355,7 +355,7 @@ def test_plugin_is_detached_from_terminal_after_first_login(
 
 
 def test_oidc_token_is_refreshed_and_saved_to_kubeconfig(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     first, second = make_jwt(3600), make_jwt(7200)
     accept_only(server, first, second)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from types import SimpleNamespace
 
 import pytest
 from aiohttp import web
@@ -12,7 +13,9 @@ from msgspec.structs import replace
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ANY_PATH, POD_KEY
 from tests.unit.clients.kube.stream_handlers import NGINX
-from tests.unit.clients.zookeeper.servers import REPLIES_DIR, OffsetClock, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import REPLIES_DIR, make_ensemble, make_pod
+from tests.unit.clocks import FakeClock, RealClock
+from tests.waiting import wait_until
 from zktui.clients.kube.streaming import shared_forward
 from zktui.clients.zookeeper.admin import member_poller
 from zktui.clients.zookeeper.connection import predial, shared_tunnels
@@ -96,12 +99,6 @@ class Runtime:
                     ):
                         await write(reply)
         self.closed_tunnels += 1
-
-
-async def wait_until(condition) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not condition():  # noqa: ASYNC110 - another thread changes it
-            await asyncio.sleep(0.01)
 
 
 async def poll(members, timeout=DEADLINE):
@@ -198,33 +195,28 @@ async def test_failed_member_is_confirmed_and_gets_no_new_tunnel(runtime, member
 
 @pytest.mark.parametrize(("state", "tries"), [({}, 3), ({"ready": False}, 2), ({"deleting_since": 1.0}, 1)])
 async def test_refusal_stands_while_a_server_starts_or_has_shut_down(server, make_connection, state, tries) -> None:
-    class StoppedClock(OffsetClock):
-        def now(self) -> float:
-            return self.offset
-
-    runtime, clock = Runtime(server, "none"), StoppedClock()
+    runtime = Runtime(server, "none")
+    clock = FakeClock(0.0)
     runtime.member, members = "killed", PodMemberClient(make_connection().dialer, clock)
-    for clock.offset in (0.0, 0.4, 2.9):
+    for clock.time in (0.0, 0.4, 2.9):
         report = await members.poll(ENSEMBLE, replace(POD, **state), DEADLINE)
-        assert (report.mode, report.at) == (ServerMode.UNREACHABLE, clock.offset)
+        assert (report.mode, report.at) == (ServerMode.UNREACHABLE, clock.time)
     assert runtime.singles == tries
-    runtime.member, clock.offset = "serving", 3.5
+    runtime.member, clock.time = "serving", 3.5
     assert (await members.poll(ENSEMBLE, replace(POD, **state), DEADLINE)).mode is ServerMode.FOLLOWER
     members.close(1.0)
 
 
 def test_new_connection_gets_the_rest_of_the_timeout(server, make_connection, monkeypatch) -> None:
-    class Clock:
-        now = time.monotonic()
-
+    clock = FakeClock(time.monotonic())
     Runtime(server, TUNNEL_PROTOCOL)
     dialer, timeouts = make_connection().dialer, []
     tunnels = shared_tunnels.SharedTunnels(predial.ConnectionLimiter(dialer), dialer)
-    monkeypatch.setattr(shared_tunnels, "time", type("Time", (), {"monotonic": staticmethod(lambda: Clock.now)}))
+    monkeypatch.setattr(shared_tunnels, "time", SimpleNamespace(monotonic=clock.now))
 
     def send(stream, timeout):
         if stream is not None:
-            Clock.now += 0.3
+            clock.time += 0.3
             raise TunnelLostError
         timeouts.append(timeout)
 

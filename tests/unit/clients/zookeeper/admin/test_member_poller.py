@@ -11,13 +11,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import (
-    REPLIES_DIR,
-    LoopbackDialer,
-    OffsetClock,
-    ServerFactory,
-    make_pod,
-)
+from tests.unit.clients.zookeeper.servers import REPLIES_DIR, LoopbackDialer, ServerFactory, make_pod
+from tests.unit.clocks import OffsetClock
 from zktui.clients.zookeeper.admin import member_poller
 from zktui.clients.zookeeper.admin.member_poller import MemberPoller
 from zktui.clients.zookeeper.connection.endpoints import Endpoint

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from tests.unit.clients.zookeeper.fake_admin import VOTERS, FakePortDialer, make_admin_handler, make_server_stats
 from tests.unit.clients.zookeeper.servers import (
-    RealClock,
     ScriptedServer,
     ServerFactory,
     load_reply,
@@ -21,6 +20,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
     reply_with,
 )
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
-    RealClock,
     ServerFactory,
     load_reply,
     make_disabled_reply,
@@ -23,6 +22,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
     reply_with,
 )
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.admin.server_id import ServerIdentity, identity_from_session, parse_configuration
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError

@@ -12,8 +12,9 @@ import pytest
 
 from tests.unit.clients.zookeeper.fake_admin import FakePortDialer
 from tests.unit.clients.zookeeper.fake_executor import run_with_fake_files
-from tests.unit.clients.zookeeper.servers import RealClock, load_reply, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import load_reply, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.tls_servers import FakeTlsServer
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import PodKey

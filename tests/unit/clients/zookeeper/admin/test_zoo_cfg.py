@@ -12,13 +12,13 @@ from tests.unit.clients.zookeeper.fake_executor import (
 )
 from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
-    RealClock,
     ServerFactory,
     load_reply,
     make_ensemble,
     make_pod,
     reply_with,
 )
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import NoResponse, Reply, Success
 from zktui.core.zookeeper.types import EnsembleConfig

@@ -18,7 +18,6 @@ from tests.unit.clients.zookeeper.fake_admin import (
 )
 from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
-    RealClock,
     ScriptedServer,
     ServerFactory,
     load_reply,
@@ -28,6 +27,7 @@ from tests.unit.clients.zookeeper.servers import (
     reply_with,
 )
 from tests.unit.clients.zookeeper.tls_servers import FakeTlsServer
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success

@@ -21,15 +21,15 @@ from tests.unit.clients.zookeeper.servers import (
     Address,
     LocalEnsemble,
     LoopbackDialer,
-    RealClock,
     ScriptedServer,
     ServerFactory,
     load_reply,
     make_ensemble,
     make_pod,
     reply_with,
-    wait_until,
 )
+from tests.unit.clocks import RealClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT
 from zktui.clients.zookeeper.connection.limiter import CountedExecutor

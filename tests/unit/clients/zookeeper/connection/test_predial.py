@@ -2,38 +2,22 @@
 
 from __future__ import annotations
 
-import asyncio
 import socket
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import find_leaked_threads
+from tests.unit.clocks import FakeClock
+from tests.waiting import block_until
 from zktui.clients.zookeeper.connection import predial
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
 
 POD_KEY = PodKey("default", "zk-0", "uid-0")
-
-
-class FakeClock:
-    """A clock that the test sets."""
-
-    def __init__(self) -> None:
-        self.at = 1000.0
-
-    def now(self) -> float:
-        return self.at
-
-    def timestamp(self) -> float:
-        return self.at
-
-    async def sleep(self, seconds: float) -> None:
-        await asyncio.sleep(seconds)
 
 
 class SlowDialer:
@@ -53,17 +37,10 @@ class SlowDialer:
         assert self.unblocked.wait(DEADLINE)
         if self.error is not None:
             raise self.error
-        self.clock.at += self.latency if len(self.server_socks) < self.slow_dials else 0.0
+        self.clock.time += self.latency if len(self.server_socks) < self.slow_dials else 0.0
         client_sock, server_sock = socket.socketpair()
         self.server_socks.append(server_sock)
         return client_sock
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.002)
 
 
 @pytest.fixture
@@ -97,8 +74,8 @@ def is_closed_by_client(server_sock: socket.socket) -> bool:
 
 def test_next_connection_is_dialed_in_advance(pool: PredialPool, dialer: SlowDialer) -> None:
     first = pool.acquire(POD_KEY, 2181, 1.5)
-    wait_until(lambda: len(dialer.server_socks) == 2)
-    wait_until(lambda: pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    block_until(lambda: len(dialer.server_socks) == 2)
+    block_until(lambda: pool.estimate_wait(POD_KEY, 2181) == 0.0)
     dialer.unblocked.clear()  # block further dials
     second = pool.acquire(POD_KEY, 2181, 1.5)
     assert (first.predialed, second.predialed) == (False, True)
@@ -121,12 +98,12 @@ def test_poll_after_a_pause_leaves_no_unused_connection(
     def send_request() -> bool:
         connection = pool.acquire(POD_KEY, 2181, 1.5)
         connection.sock.close()
-        wait_until(lambda: not pool._states[POD_KEY, 2181].dials)
+        block_until(lambda: not pool._states[POD_KEY, 2181].dials)
         return connection.predialed
 
     send_request()
     for _ in range(3):
-        clock.at += 10
+        clock.time += 10
         dialed = len(dialer.server_socks)
         assert [send_request(), send_request()] == [False, True]
         assert len(dialer.server_socks) == dialed + 2
@@ -141,7 +118,7 @@ def test_dial_outlives_timed_out_request(
     with pytest.raises(DialError, match="timed out"):
         pool.acquire(POD_KEY, 2181, 0.0)
     dialer.unblocked.set()
-    wait_until(lambda: bool(dialer.server_socks) and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    block_until(lambda: bool(dialer.server_socks) and pool.estimate_wait(POD_KEY, 2181) == 0.0)
     connection = pool.acquire(POD_KEY, 2181, 0.0)
     assert connection.predialed
     connection.sock.close()
@@ -149,13 +126,13 @@ def test_dial_outlives_timed_out_request(
 
 def test_closed_or_expired_connection_is_not_used(pool: PredialPool, dialer: SlowDialer, clock: FakeClock) -> None:
     pool.acquire(POD_KEY, 2181, 1.5).sock.close()
-    wait_until(lambda: len(dialer.server_socks) == 2 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    block_until(lambda: len(dialer.server_socks) == 2 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
     dialer.server_socks[1].close()  # the server has exited
     connection = pool.acquire(POD_KEY, 2181, 1.5)
     assert not connection.predialed
     connection.sock.close()
-    wait_until(lambda: len(dialer.server_socks) == 4 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
-    clock.at += predial.MAX_IDLE_SECONDS  # ZooKeeper is about to close it
+    block_until(lambda: len(dialer.server_socks) == 4 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    clock.time += predial.MAX_IDLE_SECONDS  # ZooKeeper is about to close it
     connection = pool.acquire(POD_KEY, 2181, 1.5)
     assert not connection.predialed
     assert is_closed_by_client(dialer.server_socks[3])
@@ -165,13 +142,13 @@ def test_closed_or_expired_connection_is_not_used(pool: PredialPool, dialer: Slo
 def test_idle_connection_is_closed(pool: PredialPool, dialer: SlowDialer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(predial, "MAX_IDLE_SECONDS", 0.05)
     pool.acquire(POD_KEY, 2181, 1.5).sock.close()
-    wait_until(lambda: len(dialer.server_socks) == 2)
+    block_until(lambda: len(dialer.server_socks) == 2)
     assert is_closed_by_client(dialer.server_socks[1])
 
 
 def test_close_closes_idle_connections_and_rejects_requests(pool: PredialPool, dialer: SlowDialer) -> None:
     connection = pool.acquire(POD_KEY, 2181, 1.5)
-    wait_until(lambda: len(dialer.server_socks) == 2)
+    block_until(lambda: len(dialer.server_socks) == 2)
     pool.close()
     assert is_closed_by_client(dialer.server_socks[1])
     with pytest.raises(DialError, match="shutting down"):
@@ -190,7 +167,7 @@ def test_dial_error_is_propagated(pool: PredialPool, dialer: SlowDialer) -> None
 def test_number_of_predials_scales_with_dial_latency(pool: PredialPool, dialer: SlowDialer, clock: FakeClock) -> None:
     dialer.latency, dialer.slow_dials = 2.4, 1  # three round trips of 800 ms
     pool.acquire(POD_KEY, 2181, 1.5, wait_for_dial=True).sock.close()
-    wait_until(lambda: len(dialer.server_socks) == 4 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    block_until(lambda: len(dialer.server_socks) == 4 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
     connection = pool.acquire(POD_KEY, 2181, 1.5)
     assert connection.predialed
     connection.sock.close()

@@ -8,13 +8,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import (
-    LoopbackDialer,
-    RealClock,
-    ServerFactory,
-    make_ensemble,
-    make_pod,
-)
+from tests.unit.clients.zookeeper.servers import LoopbackDialer, ServerFactory, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success

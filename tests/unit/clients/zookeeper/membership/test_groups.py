@@ -10,13 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
-from tests.unit.clients.zookeeper.servers import (
-    LoopbackDialer,
-    RealClock,
-    ServerFactory,
-    make_ensemble,
-    make_pod,
-)
+from tests.unit.clients.zookeeper.servers import LoopbackDialer, ServerFactory, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.status.member_client import PodMemberClient

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.interfaces import Success

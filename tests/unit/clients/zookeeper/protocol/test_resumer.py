@@ -9,7 +9,8 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import wait_for
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_ensemble
+from tests.unit.clocks import RealClock
 from tests.unit.core.builders import make_pod
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.protocol import resumer

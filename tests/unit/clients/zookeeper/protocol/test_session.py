@@ -11,7 +11,8 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.handlers.threading import SequentialThreadingHandler
 
-from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.session_pool import SessionPool
 from zktui.clients.zookeeper.protocol.types import SessionLostError

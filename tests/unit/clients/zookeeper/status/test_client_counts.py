@@ -10,7 +10,8 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.fake_admin import make_admin_handler
-from tests.unit.clients.zookeeper.servers import REPLIES_DIR, LoopbackDialer, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import REPLIES_DIR, LoopbackDialer, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.admin.adminserver import parse_monitor
 from zktui.clients.zookeeper.admin.member_poller import MemberPoller
 from zktui.clients.zookeeper.admin.parsers import parse_mntr

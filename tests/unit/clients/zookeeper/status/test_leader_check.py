@@ -10,7 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, make_ensemble, make_pod
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import parse_srvr
 from zktui.clients.zookeeper.protocol.types import SessionLostError

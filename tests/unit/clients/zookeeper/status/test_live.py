@@ -20,12 +20,12 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import (
     LocalEnsemble,
     LoopbackDialer,
-    RealClock,
     find_leaked_threads,
     make_ensemble,
     make_pod,
-    wait_until,
 )
+from tests.unit.clocks import RealClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import SessionLostError

@@ -13,7 +13,9 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.steady_client import SteadyClient
 from tests.ui.fakes import FakeWorld
 from tests.unit.clients.zookeeper.releases import PROMETHEUS_CONFIG, find_release, with_prometheus
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, wait_until
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer
+from tests.unit.clocks import RealClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.deltas import PollResult

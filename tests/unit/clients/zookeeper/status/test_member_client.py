@@ -14,7 +14,6 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
-    RealClock,
     ServerFactory,
     find_leaked_threads,
     load_reply,
@@ -23,6 +22,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
     reply_with,
 )
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.connection.predial import DIAL_TIMEOUT
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError, NoResponse, Success

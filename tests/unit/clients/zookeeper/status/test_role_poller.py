@@ -16,12 +16,12 @@ from tests.unit.clients.zookeeper.servers import (
     REPLIES_DIR,
     LocalEnsemble,
     LoopbackDialer,
-    OffsetClock,
     ScriptedServer,
     find_leaked_threads,
     make_ensemble,
     make_pod,
 )
+from tests.unit.clocks import OffsetClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.role_poller import STATS_MAX_AGE, AdminConnection, LeaderReply, parse_leader_reply
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT

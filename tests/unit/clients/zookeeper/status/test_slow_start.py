@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.fake_admin import FakePortDialer
-from tests.unit.clients.zookeeper.servers import RealClock, load_reply, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import load_reply, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.tls_servers import FakeTlsServer
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager
 
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
+from tests.unit.clocks import FakeClock
 from zktui.clients.zookeeper.status.member_client import PollOutcome
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
 from zktui.core.deltas import Batch, ConfigUpdate, PollResult, SourceFailure
@@ -17,18 +18,12 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, M
 CONFIG = EnsembleConfig(tuple(Server(n + 1, f"zk-{n}.zk-hs") for n in range(3)), "1", "/zookeeper/config")
 
 
-class VirtualClock:
+class SteppedClock(FakeClock):
     """A clock that moves only in `advance`."""
 
     def __init__(self) -> None:
-        self.time = 1000.0
+        super().__init__()
         self._sleepers: list[tuple[float, asyncio.Future[None]]] = []
-
-    def now(self) -> float:
-        return self.time
-
-    def timestamp(self) -> float:
-        return self.time
 
     async def sleep(self, seconds: float) -> None:
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -54,7 +49,7 @@ class VirtualClock:
 class FakeMemberClient:
     """A member client that replies after a per-pod latency and tracks concurrent polls of each member."""
 
-    def __init__(self, clock: VirtualClock) -> None:
+    def __init__(self, clock: SteppedClock) -> None:
         self.clock = clock
         self.latency: dict[str, float] = {}
         self.unreachable: set[str] = set()
@@ -99,7 +94,7 @@ class WatcherHarness:
     """A watcher of three pods, and the batches that it has yielded."""
 
     def __init__(self) -> None:
-        self.clock = VirtualClock()
+        self.clock = SteppedClock()
         self.members = FakeMemberClient(self.clock)
         self.ensemble = make_ensemble()
         self.pods = [make_pod(f"zk-{n}") for n in range(3)]

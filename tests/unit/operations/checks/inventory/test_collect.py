@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.core.builders import FakeClock
+from tests.unit.clocks import FakeClock
 from tests.unit.operations.checks.manifest_inventory import make_inventory
 from tests.unit.operations.checks.topologies import NAMESPACE, TOPOLOGIES, make_server_lines, make_statefulset_objects
 from zktui.core.interfaces import ApiResource, ExecResult, LogBatch, NoResponse, Rejection, Reply, Success
