@@ -14,11 +14,11 @@ import pytest
 from _pytest.terminal import TerminalReporter
 
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
-from tests.tiers import pytest_itemcollected
+from tests.tiers import pytest_configure, pytest_itemcollected
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 from zktui.util import redact
 
-__all__ = ["pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdist_make_scheduler"]
+__all__ = ["pytest_configure", "pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdist_make_scheduler"]
 
 os.environ["TZ"] = "UTC"  # screens show local time
 time.tzset()

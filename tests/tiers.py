@@ -1,6 +1,7 @@
 """Markers that a test gets from its directory or its fixtures, and the timeout that follows from them.
 
-The Makefile selects each tier by a marker expression. pyproject.toml describes the markers.
+The Makefile selects each tier by a marker expression, and a bare `pytest` selects that of `make test`. pyproject.toml
+describes the markers.
 """
 
 from __future__ import annotations
@@ -13,6 +14,8 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 
 TESTS = Path(__file__).parent
+DEFAULT_MARKERS = "(not (cluster or slow) or smoke) and not explore"
+"""The tests of `make test`: FAST in the Makefile."""
 PORTABLE_PACKAGES = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "util")
 DIRECTORY_MARKERS = {
     "scenarios": ("cluster", "scenario"),
@@ -24,6 +27,19 @@ DIRECTORY_MARKERS = {
     "packages": ("cluster", "packages"),
     **{f"unit/{package}": ("portable",) for package in PORTABLE_PACKAGES},
 }
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Select the tests of `make test`, unless the command line selects by marker or by path."""
+    has_marker_option = config.option.markexpr or "-m" in config.invocation_params.args  # -m "" selects every test
+    if not has_marker_option and not _names_part_of_suite(config):
+        config.option.markexpr = DEFAULT_MARKERS
+
+
+def _names_part_of_suite(config: pytest.Config) -> bool:
+    """Return whether the command line has a path other than that of the whole suite, such as `tests` or `.`."""
+    paths = [(config.invocation_params.dir / argument).resolve() for argument in config.option.file_or_dir]
+    return any(not TESTS.resolve().is_relative_to(path) for path in paths)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -1,0 +1,45 @@
+"""Tests for the default selection of tests."""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+from types import SimpleNamespace
+
+import pytest
+
+from tests import tiers
+
+ROOT = tiers.TESTS.parent
+
+
+@pytest.mark.parametrize(
+    ("command_line", "markers"),
+    [
+        ("", tiers.DEFAULT_MARKERS),
+        ("-k drain", tiers.DEFAULT_MARKERS),
+        ("tests", tiers.DEFAULT_MARKERS),
+        (".", tiers.DEFAULT_MARKERS),
+        ("tests/tour", ""),
+        ("tests/scenarios/test_drain.py::test_leader", ""),
+        ("-m slow", "slow"),
+        ("-mslow", "slow"),
+        ("-m slow tests/unit", "slow"),
+        ("-m ''", ""),
+    ],
+)
+def test_default_applies_without_marker_or_path(command_line: str, markers: str) -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("-m", dest="markexpr", default="")
+    parser.add_argument("-k")
+    parser.add_argument("file_or_dir", nargs="*")
+    args = shlex.split(command_line)
+    config = SimpleNamespace(option=parser.parse_args(args), invocation_params=SimpleNamespace(args=args, dir=ROOT))
+
+    tiers.pytest_configure(config)
+
+    assert config.option.markexpr == markers
+
+
+def test_default_is_selection_of_make_test() -> None:
+    assert f"FAST := {tiers.DEFAULT_MARKERS}" in (ROOT / "Makefile").read_text().splitlines()
