@@ -17,7 +17,7 @@ from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import NO_REJECTION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.intent import Intent, IntentVerb
@@ -150,7 +150,7 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         node=node.name,
         planned=ctx.state.find_planned_member(pod, node.name),
         moved=_list_moved_members(ctx, excluding=pod.pod),
-        last_rejection=ctx.state.drain.rejections.get(pod.pod.uid, ("", "")),
+        last_rejection=ctx.state.drain.rejections.get(pod.pod.uid, NO_REJECTION),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )

@@ -20,6 +20,7 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.debug_log import GateLog
 from zktui.maintenance.state.lease_lock import LeaseLock
@@ -182,6 +183,7 @@ class MemberMonitor:
             ensemble=self.ensemble,
             pod=pod.key,
             node="",
+            restart=Restart.UPDATE,
             options=options or Options(),
             holder=lease.holder if lease is not None else "",
             leases={held.namespace: held} if held is not None else {},

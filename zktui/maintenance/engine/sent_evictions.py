@@ -10,7 +10,7 @@ from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult
 from zktui.maintenance.model.grace_period import resolve_grace_period
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalKind, PodRun, PodStep
+from zktui.maintenance.model.run import NO_REJECTION, EvictionRejection, JournalKind, PodRun, PodStep
 from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
@@ -40,7 +40,7 @@ def can_retry(ctx: StepContext, pod: PodRun) -> bool:
     if pod.retry_at is None or ctx.now >= pod.retry_at:
         return True
     observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    message, version = ctx.state.drain.rejections.get(pod.pod.uid, ("", ""))
+    message, version = ctx.state.drain.rejections.get(pod.pod.uid, NO_REJECTION)
     return observed is not None and bool(message and version) and _get_budget_version(ctx, observed) != version
 
 
@@ -80,7 +80,7 @@ def _on_rejected(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
         version = ""  # the PDB did not cause this, so a change in it does not end the delay
     ctx.update_drain(
         evicted=ctx.state.drain.evicted - {pod.pod.uid},
-        rejections={**ctx.state.drain.rejections, pod.pod.uid: (result.message, version)},
+        rejections={**ctx.state.drain.rejections, pod.pod.uid: EvictionRejection(result.message, version)},
     )
     ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), retry_at=ctx.now + result.retry_delay, note=result.message)
 

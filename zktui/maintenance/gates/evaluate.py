@@ -25,7 +25,7 @@ from zktui.maintenance.gates.restart_checks import find_restart_gate
 from zktui.maintenance.gates.schedulable import evaluate_schedulable_gate
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, PlannedMember, RemedyKind
-from zktui.maintenance.model.run import PodStep
+from zktui.maintenance.model.run import NO_REJECTION, EvictionRejection, PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.placement import find_uncordon_candidates
@@ -59,19 +59,20 @@ class GateInput(Struct, frozen=True):
     ensemble: Ensemble
     pod: PodKey
     node: str
+    """The node that is being drained, which no remedy may uncordon. It is empty outside a drain."""
     options: Options
     holder: str
     """This run's holder string for the Lease."""
     leases: Mapping[str, Lease]
     """The Leases that this run holds, by namespace, as the server last returned them."""
+    restart: Restart = Restart.EVICTION
     planned: PlannedMember | None = None
     moved: tuple[MovedMember, ...] = ()
     stable_since: Mapping[str, float] = {}
     """The time since which each member was continuously observed serving and caught up, by pod UID."""
     evicted: frozenset[str] = frozenset()
     """The UIDs of the pods whose eviction this run has sent."""
-    last_rejection: tuple[str, str] = ("", "")
-    """The message of this pod's last rejected eviction, and the PDB's resourceVersion at that time."""
+    last_rejection: EvictionRejection = NO_REJECTION
     stays_cordoned: bool = False
     """Whether the node will be left cordoned."""
     accepted_disruptions: frozenset[str] = frozenset()
@@ -124,8 +125,7 @@ def evaluate_shared_gates(snapshot: ClusterSnapshot, request: GateInput, pod: Po
     A command without options takes no acknowledgment here, so it checks the restart facts among its findings instead.
     """
     # The restart facts come first, because the rest of the quorum gate can be overridden.
-    restart = Restart.EVICTION if request.node else Restart.UPDATE
-    restart_gate = find_restart_gate(snapshot, request.ensemble, pod, restart, request.options.acknowledged)
+    restart_gate = find_restart_gate(snapshot, request.ensemble, pod, request.restart, request.options.acknowledged)
     if restart_gate is not None and request.has_options:
         quorum = restart_gate
     else:
@@ -260,7 +260,7 @@ def _build_shortfall_gate(
     ensemble = request.ensemble
     members = snapshot.list_members(ensemble)
     missing = phrases.describe_missing_members(members, result.voters, pod, now)
-    verb = "Evicting" if request.node else "Stopping"
+    verb = "Evicting" if request.restart is Restart.EVICTION else "Stopping"
     reason, details = phrases.describe_shortfall(result, pod, missing, verb)
 
     if action := find_uncordon_action(snapshot, ensemble, request.node):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -133,6 +134,17 @@ class PodStep(enum.StrEnum):
     def is_finished(self) -> bool:
         """Whether the run has no more work on the original pod."""
         return self.is_deleted or self in (PodStep.SKIPPED, PodStep.IGNORED)
+
+
+class EvictionRejection(NamedTuple):
+    """The API server's last refusal of a pod's eviction."""
+
+    message: str
+    budget_version: str
+    """The resourceVersion of the pod's PDB at that time."""
+
+
+NO_REJECTION = EvictionRejection(message="", budget_version="")
 
 
 class PodRun(Struct, frozen=True):

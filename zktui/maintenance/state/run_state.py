@@ -15,6 +15,7 @@ from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.plan import Action, Finding, GateName, PlannedMember
 from zktui.maintenance.model.run import (
+    EvictionRejection,
     JournalEvent,
     JournalKind,
     JsonValue,
@@ -239,7 +240,7 @@ class DrainState(Struct, frozen=True):
     give_back_reason: str = ""
     """Why the current node is being given back. Once it is set, the run only uncordons that node and ends."""
     overrides: frozenset[tuple[str, GateName]] = frozenset()
-    rejections: Mapping[str, tuple[str, str]] = {}
+    rejections: Mapping[str, EvictionRejection] = {}
     """By pod UID, the message of the last rejected eviction and the PDB's resourceVersion at that time."""
     elections: int = 0
     """The number of elections caused by this process's evictions."""

@@ -21,7 +21,7 @@ from zktui.core.interfaces import NoResponse, Success
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import cordon_ahead, node_steps, pause, protection, state_machine
+from zktui.maintenance.engine import cordon_ahead, node_steps, pause, state_machine
 from zktui.maintenance.engine.observe import observe
 from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
 from zktui.maintenance.model.node_work import NodeWork
@@ -43,6 +43,7 @@ from zktui.maintenance.state.effects import (
     TimerInput,
     UpdateLease,
 )
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import encode_record
 from zktui.maintenance.state.run_state import PauseReason, QuorumObservation, StepContext, Surroundings
 from zktui.maintenance.state.waits import Awaited
@@ -366,7 +367,7 @@ def test_further_reads_of_the_next_snapshot(case, expected):
 
 
 def announcing(case, *intent):
-    case = case.state(intent=intent)
+    case = case.state(intent=Intent(*intent))
     return case.lease_state(pending_record=encode_record(case.context.state, comparable=True))
 
 
@@ -431,7 +432,7 @@ def test_change_that_follows_its_announcement_without_a_new_snapshot(case, reply
         "cordon lacks the second Lease": row(without_second_lease(CORDON)),
         "requested uncordon lacks the second Lease": row(without_second_lease(OTHER_UNCORDON)),
         "requested uncordon is not announced without the second Lease": row(in_two_namespaces(OTHER_UNCORDON)),
-        "node's protection is announced": row(announcing(UNCORDON, protection.ANNOTATE_INTENT, "node-1")),
+        "node's protection is announced": row(announcing(UNCORDON, IntentVerb.ANNOTATE, "node-1")),
         "--exec command is announced": row(COMMAND),
     }
 )

@@ -187,10 +187,12 @@ def test_objects_that_the_restarted_member_needs_must_exist(case, restart, expec
     assert summarize(review(case, restart=restart)) == expected
 
 
-@for_each({"drain": row(node="node-1", is_open=False), "rollout": row(node="", is_open=True)})
-def test_only_a_drain_needs_the_old_templates_objects_below_the_partition(node, is_open):
+@for_each({"drain": row(restart=Restart.EVICTION, is_open=False), "rollout": row(restart=Restart.UPDATE, is_open=True)})
+def test_only_a_drain_needs_the_old_templates_objects_below_the_partition(restart, is_open):
     case = lacking(IN_PODS).statefulset(partition=1, update_revision="zk-new")
-    quorum, *_ = evaluate_shared_gates(case.snapshot, replace(build_gate_request(case), node=node), case.pods[0], NOW)
+    quorum, *_ = evaluate_shared_gates(
+        case.snapshot, replace(build_gate_request(case), restart=restart), case.pods[0], NOW
+    )
     assert quorum.is_open is is_open
 
 

@@ -35,6 +35,7 @@ from zktui.maintenance.resume.restore import (
     merge_plan,
     restore_state,
 )
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import StepContext
@@ -113,7 +114,9 @@ def test_cordon(case, intent, own, unknown, uncordoned):
         "sent cordon may arrive late": row(THREE.at(NodeStep.CORDON), confirmed=True),
         "unreadable nodes leave the cordon open": row(THREE.read("nodes", FAILED), intent=CORDON, confirmed=True),
         "cordon seen at the resume needs no confirmation": row(CORDONED, intent=CORDON, confirmed=False),
-        "announced uncordon explains no cordon": row(THREE, intent=("uncordon", "node-1"), confirmed=False),
+        "announced uncordon explains no cordon": row(
+            THREE, intent=Intent(IntentVerb.UNCORDON, "node-1"), confirmed=False
+        ),
     },
     intent=None,
 )

@@ -9,10 +9,10 @@ from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork, 
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import JournalKind, NodeStep
 from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running, restore_finished_work, restore_work
-from zktui.maintenance.state.lease_format import EXEC_INTENT
+from zktui.maintenance.state.intent import Intent, IntentVerb
 
 HELD = THREE.given(exec=ExecCommand("reboot")).at(NodeStep.HOLD)
-ANNOUNCED, INFO = (EXEC_INTENT, "node-1"), {"bootId": "a"}
+ANNOUNCED, INFO = Intent(IntentVerb.EXEC, "node-1"), {"bootId": "a"}
 RUNNING = NodeWork(attempts=1, result=ExecResult(ExecStatus.RUNNING))
 FAILED = NodeWork(attempts=1, result=ExecResult(ExecStatus.FAILED, 1))
 TO_RETRY = replace(FAILED, retry_requested=True, resumed_after_failure=True)
