@@ -19,7 +19,7 @@ from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodS
 from zktui.maintenance.state.lease import OperationKind
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.rollout.apply import ApplyStatus
-from zktui.operations.rollout.rolling_update import RolloutStatus
+from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.merge import MergeVerdict

@@ -39,7 +39,7 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict, to_json
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.util.errors import ZktuiError
 

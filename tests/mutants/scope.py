@@ -72,10 +72,12 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/state/lease_lock.py": WHOLE_MODULE,
     },
     "rollout": {
+        "operations/rollout/member_gates.py": WHOLE_MODULE,
         "operations/rollout/member_order.py": WHOLE_MODULE,
         "operations/rollout/partition.py": WHOLE_MODULE,
         "operations/rollout/preconditions.py": WHOLE_MODULE,
         "operations/rollout/rolling_update.py": WHOLE_MODULE,
+        "operations/rollout/target.py": WHOLE_MODULE,
     },
     "znode-guards": {
         "znodes/edit/execute.py": WHOLE_MODULE,

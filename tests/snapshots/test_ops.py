@@ -29,8 +29,8 @@ from zktui.operations.rollout.diff import Difference
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.member_order import describe_order
 from zktui.operations.rollout.preconditions import Waivers
+from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision
-from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover

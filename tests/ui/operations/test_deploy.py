@@ -14,7 +14,8 @@ from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_
 from tests.ui.operations.driver import list_codes
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout import simulator
-from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success
+from zktui.core.interfaces import Rejection, Reply, StatusCause, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.operations.rollout.manifest import DeploySpec

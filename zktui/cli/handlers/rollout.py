@@ -36,8 +36,8 @@ from zktui.operations.rollout.manifest import to_yaml
 from zktui.operations.rollout.member_order import list_outdated
 from zktui.operations.rollout.preconditions import format_rollout_command
 from zktui.operations.rollout.resources import ResourceRequirements
+from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision, list_revisions, select_undo_target
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import RolloutSnapshot, read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy

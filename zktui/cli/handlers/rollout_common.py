@@ -26,7 +26,7 @@ from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.findings import read_restart_cost
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent, ProgressKind

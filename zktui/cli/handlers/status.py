@@ -589,7 +589,11 @@ async def _add_causes(session: Session, view: ClusterView) -> ClusterView:
     """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
     if find_list_failure(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
         return view
-    from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
+    from zktui.core.diagnosis.absences import (
+        CauseFinder,
+        add_notes,
+        find_absences,  # noqa: PLC0415 - keeps `status` fast
+    )
 
     finder = CauseFinder(session.logs, session.clock, session.objects, session.cluster)
 

@@ -14,7 +14,10 @@ from dataclasses import dataclass
 from msgspec import Struct
 
 from zktui.core.diagnosis.log_quotes import QuoteReader
-from zktui.core.interfaces import ApiResource, Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
+from zktui.core.kube.api_resources import (
+    EVENTS,
+)
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, find_timestamp, get_text
 from zktui.core.zookeeper.log_quote import LogQuote
@@ -33,7 +36,6 @@ LOOKUP_INTERVAL = 5.0
 MAX_ABSENCES = 9
 MAX_CAUSE_LENGTH = 600
 
-EVENTS = ApiResource("/api/v1", "events")
 _SETUP_FAILURE_REASONS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox")
 _SETUP_SUCCESS_REASONS = ("Pulling", "Pulled", "Created", "Started")
 _EVENT_SOURCE = "Kubernetes"

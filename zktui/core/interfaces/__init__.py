@@ -9,14 +9,7 @@ from zktui.core.interfaces.client_probe import ClientProbe, ProbeGap, ProbeSessi
 from zktui.core.interfaces.clock import Clock
 from zktui.core.interfaces.fault_injection import FaultChoice, FaultInjector
 from zktui.core.interfaces.kube import DEMO_CONTEXTS, ClusterContext, EvictionReceipt, KubeClient
-from zktui.core.interfaces.kube_objects import (
-    ApiResource,
-    DynamicClient,
-    EventRecorder,
-    EventSpec,
-    ExecResult,
-    PodExecutor,
-)
+from zktui.core.interfaces.kube_objects import DynamicClient, EventRecorder, EventSpec, ExecResult, PodExecutor
 from zktui.core.interfaces.replies import NoResponse, Rejection, Reply, StatusCause, Success, failure_reason
 from zktui.core.interfaces.sources import DeltaSource, LogBatch, LogRange, LogSource
 from zktui.core.interfaces.znode_browser import BrowserConnector, BrowserError, BrowserSession, Znode
@@ -24,7 +17,6 @@ from zktui.core.interfaces.zookeeper import Dialer, DialError, FourLetterClient,
 
 __all__ = [
     "DEMO_CONTEXTS",
-    "ApiResource",
     "BrowserConnector",
     "BrowserError",
     "BrowserSession",

@@ -8,6 +8,7 @@ from typing import Protocol
 from msgspec import Struct
 
 from zktui.core.interfaces.replies import Reply
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import Document
 
@@ -34,14 +35,6 @@ class PodExecutor(Protocol):
         arrives within `timeout` seconds.
         """
         ...
-
-
-class ApiResource(Struct, frozen=True):
-    """An API collection, identified by a `root` such as /api/v1 or /apis/apps/v1 and by its plural name."""
-
-    root: str
-    plural: str
-    namespaced: bool = True
 
 
 class DynamicClient(Protocol):

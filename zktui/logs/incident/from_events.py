@@ -5,12 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable
 
-from zktui.core.interfaces import ApiResource
 from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.logs.incident.model import IncidentEvent
 from zktui.util.text import format_age
 
-EVENTS = ApiResource("/api/v1", "events")
 NODE_EVENTS_NAMESPACE = "default"
 _ROUTINE_REASONS = frozenset(
     {"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"}

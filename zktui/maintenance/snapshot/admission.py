@@ -13,7 +13,11 @@ from decimal import Decimal
 
 from msgspec import Struct
 
-from zktui.core.interfaces import ApiResource, DynamicClient, KubeClient, Rejection, Reply, Success, failure_reason
+from zktui.core.interfaces import DynamicClient, KubeClient, Rejection, Reply, Success, failure_reason
+from zktui.core.kube.api_resources import (
+    PODS,
+    STATEFULSETS,
+)
 from zktui.core.kube.objects import POD_NAME_LABEL
 from zktui.core.kube.quantity import parse_quantity
 from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
@@ -23,8 +27,6 @@ ADMISSION_TIMEOUT = 15.0
 """The time limit in seconds. By default, the API server reports a webhook that does not answer after 10 s."""
 MAX_REASON_LENGTH = 400
 NO_PERMISSION_REASON = "needs create pods"
-PODS = ApiResource("/api/v1", "pods")
-STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 
 _SUBJECT_PATTERN = re.compile(r'(pods|Pod) "[^"]*" is (forbidden|invalid): \[?')
 _BUILT_IN_REFUSAL_PATTERN = re.compile(

@@ -5,8 +5,9 @@ from __future__ import annotations
 import enum
 from collections.abc import Awaitable, Iterable
 
-from zktui.core.diagnosis.absences import EVENTS, parse_event_time
+from zktui.core.diagnosis.absences import parse_event_time
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Success
+from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.kube.unstructured import get_text

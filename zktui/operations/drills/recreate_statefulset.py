@@ -10,6 +10,7 @@ from pathlib import Path
 
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, failure_reason
+from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
@@ -21,7 +22,6 @@ from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.maintenance.state.lease import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
-from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills import storage_recovery
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import DrillRecovery

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from zktui.core.interfaces import Success
+from zktui.core.kube.api_resources import PODS
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -17,7 +18,6 @@ from zktui.maintenance.engine.monitor import MemberMonitor
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.operations.checks.inventory.collect import PODS
 from zktui.operations.checks.rules.exit_status import describe_termination
 from zktui.operations.drills.model import DrillClients, ProcessOutcome
 from zktui.util.structs import replace, takes_fields_of

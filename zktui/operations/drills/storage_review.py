@@ -11,6 +11,7 @@ import shlex
 
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext, Success, failure_reason
+from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import FIELD_MANAGER, Pod
 from zktui.core.kube.unstructured import Document, get_bool, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -25,7 +26,6 @@ from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.member_queries import has_responded
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
-from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, StorageReview
 from zktui.util.structs import replace

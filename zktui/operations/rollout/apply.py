@@ -13,17 +13,24 @@ from typing import cast
 
 from msgspec import Struct
 
-from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.interfaces import DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.api_resources import (
+    BUDGETS,
+    CONFIG_MAPS,
+    SERVICES,
+    STATEFULSETS,
+    ApiResource,
+)
 from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.diff import Difference, diff_documents
 from zktui.util.text import join_names
 
 RESOURCES_BY_KIND = {
-    "Service": ApiResource("/api/v1", "services"),
-    "ConfigMap": ApiResource("/api/v1", "configmaps"),
-    "PodDisruptionBudget": ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
-    "StatefulSet": ApiResource("/apis/apps/v1", "statefulsets"),
+    "Service": SERVICES,
+    "ConfigMap": CONFIG_MAPS,
+    "PodDisruptionBudget": BUDGETS,
+    "StatefulSet": STATEFULSETS,
 }
 """The kinds of object that the manifests contain."""
 

@@ -9,6 +9,7 @@ from msgspec import Struct
 from zktui.core import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Rejection, Success, failure_reason
+from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.kube.unstructured import get_mapping, get_text
@@ -21,13 +22,8 @@ from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 from zktui.operations.rollout.partition import build_hold_patch
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, find_obstacles, obstacle_from_reply
-from zktui.operations.rollout.rolling_update import (
-    MEMBER_TIMEOUT,
-    STATEFULSETS,
-    RollingUpdate,
-    RolloutResult,
-    create_lease_lock,
-)
+from zktui.operations.rollout.result import RolloutResult
+from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, RollingUpdate, create_lease_lock
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
 from zktui.operations.rollout.preconditions import NO_WAIVERS, format_rollout_command
+from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision
-from zktui.operations.rollout.rolling_update import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, is_update_open

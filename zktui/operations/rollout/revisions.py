@@ -6,12 +6,14 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.interfaces import DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.api_resources import (
+    CONTROLLER_REVISIONS,
+)
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_objects, get_text
 from zktui.operations.rollout.diff import Difference, diff_documents
 
-CONTROLLER_REVISIONS = ApiResource("/apis/apps/v1", "controllerrevisions")
 CHANGE_CAUSE_ANNOTATION = "kubernetes.io/change-cause"
 
 

@@ -11,159 +11,64 @@ watches from then on (`takeover`).
 
 from __future__ import annotations
 
-import enum
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from msgspec import Struct
-
 from zktui.core import command_hints
-from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success, failure_reason
-from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.unstructured import Document, get_int, get_replicas, get_text
+from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
-from zktui.maintenance.gates.evaluate import MovedMember
 from zktui.maintenance.gates.phrases import describe_budget
-from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
-from zktui.maintenance.model.client_sessions import SessionCount
-from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import PodStep
+from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
+from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.apply import ApplyResult
+from zktui.operations.rollout.member_gates import MemberGates
 from zktui.operations.rollout.member_order import (
     describe_order,
     describe_quorum,
     find_member_to_repair,
     is_pod_deleted,
-    is_spec_observed,
     list_outdated,
     plan_order,
 )
 from zktui.operations.rollout.partition import (
-    build_forget_patch,
-    build_hold_patch,
-    build_partition_patch,
     build_release_patch,
     get_original_partition,
-    is_held,
-    is_patch_applied,
     is_paused,
-    merge_patches,
 )
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, list_resume_obstacles
 from zktui.operations.rollout.progress import RolloutProgress
+from zktui.operations.rollout.result import (
+    ABORT_STATUSES,
+    AbortCause,
+    RolloutAbortedError,
+    RolloutResult,
+    RolloutStatus,
+)
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.operations.rollout.takeover import (
     ChangeOutcome,
     Takeover,
-    TemplateChange,
-    partition_lost_reason,
     watch_restarts,
 )
-from zktui.operations.summary import ObstacleCode, ProgressEvent, ProgressKind
+from zktui.operations.rollout.target import RolloutTarget
+from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names
 
-STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 MEMBER_TIMEOUT = 300.0
 """Seconds for one member to be deleted and rejoin, and for the ensemble to become ready for the next."""
-
-
-class RolloutStatus(enum.StrEnum):
-    DONE = "done"
-    STOPPED = "stopped"
-    """Stopped on request, with the remaining members held, or taken over by another client."""
-    BLOCKED = "blocked"
-    """A gate stayed closed, or a member did not rejoin. The members that were not replaced yet stay held."""
-    FAILED = "failed"
-
-
-class AbortCause(enum.Enum):
-    """The reason why a rollout did not complete."""
-
-    REQUESTED = enum.auto()
-    LEASE = enum.auto()
-    """The Lease could not be acquired, or was lost."""
-    READ_FAILED = enum.auto()
-    TIMEOUT = enum.auto()
-    """A gate stayed closed, or the controller did not act."""
-    NOT_REJOINED = enum.auto()
-    UNACKNOWLEDGED = enum.auto()
-    DATA_LOSS = enum.auto()
-    EVICTION_REJECTED = enum.auto()
-    PATCH_REJECTED = enum.auto()
-    OUTCOME_UNKNOWN = enum.auto()
-    """The reply to a patch was lost, and the StatefulSet does not show that it was applied."""
-    PARTITION_CHANGED = enum.auto()
-    """Another client changed the partition, the strategy or the template."""
-    RECREATED = enum.auto()
-
-
-ABORT_STATUSES = {
-    AbortCause.REQUESTED: RolloutStatus.STOPPED,
-    AbortCause.PARTITION_CHANGED: RolloutStatus.STOPPED,
-    AbortCause.LEASE: RolloutStatus.BLOCKED,
-    AbortCause.TIMEOUT: RolloutStatus.BLOCKED,
-    AbortCause.NOT_REJOINED: RolloutStatus.BLOCKED,
-    AbortCause.UNACKNOWLEDGED: RolloutStatus.BLOCKED,
-    AbortCause.EVICTION_REJECTED: RolloutStatus.BLOCKED,
-    AbortCause.READ_FAILED: RolloutStatus.FAILED,
-    AbortCause.DATA_LOSS: RolloutStatus.FAILED,
-    AbortCause.PATCH_REJECTED: RolloutStatus.FAILED,
-    AbortCause.OUTCOME_UNKNOWN: RolloutStatus.FAILED,
-    AbortCause.RECREATED: RolloutStatus.FAILED,
-}
-
-
-class RolloutResult(Struct, frozen=True):
-    """The result of a rollout. The statistics come from polls about one second apart."""
-
-    status: RolloutStatus
-    message: str
-    seconds: float
-    replaced: tuple[str, ...] = ()
-    outdated: tuple[str, ...] = ()
-    """The members that still run the old template."""
-    elections: int = 0
-    min_serving: int | None = None
-    """The fewest voters that were known to be serving in any poll, or None if no poll was complete."""
-    forbidden: bool = False
-    min_serving_uncertain: bool = False
-    """Whether the minimum occurred only while running members were unreachable, so that more may have been serving."""
-    rollback: bool = False
-    """Whether the update restored an earlier template, so that an undo would bring back the rejected one."""
-    cause: AbortCause | None = None
-    """None if the rollout is complete."""
-    manager: str = ""
-    """The operator or GitOps controller that manages the StatefulSet."""
-    takeover: Takeover | None = None
-    changed: bool = True
-    """False if the rollout ended before it changed the StatefulSet."""
-    paused: bool = False
-    """Whether zktui's partition was left in place."""
-    waivers: Waivers = NO_WAIVERS
-    """The exceptions that a resume or an undo needs in the state in which the rollout ended."""
-    sessions: SessionCount | None = None
-    """None if the rollout ended before it changed the StatefulSet."""
-
-
-class _RolloutAbortedError(Exception):
-    def __init__(self, cause: AbortCause, message: str, *, forbidden: bool = False) -> None:
-        super().__init__(message)
-        self.cause = cause
-        self.forbidden = forbidden
 
 
 @dataclass
@@ -210,37 +115,24 @@ class RollingUpdate:
         serve before the next is replaced. Pass `lease` if it is already held. Once `should_stop` returns True, the
         update ends after the step in progress. `rollback` marks an update to an earlier template.
         """
-        self._ensemble = ensemble
         self._clients = clients
         self._on_progress = on_progress
         self._timeout = timeout
-        self._dwell_override = dwell
         self._waivers = waivers
         self._rollback = rollback
         self._monitor = create_monitor(clients, ensemble)
         self._should_stop = should_stop
         self._lease = lease or create_lease_lock(clients, ensemble, self._emit)
-        self._lease_valid = False
-        """Whether the Lease was renewed for the last snapshot, so that a change may be based on it."""
-        self._partition: int | None = None
-        self._document: Document = {}
-        """The StatefulSet as the server last returned it, including in replies to patches."""
-        self._change: TemplateChange | None = None
-        """None until the StatefulSet has been changed."""
+        self._gates = MemberGates(self._monitor, self._lease, dwell=dwell, waivers=waivers, rollback=rollback)
+        self._target = RolloutTarget(ensemble, clients.objects)
         self._takeover: Takeover | None = None
         self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, ensemble)
         self._progress = RolloutProgress(self._emit, self._sessions)
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
-        self._evicted: set[str] = set()
-        """UIDs of the pods for which an eviction was sent."""
         self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
-
-    @property
-    def _stabilization_seconds(self) -> float:
-        return self._monitor.ensemble.stabilization_period if self._dwell_override is None else self._dwell_override
 
     async def run(self, change: Document | None, applied: ApplyResult | None = None) -> RolloutResult:
         """Apply a strategic merge patch to the StatefulSet and roll it out. With None, continue the open update.
@@ -254,7 +146,7 @@ class RollingUpdate:
             status = RolloutStatus.DONE
             cause = None
             forbidden = False
-        except _RolloutAbortedError as aborted:
+        except RolloutAbortedError as aborted:
             message = str(aborted)
             cause = aborted.cause
             forbidden = aborted.forbidden
@@ -268,7 +160,7 @@ class RollingUpdate:
             outdated = tuple(member.pod.name for member in last.members if last.is_outdated(member))
         seconds = self._clients.clock.now() - started_at
         min_serving, uncertain = self._progress.min_serving or (None, False)
-        changed = self._change is not None or applied is not None
+        changed = self._target.change is not None or applied is not None
         return RolloutResult(
             status=status,
             message=message,
@@ -281,10 +173,10 @@ class RollingUpdate:
             min_serving_uncertain=uncertain,
             rollback=self._rollback,
             cause=cause,
-            manager=str(find_manager(self._document) or ""),
+            manager=str(find_manager(self._target.document) or ""),
             takeover=self._takeover,
             changed=changed,
-            paused=is_paused(self._document),
+            paused=is_paused(self._target.document),
             waivers=replace(self._waivers, overridden=list_resume_obstacles(last)),
             sessions=self._progress.count_sessions() if changed else None,
         )
@@ -296,15 +188,15 @@ class RollingUpdate:
         except RunStartError as error:
             denied = isinstance(error, LeaseDeniedError)
             message = f"{error.message} Nothing was changed"
-            raise _RolloutAbortedError(AbortCause.LEASE, message, forbidden=denied) from error
+            raise RolloutAbortedError(AbortCause.LEASE, message, forbidden=denied) from error
 
         try:
             if self._should_stop():
-                raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
+                raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
             async with self._monitor.reporting_causes(self._emit):
                 try:
                     return await self._roll_out(change, applied)
-                except _RolloutAbortedError as aborted:
+                except RolloutAbortedError as aborted:
                     if aborted.cause is AbortCause.PARTITION_CHANGED:
                         await self._watch_takeover(str(aborted))
                     raise
@@ -314,50 +206,20 @@ class RollingUpdate:
 
     async def _roll_out(self, change: Document, applied: ApplyResult | None) -> str:
         await self._poll()  # Without the pods and the epoch from before the change, an immediate restart is missed.
-        original = await self._read_original()
-        self._document = original
+        original = await self._target.begin(change, applied)
+        on_delete = self._target.partition is None
 
-        on_delete = get_text(original, "spec", "updateStrategy", "type") == "OnDelete"
-        original_partition = get_original_partition(original)
-        if on_delete:
-            if change:
-                await self._patch(change)
-        else:
-            if applied is None or not is_held(applied.before or {}):
-                await self._patch(merge_patches(change, build_hold_patch(original)))
-            self._partition = get_replicas(original)
-        self._change = self._build_change(original, applied)
-
-        snapshot = await self._wait_until("the StatefulSet controller to observe the change", self._is_current)
-        self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else original_partition)
+        snapshot = await self._wait_until("the StatefulSet controller to observe the change", self._target.is_current)
+        self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else get_original_partition(original))
         if outdated := list_outdated(snapshot, self._min_ordinal):
             self._emit(describe_order(snapshot, outdated, rollback=self._rollback), kind=ProgressKind.DETAIL)
         while await self._replace_next():
             pass
 
         if not on_delete:
-            await self._patch(build_release_patch(self._document))
+            await self._target.patch(build_release_patch(self._target.document))
         updated = format_count(len(self._replaced), "member")
         return f"Updated {updated}." if self._replaced else "No member needed a restart."
-
-    async def _read_original(self) -> Document:
-        """Read the StatefulSet before the first change, or abort the rollout."""
-        ensemble = self._ensemble
-        reply = await self._clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(reply, Success):
-            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}. It was not changed"
-            raise _RolloutAbortedError(AbortCause.READ_FAILED, message)
-        return reply.value
-
-    def _build_change(self, original: Document, applied: ApplyResult | None) -> TemplateChange:
-        """Return the change to roll out. For a deploy, it excludes what others have changed since it was applied."""
-        before = None
-        after = None
-        if applied is not None:
-            before = applied.before
-            after = applied.after
-        is_superseded = (get_int(after, "metadata", "generation") or self._generation) < self._generation
-        return TemplateChange(before or original, after if after and is_superseded else self._document)
 
     async def _replace_next(self) -> bool:
         """Replace the next outdated member, and wait until it has rejoined. Return False when none is left.
@@ -377,26 +239,26 @@ class RollingUpdate:
                 self._moved.add(attempt.pod.name)
                 await self._wait_for_rejoin(attempt.pod, attempt.watermark)
                 return True
-            if self._is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
+            if self._target.is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
                 return False
 
-            timeout = self._timeout + self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
+            timeout = self._timeout + self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
             if self._should_stop() or self._clients.clock.now() - started_at > timeout:
                 await self._hold_again(attempt)
                 if self._should_stop():
-                    raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
+                    raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
                 message = f"Timed out after {format_duration(timeout)}. {attempt.status}"
-                raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
+                raise RolloutAbortedError(AbortCause.TIMEOUT, message)
 
-            if attempt.pod is None or attempt.pod.uid not in self._evicted:
+            if attempt.pod is None or attempt.pod.uid not in self._gates.evicted:
                 await self._advance(snapshot, attempt)
             self._emit(attempt.status, kind=ProgressKind.WAIT)
             await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _hold_again(self, attempt: _Attempt) -> None:
         """Take back the release of a pod that still runs, so that the controller cannot delete it later, ungated."""
-        if attempt.pod is not None and attempt.partition is not None and attempt.partition == self._partition:
-            await self._set_partition(attempt.partition + 1)
+        if attempt.pod is not None and attempt.partition is not None and attempt.partition == self._target.partition:
+            await self._target.set_partition(attempt.partition + 1)
             self._progress.released.discard(attempt.pod.uid)
 
     async def _release_again(self, snapshot: RolloutSnapshot, attempt: _Attempt) -> None:
@@ -404,22 +266,22 @@ class RollingUpdate:
 
         Otherwise the pod would be recreated with the old template, and restarted twice.
         """
-        if attempt.pod is None or attempt.partition is None or attempt.partition == self._partition:
+        if attempt.pod is None or attempt.partition is None or attempt.partition == self._target.partition:
             return
         member = snapshot.find_member(attempt.pod.name)
         if member is None or member.pod.is_terminating or not snapshot.is_outdated(member):
-            await self._set_partition(attempt.partition)
+            await self._target.set_partition(attempt.partition)
 
     async def _advance(self, snapshot: RolloutSnapshot, attempt: _Attempt) -> None:
         """Act on one poll: release or evict the next member if its gates are open, and hold the update if not."""
         member = self._choose_next(snapshot)
-        gate = self._find_closed_gate(snapshot, member) if member is not None else None
+        gate = self._gates.find_closed_gate(snapshot, member) if member is not None else None
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
 
         if member is not None and gate is not None:
             self._report_closed_gate(attempt, member.pod.name, gate)
-        elif member is not None and self._is_current(snapshot):
+        elif member is not None and self._target.is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
             attempt.status = snapshot.error or "The StatefulSet controller has not observed the change"
@@ -436,7 +298,7 @@ class RollingUpdate:
         pod = member.pod
         sts = snapshot.statefulset
         self._sessions.start_reads()
-        on_delete = self._partition is None
+        on_delete = self._target.partition is None
         repair = not on_delete and member is not list_outdated(snapshot, self._min_ordinal)[0]
 
         if attempt.pod != pod.key:
@@ -448,11 +310,11 @@ class RollingUpdate:
 
         if attempt.may_evict:
             attempt.status = f"Pod {pod.name} was not deleted yet"
-        is_released = attempt.partition == self._partition
+        is_released = attempt.partition == self._target.partition
         if not (on_delete or repair or is_released):
             attempt.partition = parse_ordinal(pod.name) - sts.first_ordinal
             self._progress.released.add(pod.uid)
-            await self._set_partition(attempt.partition)
+            await self._target.set_partition(attempt.partition)
             return
 
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
@@ -472,95 +334,36 @@ class RollingUpdate:
         outdated = list_outdated(snapshot, self._min_ordinal)
         if not outdated:
             return None
-        if self._partition is None:
+        if self._target.partition is None:
             order = plan_order(snapshot, outdated, on_delete=True)
             return snapshot.find_member(order.names[0])
         highest, *lower = outdated
         untried = [member for member in lower if member.pod.name not in self._moved]
         return find_member_to_repair(snapshot, untried, rollback=self._rollback) or highest
 
-    def _find_closed_gate(self, snapshot: RolloutSnapshot, member: Member) -> Gate | None:
-        """Return the first gate that keeps this member from being replaced now.
-
-        Raises `_RolloutAbortedError` at a data-loss stop that was not acknowledged.
-        """
-        if not self._lease_valid:
-            return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
-
-        for gate in self._evaluate_shared_gates(snapshot, member):
-            if not gate.is_open:
-                return gate
-
-        # The controller would wait for such a member, and then act on a decision as old as that wait.
-        pods = [other.pod for other in snapshot.members]
-        if unavailable := describe_not_yet_available(snapshot.statefulset, pods, member.pod.uid):
-            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
-
-        try:
-            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (member.pod,))
-            require_acknowledged(findings, self._waivers.acknowledged)
-        except UnacknowledgedFindingError as error:
-            message = f"{error.message} {error.hint}".rstrip(".")
-            raise _RolloutAbortedError(AbortCause.UNACKNOWLEDGED, message) from error
-        return None
-
-    def _evaluate_shared_gates(self, snapshot: RolloutSnapshot, member: Member) -> tuple[Gate, ...]:
-        waivers = self._waivers
-        accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
-        acknowledged = waivers.acknowledged
-        if self._rollback:
-            acknowledged = acknowledged | RESTART_CODES
-        return self._monitor.evaluate_gates(
-            member.pod,
-            Options(
-                accept_outage=accept_outage,
-                spare=waivers.spare,
-                dwell=self._stabilization_seconds,
-                acknowledged=acknowledged,
-            ),
-            self._lease,
-            # A member that does not come up on the new template keeps that template from reaching healthy members.
-            moved=self._list_updated(snapshot) if snapshot.is_healthy(member) else (),
-            evicted=frozenset(self._evicted),
-            accepted_disruptions=frozenset(obstacle.subject for obstacle in waivers.overridden),
-        )
-
-    def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
-        """Return the members that have the new template, in the form that the settled gate takes."""
-        updated: list[MovedMember] = []
-        for member in snapshot.members:
-            if not snapshot.is_outdated(member):
-                step = PodStep.REJOINED if self._monitor.has_rejoined(member.pod) else PodStep.SCHEDULED
-                updated.append(MovedMember(member.pod.name, snapshot.ensemble.key.uid, step, member.pod.uid))
-        return tuple(updated)
-
-    async def _set_partition(self, partition: int) -> None:
-        self._partition = partition
-        await self._patch(build_partition_patch(partition))
-
     async def _evict(self, pod: Pod, attempt: _Attempt) -> None:
         """Send one eviction. It is not repeated if its reply is lost, because the next polls show the outcome."""
         reply = await self._clients.cluster.evict(pod.key)
         if not isinstance(reply, Rejection) or reply.is_not_found:
-            self._evicted.add(pod.uid)
+            self._gates.evicted.add(pod.uid)
             self._progress.released.add(pod.uid)
             if isinstance(reply, NoResponse):
                 self._report_waiting(attempt, f"Eviction of {pod.name} has an unknown outcome: {reply.error}", pod.name)
             return
 
         delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
-        hint = "" if self._partition is None else f". To delete the pod manually: {delete_command}"
+        hint = "" if self._target.partition is None else f". To delete the pod manually: {delete_command}"
         rejection = reply.message.rstrip(".") + hint
         if reply.code == 429:
             self._report_waiting(attempt, f"Eviction of {pod.name} refused, retrying: {rejection}", pod.name)
             await self._clients.clock.sleep(max(0.0, (reply.retry_after or 0.0) - POLL_INTERVAL))
-        elif reply.is_forbidden and self._partition is not None:
+        elif reply.is_forbidden and self._target.partition is not None:
             # A RollingUpdate does not require permission to evict.
             attempt.may_evict = False
             self._report_waiting(attempt, f"Eviction of {pod.name} refused: {rejection}", pod.name)
         else:
             message = f"Eviction of {pod.name} refused: {rejection}"
-            raise _RolloutAbortedError(AbortCause.EVICTION_REJECTED, message, forbidden=reply.is_forbidden)
+            raise RolloutAbortedError(AbortCause.EVICTION_REJECTED, message, forbidden=reply.is_forbidden)
 
     def _report_waiting(
         self, attempt: _Attempt, status: str, member: str, *, topic: str = "", kind: ProgressKind = ProgressKind.STEP
@@ -584,24 +387,19 @@ class RollingUpdate:
                 if watermark is not None and (current := take_watermark(successor.report)):
                     self._check_data(old, compare_watermarks(watermark, current))
                     watermark = None
-                if self._is_stable(snapshot, successor.pod):
+                if self._gates.is_stable(snapshot, successor.pod):
                     self._record_rejoin(snapshot, successor, started_at)
                     return
 
             timeout = self._timeout
             if successor is not None and self._monitor.has_rejoined(successor.pod):
-                timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
+                timeout += self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
             state = self._describe_rejoin_state(snapshot, old)
             if self._clients.clock.now() - started_at > timeout:
                 message = f"{name} did not rejoin within {format_duration(timeout)}: {state}"
-                raise _RolloutAbortedError(AbortCause.NOT_REJOINED, message)
+                raise RolloutAbortedError(AbortCause.NOT_REJOINED, message)
             self._emit(f"Waiting for {name} to rejoin: {state}", name, ProgressKind.WAIT)
             await self._sleep_or_stop()
-
-    def _is_stable(self, snapshot: RolloutSnapshot, pod: Pod) -> bool:
-        """Return whether the pod has served for the stabilization period, and the controller counts it as available."""
-        unavailable = find_pods_not_yet_available(snapshot.statefulset, [member.pod for member in snapshot.members])
-        return self._monitor.has_rejoined(pod, self._stabilization_seconds) and pod not in unavailable
 
     def _record_rejoin(self, snapshot: RolloutSnapshot, member: Member, started_at: float) -> None:
         name = member.pod.name
@@ -626,7 +424,7 @@ class RollingUpdate:
             self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
         if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
             message = f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
-            raise _RolloutAbortedError(AbortCause.DATA_LOSS, message)
+            raise RolloutAbortedError(AbortCause.DATA_LOSS, message)
         if check.loss:
             self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
@@ -636,77 +434,30 @@ class RollingUpdate:
             if self._clients.clock.now() > deadline:
                 detail = f" ({snapshot.error})" if snapshot.error else ""
                 message = f"Timed out after {format_duration(self._timeout)} waiting for {description}{detail}"
-                raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
+                raise RolloutAbortedError(AbortCause.TIMEOUT, message)
             self._emit(f"Waiting for {description}", kind=ProgressKind.WAIT)
             await self._sleep_or_stop()
         return snapshot
 
     async def _sleep_or_stop(self) -> None:
         if self._should_stop():
-            raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
+            raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
         await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _poll(self, storage_max_age: float | None = None) -> RolloutSnapshot:
         """Renew the Lease, read a snapshot, and report the changes since the previous one."""
-        try:
-            self._lease_valid = await self._lease.renew()
-        except RunStartError as error:
-            raise _RolloutAbortedError(AbortCause.LEASE, error.message.rstrip(".")) from error
-
+        await self._gates.renew_lease()
         snapshot = await self._observe(storage_max_age)
         if snapshot.recreated:
-            raise _RolloutAbortedError(AbortCause.RECREATED, snapshot.error)
-        if reason := await self._takeover_reason(snapshot):
-            raise _RolloutAbortedError(AbortCause.PARTITION_CHANGED, reason)
+            raise RolloutAbortedError(AbortCause.RECREATED, snapshot.error)
+        if reason := await self._target.takeover_reason(snapshot):
+            raise RolloutAbortedError(AbortCause.PARTITION_CHANGED, reason)
         return snapshot
 
     async def _observe(self, storage_max_age: float | None = None) -> RolloutSnapshot:
         snapshot = await take_snapshot(self._monitor, self._clients.clock, storage_max_age, replaced=self._moved)
         self._progress.record(snapshot, self._clients.clock.now())
         return snapshot
-
-    @property
-    def _generation(self) -> int:
-        return get_int(self._document, "metadata", "generation") or 0
-
-    def _is_current(self, snapshot: RolloutSnapshot) -> bool:
-        """Return whether the read shows the spec that zktui knows, and the controller has observed that spec.
-
-        Only such a read shows which pods are outdated, and so whether the partition may be released.
-        """
-        sts = snapshot.statefulset
-        return not snapshot.failed and sts.generation == self._generation and is_spec_observed(sts)
-
-    async def _refresh_document(self) -> bool:
-        """Read the StatefulSet again, and return whether that succeeded."""
-        reply = await self._clients.objects.read(STATEFULSETS, self._ensemble.namespace, self._ensemble.name)
-        if isinstance(reply, Success) and get_text(reply.value, "metadata", "uid") == self._ensemble.statefulset.uid:
-            self._document = reply.value
-            return True
-        return False
-
-    async def _takeover_reason(self, snapshot: RolloutSnapshot) -> str:
-        """Return what another client has changed under the rollout, or ""."""
-        sts = snapshot.statefulset
-        change = self._change
-        if change is None or snapshot.failed or sts.generation < self._generation:
-            return ""
-        if reason := partition_lost_reason(sts, self._partition):
-            return reason
-
-        if sts.generation > self._generation:
-            await self._refresh_document()
-        if change.is_intact(self._document):
-            return ""
-
-        # While no member is released, an addition to the template restarts nothing, and can be rolled out too.
-        is_all_held = self._partition is None or self._partition >= sts.replicas
-        if is_all_held and not self._is_current(snapshot):
-            return ""
-        if is_all_held and change.evaluate(self._document, sts.update_revision) is ChangeOutcome.KEPT:
-            self._change = replace(change, after=self._document)
-            return ""
-        return "Another client changed the pod template"
 
     async def _watch_takeover(self, reason: str) -> None:
         """Follow the members until the restarts end, and record what happened. The Lease keeps other runs out."""
@@ -725,9 +476,9 @@ class RollingUpdate:
 
         snapshot = progress.latest or await poll()
         outcome = ChangeOutcome.UNKNOWN
-        if await self._refresh_document() and self._change is not None:
-            outcome = self._change.evaluate(self._document, snapshot.statefulset.update_revision)
-            await self._clean_up(snapshot)
+        if await self._target.refresh_document() and self._target.change is not None:
+            outcome = self._target.change.evaluate(self._target.document, snapshot.statefulset.update_revision)
+            await self._target.clean_up(snapshot, self._min_ordinal)
 
         restarted = tuple(pod.name for pod in progress.restarted)
         self._replaced = list(dict.fromkeys(restarted))
@@ -741,42 +492,11 @@ class RollingUpdate:
             quorum=describe_quorum(snapshot),
         )
 
-    async def _clean_up(self, snapshot: RolloutSnapshot) -> None:
-        """Remove what is left of zktui's hold after a takeover, unless it still keeps an outdated member back."""
-        is_own = self._is_current(snapshot) and not partition_lost_reason(snapshot.statefulset, self._partition)
-        with suppress(_RolloutAbortedError):  # A resume removes it too.
-            if is_held(self._document) and not is_paused(self._document):
-                await self._patch(build_forget_patch(self._document))
-            elif is_held(self._document) and is_own and not list_outdated(snapshot, self._min_ordinal):
-                await self._patch(build_release_patch(self._document))
-
     def _emit(self, message: str, member: str = "", kind: ProgressKind = ProgressKind.STEP) -> None:
         self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member, kind))
 
     def _warn(self, message: str) -> None:
         self._emit(f"Warning: {message}.", kind=ProgressKind.WARNING)
-
-    async def _patch(self, patch: Document) -> None:
-        """Patch the StatefulSet, with its UID as a precondition.
-
-        If the reply is lost, read the StatefulSet to see whether the patch was applied.
-        """
-        ensemble = self._ensemble
-        client = self._clients.objects
-        body = merge_patches(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
-        reply = await client.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
-        if isinstance(reply, Rejection):
-            unchanged_note = ". Nothing was changed" if self._partition is None else ""
-            message = f"The API server rejected the patch: {reply.message.rstrip('.')}{unchanged_note}"
-            raise _RolloutAbortedError(AbortCause.PATCH_REJECTED, message, forbidden=reply.is_forbidden)
-
-        if not isinstance(reply, Success):
-            read_reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-            if not isinstance(read_reply, Success) or not is_patch_applied(patch, self._document, read_reply.value):
-                message = f"The patch may or may not have been applied: {reply.error}"
-                raise _RolloutAbortedError(AbortCause.OUTCOME_UNKNOWN, message)
-            reply = read_reply
-        self._document = reply.value
 
 
 def create_lease_lock(clients: RolloutClients, ensemble: Ensemble, on_progress: Callable[[str], object]) -> LeaseLock:

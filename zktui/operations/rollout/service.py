@@ -9,6 +9,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
+from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.unstructured import Document, get_mapping
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.restart_checks import RESTART_CODES, require_acknowledged
@@ -28,15 +29,9 @@ from zktui.operations.rollout.preconditions import (
     list_resume_obstacles,
     obstacle_from_reply,
 )
+from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision, list_revisions
-from zktui.operations.rollout.rolling_update import (
-    MEMBER_TIMEOUT,
-    STATEFULSETS,
-    AbortCause,
-    RollingUpdate,
-    RolloutResult,
-    RolloutStatus,
-)
+from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, RollingUpdate
 from zktui.operations.rollout.snapshot import (
     POLL_INTERVAL,
     RolloutClients,

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zktui.core.interfaces import ApiResource, Success
+from zktui.core.interfaces import Success
+from zktui.core.kube.api_resources import (
+    PODS,
+)
 from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
@@ -12,8 +15,6 @@ from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.util.text import format_count, join_names
-
-PODS = ApiResource("/api/v1", "pods")
 
 
 def is_ensemble_healthy(snapshot: RolloutSnapshot) -> bool:

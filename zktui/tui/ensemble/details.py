@@ -14,7 +14,14 @@ from textual.screen import Screen
 from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.crowding import SPREAD_ACTION
-from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.interfaces import DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.api_resources import (
+    BUDGETS,
+    EVENTS,
+    NODES,
+    PODS,
+    ApiResource,
+)
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
@@ -38,15 +45,13 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
 
-NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)
 RESOURCE_BY_TYPE = {
-    Pod: ApiResource("/api/v1", "pods"),
-    Node: NODES_RESOURCE,
-    DisruptionBudget: ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
+    Pod: PODS,
+    Node: NODES,
+    DisruptionBudget: BUDGETS,
 }
 MAX_OWNER_DEPTH = 4
 """The number of owner references that are followed upward from a pod."""
-EVENTS_RESOURCE = ApiResource("/api/v1", "events")
 NODE_EVENTS_NAMESPACE = "default"
 
 
@@ -183,7 +188,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
         if isinstance(subject, Pod):
             node_name = get_text(document, "spec", "nodeName")
-            node_reply = await api.read(NODES_RESOURCE, "", node_name) if node_name else None
+            node_reply = await api.read(NODES, "", node_name) if node_name else None
             node = node_reply.value if isinstance(node_reply, Success) else None
             owners = await _read_owner_chain(api, self._namespace, document)
             return describe_pod(sanitize_document(document), events=events, node=node, owners=owners, now=now)
@@ -297,7 +302,7 @@ async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document)
 
 
 async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
-    reply = await api.list(EVENTS_RESOURCE, namespace or NODE_EVENTS_NAMESPACE)
+    reply = await api.list(EVENTS, namespace or NODE_EVENTS_NAMESPACE)
     if not isinstance(reply, Success):
         return ({"reason": "NotRead", "type": "Warning", "message": f"Cannot list Events: {_describe_failure(reply)}"},)
     return tuple(event for event in reply.value if get_text(event, "involvedObject", "uid") in uids)

@@ -27,7 +27,11 @@ class DownCauses:
             if self._monitor is not None:
                 self._monitor.update(())
             return ()
-        from zktui.core.diagnosis.absences import CauseFinder, CauseMonitor, find_absences  # noqa: PLC0415  # rarely needed
+        from zktui.core.diagnosis.absences import (
+            CauseFinder,
+            CauseMonitor,
+            find_absences,  # noqa: PLC0415  # rarely needed
+        )
 
         session = self._session
         if self._monitor is None:

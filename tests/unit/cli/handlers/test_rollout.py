@@ -26,7 +26,7 @@ from zktui.cli.handlers.rollout_common import (
 from zktui.cli.parser import build_parser
 from zktui.config.settings import Settings
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.summary import Obstacle, ObstacleCode

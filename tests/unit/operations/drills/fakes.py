@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.fakes import FakeKubeClient, FakeMemberClient, VirtualClock
-from zktui.core.interfaces import ApiResource, ClusterContext, ExecResult, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces import ClusterContext, ExecResult, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Lease, OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND

@@ -7,12 +7,14 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
-from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
+from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
-from zktui.operations.rollout.rolling_update import RollingUpdate, RolloutResult
+from zktui.operations.rollout.result import RolloutResult
+from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressEvent

@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config, make_pod, make_statefulset
 from zktui.core.interfaces import (
-    ApiResource,
     DynamicClient,
     EvictionReceipt,
     KubeClient,
@@ -21,6 +20,7 @@ from zktui.core.interfaces import (
     Reply,
     Success,
 )
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.types import (

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Reply, StatusCause, Success
+from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.unstructured import Document
 from zktui.operations.rollout.apply import (
     ApplyStatus,

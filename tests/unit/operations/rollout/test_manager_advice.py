@@ -20,7 +20,7 @@ from zktui.operations.rollout.documents import build_update_preview
 from zktui.operations.rollout.manager_advice import HELM_CODE, MANAGED_CODE, check_manager
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
-from zktui.operations.rollout.rolling_update import AbortCause
+from zktui.operations.rollout.result import AbortCause
 from zktui.operations.rollout.service import PAUSE_WATCH_SECONDS
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.util.errors import EXIT_BLOCKED

@@ -17,11 +17,8 @@ from zktui.maintenance.model.plan import GateName
 from zktui.operations.rollout.member_order import plan_order
 from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, build_release_patch
 from zktui.operations.rollout.preconditions import find_obstacles
-from zktui.operations.rollout.rolling_update import (
-    AbortCause,
-    RollingUpdate,
-    RolloutStatus,
-)
+from zktui.operations.rollout.result import AbortCause, RolloutStatus
+from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
 from zktui.operations.summary import ProgressKind
 

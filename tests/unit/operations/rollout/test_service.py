@@ -22,7 +22,7 @@ from zktui.operations.rollout.deploy_documents import build_deploy_preview
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
-from zktui.operations.rollout.rolling_update import RolloutStatus
+from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressEvent
 

@@ -31,8 +31,8 @@ from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
+from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.revisions import Revision, is_rollback
-from zktui.operations.rollout.rolling_update import AbortCause, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest

@@ -21,7 +21,7 @@ from zktui.cli.handlers.rollout_common import ChangeOptions, build_progress_prin
 from zktui.core.interfaces import NoResponse, Success
 from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.partition import HELD_ANNOTATION
-from zktui.operations.rollout.rolling_update import RolloutStatus
+from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.takeover import UNCHECKED_WARNING, ChangeOutcome
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ProgressKind

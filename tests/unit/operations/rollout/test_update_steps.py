@@ -21,7 +21,8 @@ from zktui.core.zookeeper.types import ServerMode, Zxid
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
-from zktui.operations.rollout.rolling_update import AbortCause, RollingUpdate, RolloutStatus
+from zktui.operations.rollout.result import AbortCause, RolloutStatus
+from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.takeover import ChangeOutcome
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressKind
 

@@ -8,10 +8,12 @@ from typing import TypeVar
 
 import msgspec
 
+from zktui.clients.kube.api.resources import build_path
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.official_client import JSON_PATCH
-from zktui.clients.kube.rest.transport import PAGE_SIZE, Query, RetryBudget, Transport, join_path
-from zktui.core.interfaces import ApiResource, Reply, Success
+from zktui.clients.kube.rest.transport import PAGE_SIZE, Query, RetryBudget, Transport
+from zktui.core.interfaces import Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import FIELD_MANAGER
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.util.concurrency import DaemonThreadPool
@@ -41,7 +43,7 @@ class HttpDynamicClient:
         self._workers = DaemonThreadPool("zktui-objects", 4)
 
     async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
-        path = _build_path(resource, namespace, name)
+        path = build_path(resource, namespace, name)
         return await self._run(
             lambda retry_budget: self._transport.get(path, _decode_document, retry_budget=retry_budget)
         )
@@ -50,7 +52,7 @@ class HttpDynamicClient:
         self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
     ) -> Reply[tuple[Document, ...]]:
         return await self._run(
-            lambda retry_budget: self._list(_build_path(resource, namespace), selector, fields, retry_budget)
+            lambda retry_budget: self._list(build_path(resource, namespace), selector, fields, retry_budget)
         )
 
     async def apply(
@@ -59,7 +61,7 @@ class HttpDynamicClient:
         query = {**_build_write_query(dry_run=dry_run), "force": force}
         namespace = get_text(document, "metadata", "namespace")
         name = get_text(document, "metadata", "name")
-        path = _build_path(resource, namespace, name)
+        path = build_path(resource, namespace, name)
         return await self._write("PATCH", path, document, content_type=APPLY_PATCH, query=query)
 
     async def patch(
@@ -72,12 +74,12 @@ class HttpDynamicClient:
         dry_run: bool = False,
     ) -> Reply[Document]:
         content_type = STRATEGIC_PATCH if isinstance(patch, Mapping) else JSON_PATCH
-        path = _build_path(resource, namespace, name)
+        path = build_path(resource, namespace, name)
         query = _build_write_query(dry_run=dry_run)
         return await self._write("PATCH", path, patch, content_type=content_type, query=query)
 
     async def create(self, resource: ApiResource, document: Document, *, dry_run: bool = False) -> Reply[Document]:
-        path = _build_path(resource, get_text(document, "metadata", "namespace"))
+        path = build_path(resource, get_text(document, "metadata", "namespace"))
         query = _build_write_query(dry_run=dry_run)
         return await self._write("POST", path, document, content_type="application/json", query=query)
 
@@ -90,7 +92,7 @@ class HttpDynamicClient:
             "preconditions": {"uid": uid},
             "propagationPolicy": "Orphan" if orphan else "Background",
         }
-        path = _build_path(resource, namespace, name)
+        path = build_path(resource, namespace, name)
         return await self._write("DELETE", path, options, content_type="application/json", query={})
 
     def close(self) -> None:
@@ -125,14 +127,6 @@ class HttpDynamicClient:
                 method, path, body, _decode_document, retry_budget=retry_budget, content_type=content_type, query=query
             )
         )
-
-
-def _build_path(resource: ApiResource, namespace: str = "", name: str = "") -> str:
-    segments = ["namespaces", namespace] if resource.namespaced and namespace else []
-    segments.append(resource.plural)
-    if name:
-        segments.append(name)
-    return resource.root + join_path(*segments)
 
 
 def _build_write_query(*, dry_run: bool) -> Query:

@@ -8,10 +8,11 @@ from __future__ import annotations
 import asyncio
 import secrets
 
-from zktui.clients.kube.api.resources import CORE_API
+from zktui.clients.kube.api.resources import build_path
 from zktui.clients.kube.codec import structs
-from zktui.clients.kube.rest.transport import Transport, join_path
+from zktui.clients.kube.rest.transport import Transport
 from zktui.core.interfaces import EventSpec, Reply
+from zktui.core.kube.api_resources import EVENTS
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_rfc3339
 
@@ -40,7 +41,7 @@ class HttpEventRecorder:
 
     async def record(self, event: EventSpec) -> Reply[str]:
         body = _build_event(event, self._transport.clock.timestamp())
-        path = CORE_API + join_path("namespaces", event.namespace or DEFAULT_NAMESPACE, "events")
+        path = build_path(EVENTS, event.namespace or DEFAULT_NAMESPACE)
         future = self._workers.submit(
             lambda: self._transport.write("POST", path, body, _decode_name, retry_unauthorized=True)
         )

@@ -10,7 +10,8 @@ from msgspec import Struct
 from zktui.clients.kube.codec import decode, structs
 from zktui.clients.kube.rest.transport import join_path
 from zktui.core.discovery.detect import detect_server
-from zktui.core.kube import objects
+from zktui.core.kube import api_resources, objects
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.overrides import NO_OVERRIDE, OverrideRule, apply_override_rules
 from zktui.util.structs import replace
 
@@ -20,14 +21,12 @@ Workload = TypeVar("Workload", objects.Pod, objects.StatefulSet)
 
 
 class Resource(Struct, Generic[W, F_co], frozen=True):
-    """An API resource: its group's root path, its plural name, its wire type and its conversion to the model."""
+    """An API resource with its wire type and its conversion to the model."""
 
-    root: str
-    plural: str
+    api: ApiResource
     wire_type: type[W]
     convert: Callable[[W], F_co]
     """Converts a wire object to the model. It returns None for an object that is irrelevant."""
-    namespaced: bool = True
     label_selector: str = ""
     """The label selector for lists and watches, which the server applies."""
     field_selector: str = ""
@@ -40,50 +39,45 @@ class Resource(Struct, Generic[W, F_co], frozen=True):
         return {name: value for name, value in selectors.items() if value}
 
     def build_path(self, namespace: str | None = None, name: str = "") -> str:
-        """Return the path of an object, or of a collection if `name` is empty. No namespace means all namespaces."""
-        segments = ["namespaces", namespace, self.plural] if self.namespaced and namespace else [self.plural]
-        if name:
-            segments.append(name)
-        return self.root + join_path(*segments)
+        return build_path(self.api, namespace, name)
 
 
-CORE_API = "/api/v1"
-APPS_API = "/apis/apps/v1"
-POLICY_API = "/apis/policy/v1"
-STORAGE_API = "/apis/storage.k8s.io/v1"
-COORDINATION_API = "/apis/coordination.k8s.io/v1"
+def build_path(resource: ApiResource, namespace: str | None = None, name: str = "") -> str:
+    """Return the path of an object, or of a collection if `name` is empty. No namespace means all namespaces."""
+    segments = ["namespaces", namespace] if resource.namespaced and namespace else []
+    segments.append(resource.plural)
+    if name:
+        segments.append(name)
+    return resource.root + join_path(*segments)
 
-NODES: Resource[structs.Node, objects.Node] = Resource(
-    CORE_API, "nodes", structs.Node, decode.decode_node, namespaced=False
-)
-PODS: Resource[structs.Pod, objects.Pod] = Resource(CORE_API, "pods", structs.Pod, decode.decode_pod)
+
+NODES: Resource[structs.Node, objects.Node] = Resource(api_resources.NODES, structs.Node, decode.decode_node)
+PODS: Resource[structs.Pod, objects.Pod] = Resource(api_resources.PODS, structs.Pod, decode.decode_pod)
 STATEFULSET_PODS = replace(PODS, label_selector="statefulset.kubernetes.io/pod-name")
 """The pods of StatefulSets. The controller sets this label on each of them, and restores it if it is removed."""
 STATEFULSETS: Resource[structs.StatefulSet, objects.StatefulSet] = Resource(
-    APPS_API, "statefulsets", structs.StatefulSet, decode.decode_statefulset
+    api_resources.STATEFULSETS, structs.StatefulSet, decode.decode_statefulset
 )
 REPLICA_COUNTS: dict[str, Resource[structs.Replicated, objects.ReplicaCounts]] = {
-    kind: Resource(APPS_API, plural, structs.Replicated, decode.decode_replica_counts)
-    for kind, plural in (("ReplicaSet", "replicasets"), ("StatefulSet", "statefulsets"))
+    "ReplicaSet": Resource(api_resources.REPLICASETS, structs.Replicated, decode.decode_replica_counts),
+    "StatefulSet": Resource(api_resources.STATEFULSETS, structs.Replicated, decode.decode_replica_counts),
 }
 DAEMONSET_TEMPLATES: Resource[structs.DaemonSet, objects.PodSpec] = Resource(
-    APPS_API, "daemonsets", structs.DaemonSet, decode.decode_daemonset_template
+    api_resources.DAEMONSETS, structs.DaemonSet, decode.decode_daemonset_template
 )
 BUDGETS: Resource[structs.PodDisruptionBudget, objects.DisruptionBudget] = Resource(
-    POLICY_API, "poddisruptionbudgets", structs.PodDisruptionBudget, decode.decode_budget
+    api_resources.BUDGETS, structs.PodDisruptionBudget, decode.decode_budget
 )
 CLAIMS: Resource[structs.PersistentVolumeClaim, objects.VolumeClaim] = Resource(
-    CORE_API, "persistentvolumeclaims", structs.PersistentVolumeClaim, decode.decode_claim
+    api_resources.CLAIMS, structs.PersistentVolumeClaim, decode.decode_claim
 )
 VOLUMES: Resource[structs.PersistentVolume, objects.PersistentVolume] = Resource(
-    CORE_API, "persistentvolumes", structs.PersistentVolume, decode.decode_volume, namespaced=False
+    api_resources.VOLUMES, structs.PersistentVolume, decode.decode_volume
 )
 CSI_NODES: Resource[structs.CsiNode, objects.AttachLimits] = Resource(
-    STORAGE_API, "csinodes", structs.CsiNode, decode.decode_attach_limits, namespaced=False
+    api_resources.CSI_NODES, structs.CsiNode, decode.decode_attach_limits
 )
-LEASES: Resource[structs.Lease, objects.Lease] = Resource(
-    COORDINATION_API, "leases", structs.Lease, decode.decode_lease
-)
+LEASES: Resource[structs.Lease, objects.Lease] = Resource(api_resources.LEASES, structs.Lease, decode.decode_lease)
 
 
 def with_node_name(resource: Resource[W, F_co], node: str) -> Resource[W, F_co]:
@@ -116,4 +110,4 @@ def build_server_pods_resource(rules: Sequence[OverrideRule]) -> Resource[struct
         pod = all_pods.convert(item)
         return pod if detect_server(pod) is not None else None
 
-    return Resource(CORE_API, "pods", structs.Pod, convert, label_selector="!statefulset.kubernetes.io/pod-name")
+    return Resource(api_resources.PODS, structs.Pod, convert, label_selector="!statefulset.kubernetes.io/pod-name")

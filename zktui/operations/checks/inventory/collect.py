@@ -10,9 +10,8 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 
 from msgspec import Struct
 
-from zktui.core.diagnosis.absences import EVENTS, CauseFinder, add_notes, find_absences
+from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences
 from zktui.core.interfaces import (
-    ApiResource,
     Clock,
     DynamicClient,
     FourLetterClient,
@@ -21,6 +20,20 @@ from zktui.core.interfaces import (
     MemberClient,
     PodExecutor,
     WriteChecker,
+)
+from zktui.core.kube.api_resources import (
+    BUDGETS,
+    CLAIMS,
+    DAEMONSETS,
+    DEPLOYMENTS,
+    ENDPOINT_SLICES,
+    EVENTS,
+    PODS,
+    REPLICASETS,
+    SERVICES,
+    STATEFULSETS,
+    VOLUMES,
+    ApiResource,
 )
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_text
@@ -49,21 +62,12 @@ from zktui.operations.checks.inventory.model import (
 )
 from zktui.util.structs import replace
 
-CORE_API = "/api/v1"
-APPS_API = "/apis/apps/v1"
-STATEFULSETS = ApiResource(APPS_API, "statefulsets")
 CONTROLLER_RESOURCES = {
     "StatefulSet": STATEFULSETS,
-    "Deployment": ApiResource(APPS_API, "deployments"),
-    "ReplicaSet": ApiResource(APPS_API, "replicasets"),
-    "DaemonSet": ApiResource(APPS_API, "daemonsets"),
+    "Deployment": DEPLOYMENTS,
+    "ReplicaSet": REPLICASETS,
+    "DaemonSet": DAEMONSETS,
 }
-PODS = ApiResource(CORE_API, "pods")
-SERVICES = ApiResource(CORE_API, "services")
-CLAIMS = ApiResource(CORE_API, "persistentvolumeclaims")
-VOLUMES = ApiResource(CORE_API, "persistentvolumes", namespaced=False)
-ENDPOINT_SLICES = ApiResource("/apis/discovery.k8s.io/v1", "endpointslices")
-BUDGETS = ApiResource("/apis/policy/v1", "poddisruptionbudgets")
 
 FOUR_LETTER_WORDS = ("conf", "envi", "srvr")
 FOUR_LETTER_TIMEOUT = 4.0

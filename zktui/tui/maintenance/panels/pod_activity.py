@@ -9,7 +9,10 @@ from typing import cast
 
 from msgspec import Struct
 
-from zktui.core.interfaces import ApiResource, DynamicClient, LogBatch, LogRange, LogSource, Rejection, Success
+from zktui.core.interfaces import DynamicClient, LogBatch, LogRange, LogSource, Rejection, Success
+from zktui.core.kube.api_resources import (
+    EVENTS,
+)
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.core.log_buffer import LogLine
@@ -22,7 +25,6 @@ from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.short_names import ShortNames
 from zktui.util.text import format_time, parse_timestamp
 
-EVENTS = ApiResource("/api/v1", "events")
 READ_TIMEOUT = 5.0
 READ_LINES = 300
 LOG_LINES = 40

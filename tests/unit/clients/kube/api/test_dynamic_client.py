@@ -15,7 +15,8 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
 )
 from tests.unit.clients.kube.conftest import ConnectionFactory
-from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success
+from zktui.core.interfaces import NoResponse, Rejection, Success
+from zktui.core.kube.api_resources import ApiResource
 
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 NODES = ApiResource("/api/v1", "nodes", namespaced=False)

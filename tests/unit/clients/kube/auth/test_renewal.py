@@ -33,7 +33,8 @@ from zktui.clients.kube.auth import oidc
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest import endpoint
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.interfaces import ApiResource, DialError, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces import DialError, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.demo.certificates import KeyPair
 
 pytestmark = WITH_TLS

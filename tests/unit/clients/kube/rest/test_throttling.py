@@ -24,7 +24,8 @@ from tests.unit.clients.kube.apiserver import (
 from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import MAX_RETRIES
-from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
+from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.util.errors import ConnectionFailedError
 
 NODES = ApiResource("/api/v1", "nodes", namespaced=False)

@@ -9,7 +9,8 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ENDLESS_RESPONSES, EVICTION_PATH, POD_KEY, trickle
 from zktui.clients.kube.rest.errors import MAX_WARNING_LENGTH, MAX_WARNINGS
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.interfaces import ApiResource, NoResponse
+from zktui.core.interfaces import NoResponse
+from zktui.core.kube.api_resources import ApiResource
 
 SERVICES = ApiResource("/api/v1", "services")
 SERVICE = {"metadata": {"namespace": "zoo", "name": "zk"}}

@@ -10,7 +10,8 @@ import pytest
 from tests.unit.clocks import FakeClock
 from tests.unit.operations.checks.manifest_inventory import make_inventory
 from tests.unit.operations.checks.topologies import NAMESPACE, TOPOLOGIES, make_server_lines, make_statefulset_objects
-from zktui.core.interfaces import ApiResource, ExecResult, LogBatch, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces import ExecResult, LogBatch, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberReport

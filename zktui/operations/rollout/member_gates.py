@@ -1,0 +1,110 @@
+"""When a rolling update may replace a member, and when that member counts as back."""
+
+from __future__ import annotations
+
+from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.types import Member
+from zktui.maintenance.engine.monitor import MemberMonitor
+from zktui.maintenance.gates.evaluate import MovedMember
+from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
+from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import PodStep
+from zktui.maintenance.state.lease_lock import LeaseLock
+from zktui.operations.rollout.preconditions import Waivers
+from zktui.operations.rollout.result import (
+    AbortCause,
+    RolloutAbortedError,
+)
+from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.summary import ObstacleCode
+
+
+class MemberGates:
+    """Applies the gates of a maintenance, and the StatefulSet controller's own rules, to a rolling update."""
+
+    def __init__(
+        self, monitor: MemberMonitor, lease: LeaseLock, *, dwell: float | None, waivers: Waivers, rollback: bool
+    ) -> None:
+        self._monitor = monitor
+        self._lease = lease
+        self._dwell_override = dwell
+        self._waivers = waivers
+        self._rollback = rollback
+        self._lease_valid = False
+        """Whether the Lease was renewed for the last snapshot, so that a change may be based on it."""
+        self.evicted: set[str] = set()
+        """UIDs of the pods for which an eviction was sent."""
+
+    async def renew_lease(self) -> None:
+        """Renew the Lease before a snapshot is read. Raises `RolloutAbortedError` if it was lost."""
+        try:
+            self._lease_valid = await self._lease.renew()
+        except RunStartError as error:
+            raise RolloutAbortedError(AbortCause.LEASE, error.message.rstrip(".")) from error
+
+    @property
+    def stabilization_seconds(self) -> float:
+        return self._monitor.ensemble.stabilization_period if self._dwell_override is None else self._dwell_override
+
+    def find_closed_gate(self, snapshot: RolloutSnapshot, member: Member) -> Gate | None:
+        """Return the first gate that keeps this member from being replaced now.
+
+        Raises `RolloutAbortedError` at a data-loss stop that was not acknowledged.
+        """
+        if not self._lease_valid:
+            return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
+
+        for gate in self._evaluate_shared_gates(snapshot, member):
+            if not gate.is_open:
+                return gate
+
+        # The controller would wait for such a member, and then act on a decision as old as that wait.
+        pods = [other.pod for other in snapshot.members]
+        if unavailable := describe_not_yet_available(snapshot.statefulset, pods, member.pod.uid):
+            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
+
+        try:
+            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (member.pod,))
+            require_acknowledged(findings, self._waivers.acknowledged)
+        except UnacknowledgedFindingError as error:
+            message = f"{error.message} {error.hint}".rstrip(".")
+            raise RolloutAbortedError(AbortCause.UNACKNOWLEDGED, message) from error
+        return None
+
+    def _evaluate_shared_gates(self, snapshot: RolloutSnapshot, member: Member) -> tuple[Gate, ...]:
+        waivers = self._waivers
+        accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
+        acknowledged = waivers.acknowledged
+        if self._rollback:
+            acknowledged = acknowledged | RESTART_CODES
+        return self._monitor.evaluate_gates(
+            member.pod,
+            Options(
+                accept_outage=accept_outage,
+                spare=waivers.spare,
+                dwell=self.stabilization_seconds,
+                acknowledged=acknowledged,
+            ),
+            self._lease,
+            # A member that does not come up on the new template keeps that template from reaching healthy members.
+            moved=self._list_updated(snapshot) if snapshot.is_healthy(member) else (),
+            evicted=frozenset(self.evicted),
+            accepted_disruptions=frozenset(obstacle.subject for obstacle in waivers.overridden),
+        )
+
+    def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
+        """Return the members that have the new template, in the form that the settled gate takes."""
+        updated: list[MovedMember] = []
+        for member in snapshot.members:
+            if not snapshot.is_outdated(member):
+                step = PodStep.REJOINED if self._monitor.has_rejoined(member.pod) else PodStep.SCHEDULED
+                updated.append(MovedMember(member.pod.name, snapshot.ensemble.key.uid, step, member.pod.uid))
+        return tuple(updated)
+
+    def is_stable(self, snapshot: RolloutSnapshot, pod: Pod) -> bool:
+        """Return whether the pod has served for the stabilization period, and the controller counts it as available."""
+        unavailable = find_pods_not_yet_available(snapshot.statefulset, [member.pod for member in snapshot.members])
+        return self._monitor.has_rejoined(pod, self.stabilization_seconds) and pod not in unavailable
