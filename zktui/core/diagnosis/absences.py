@@ -18,8 +18,8 @@ from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, R
 from zktui.core.kube.api_resources import (
     EVENTS,
 )
+from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, find_timestamp, get_text
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode
@@ -150,37 +150,32 @@ class CauseFinder:
         events = await self._list_events(group.namespace, group.statefulset.uid)
         if group.is_statefulset:
             this_pod = re.compile(rf"\bPod {re.escape(absence.name)} ", re.IGNORECASE)
-            events = [event for event in events if this_pod.search(get_text(event, "message"))]
+            events = [event for event in events if this_pod.search(event.message)]
         # A PVC is created before its pod, so its success does not end the pod's failure.
-        events = [e for e in events if not re.fullmatch(r"(?i)create claim .* success", get_text(e, "message"))]
+        events = [e for e in events if not re.fullmatch(r"(?i)create claim .* success", e.message)]
         return _quote_latest(events, ("FailedCreate",), ("SuccessfulCreate", "SuccessfulDelete"))
 
-    async def _list_events(self, namespace: str, uid: str) -> list[Document]:
+    async def _list_events(self, namespace: str, uid: str) -> list[ObservedEvent]:
         """List an object's Events by UID, which excludes those of an earlier pod with the same name."""
         if self._objects is None or namespace in self._forbidden:
             return []
         reply = await self._objects.list(EVENTS, namespace, fields=f"involvedObject.uid={uid}")
         if isinstance(reply, Rejection) and reply.is_forbidden:
             self._forbidden.add(namespace)
-        return list(reply.value) if isinstance(reply, Success) else []
+        return list(map(decode_event, reply.value)) if isinstance(reply, Success) else []
 
 
-def _quote_latest(events: Sequence[Document], failures: Sequence[str], successes: Sequence[str] = ()) -> str:
+def _quote_latest(events: Sequence[ObservedEvent], failures: Sequence[str], successes: Sequence[str] = ()) -> str:
     """Quote the latest failure that no success has followed. The cluster's own timestamps are compared."""
-    recovered_at = max((parse_event_time(e) for e in events if get_text(e, "reason") in successes), default=-1.0)
-    current = [e for e in events if get_text(e, "reason") in failures and parse_event_time(e) > recovered_at]
+    recovered_at = max((e.timestamp for e in events if e.reason in successes), default=-1.0)
+    current = [e for e in events if e.reason in failures and e.timestamp > recovered_at]
 
     # The kubelet's periodic summary is less specific than the failure that precedes it.
-    specific = [event for event in current if "timed out waiting for the condition" not in get_text(event, "message")]
-    latest = max(specific or current, key=parse_event_time, default=None)
+    specific = [event for event in current if "timed out waiting for the condition" not in event.message]
+    latest = max(specific or current, key=lambda event: event.timestamp, default=None)
     if latest is None:
         return ""
-    return f"{get_text(latest, 'reason')}: {get_text(latest, 'message')}"
-
-
-def parse_event_time(event: Document) -> float:
-    paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
-    return find_timestamp(event, *paths) or 0.0
+    return f"{latest.reason}: {latest.message}"
 
 
 def add_notes(members: Sequence[Member], causes: Iterable[AbsenceCause]) -> tuple[Member, ...]:

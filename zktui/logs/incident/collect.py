@@ -9,8 +9,9 @@ from dataclasses import dataclass, field
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.api_resources import EVENTS
+from zktui.core.kube.events import NODE_EVENTS_NAMESPACE
 from zktui.core.kube.unstructured import Document
-from zktui.logs.incident.from_events import NODE_EVENTS_NAMESPACE, convert_kube_events
+from zktui.logs.incident.from_events import convert_kube_events
 from zktui.logs.incident.from_members import MemberFindings, examine_member
 from zktui.logs.incident.log_scan import LogScan
 from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, IncidentSources

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable
 
-from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
+from zktui.core.kube.events import ObservedEvent, decode_event
+from zktui.core.kube.unstructured import Document
 from zktui.logs.incident.model import IncidentEvent
 from zktui.util.text import format_age
 
-NODE_EVENTS_NAMESPACE = "default"
 _ROUTINE_REASONS = frozenset(
     {"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"}
 )
@@ -32,37 +32,36 @@ def convert_kube_events(
 ) -> list[IncidentEvent]:
     """Return the incident events for the named pods and nodes that were reported between `since` and `until`."""
     names_by_kind = {"Pod": pods, "Node": nodes}
-    events: list[IncidentEvent] = []
-    for document in documents:
-        names = names_by_kind.get(get_text(document, "involvedObject", "kind"), ())
-        if get_text(document, "involvedObject", "name") not in names:
+    converted: list[IncidentEvent] = []
+    for event in map(decode_event, documents):
+        if event.object_name not in names_by_kind.get(event.object_kind, ()):
             continue
-        event = _convert_event(document, since, until)
-        if event is not None:
-            events.append(event)
-    return events
+        incident_event = _convert_event(event, since, until)
+        if incident_event is not None:
+            converted.append(incident_event)
+    return converted
 
 
-def _convert_event(document: Document, since: float, until: float) -> IncidentEvent | None:
+def _convert_event(event: ObservedEvent, since: float, until: float) -> IncidentEvent | None:
     """Convert the Event of a pod or a node. Return None if it is routine, or outside the period."""
-    reason = get_text(document, "reason")
+    reason = event.reason
     if reason in _ROUTINE_REASONS:
         return None
-    last = find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
+    last = event.last_seen
     if last is None or last < since:
         return None
-    first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
+    first = event.first_seen or last
     if first > until:
         return None
 
-    name = get_text(document, "involvedObject", "name")
-    is_pod = get_text(document, "involvedObject", "kind") == "Pod"
-    message = " ".join(get_text(document, "message").split()).removesuffix(":")
+    name = event.object_name
+    is_pod = event.object_kind == "Pod"
+    message = " ".join(event.message.split()).removesuffix(":")
     text = _describe_event(reason, message)
     if not is_pod:
         text = f"{name}: {text}"
 
-    count = get_int(document, "series", "count") or get_int(document, "count") or 1
+    count = event.count
     if first < since:  # Only its last occurrence is known to lie in the period.
         if count > 1:
             text += f" (the last of {count} in {format_age(last - first)})"
@@ -75,7 +74,7 @@ def _convert_event(document: Document, since: float, until: float) -> IncidentEv
         kind=reason,
         member=name if is_pod else "",
         text=text,
-        severe=get_text(document, "type") == "Warning" or reason == "Killing",
+        severe=event.is_warning or reason == "Killing",
         count=count,
         source="event",
     )

@@ -5,12 +5,11 @@ from __future__ import annotations
 import enum
 from collections.abc import Awaitable, Iterable
 
-from zktui.core.diagnosis.absences import parse_event_time
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Success
 from zktui.core.kube.api_resources import EVENTS
+from zktui.core.kube.events import decode_event
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject
-from zktui.core.kube.unstructured import get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key, observe
 from zktui.util.structs import replace
@@ -113,10 +112,10 @@ async def find_failed_mounts(
     uids = {pod.uid for pod in snapshot.get_member_pods(ensemble)}
     messages: dict[str, list[str]] = {}
     for namespace, reply in replies.items():
-        events = reply.value if isinstance(reply, Success) else ()
-        own = (event for event in events if get_text(event, "involvedObject", "uid") in uids)
-        recent = (event for event in own if snapshot.timestamp - parse_event_time(event) <= EVENT_MAX_AGE)
-        messages[namespace] = [get_text(event, "message") for event in recent]
+        events = map(decode_event, reply.value) if isinstance(reply, Success) else ()
+        own = (event for event in events if event.object_uid in uids)
+        recent = (event for event in own if snapshot.timestamp - event.timestamp <= EVENT_MAX_AGE)
+        messages[namespace] = [event.message for event in recent]
 
     failed: set[Dependency] = set()
     for namespace, required in unread:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import cast
 
+from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import FIELD_MANAGER, Pod
 from zktui.core.kube.unstructured import (
     Document,
@@ -42,7 +43,7 @@ _LABEL_WIDTH = 14
 
 
 def describe_pod(
-    pod: Document, events: Sequence[Document], node: Document | None, owners: Sequence[str], now: float
+    pod: Document, events: Sequence[ObservedEvent], node: Document | None, owners: Sequence[str], now: float
 ) -> list[PageRow]:
     """Describe a pod. `node` is its node, if that could be read, and `owners` is its chain of controllers."""
     return [
@@ -54,7 +55,9 @@ def describe_pod(
     ]
 
 
-def describe_node(node: Document, events: Sequence[Document], pods: Sequence[Pod] | str, now: float) -> list[PageRow]:
+def describe_node(
+    node: Document, events: Sequence[ObservedEvent], pods: Sequence[Pod] | str, now: float
+) -> list[PageRow]:
     """Describe a node. `pods` holds the pods on it, or the reason why they are unknown."""
     return [
         *_iter_node_rows(node, now),
@@ -64,7 +67,9 @@ def describe_node(node: Document, events: Sequence[Document], pods: Sequence[Pod
     ]
 
 
-def describe_budget(budget: Document, events: Sequence[Document], members: Sequence[Pod], now: float) -> list[PageRow]:
+def describe_budget(
+    budget: Document, events: Sequence[ObservedEvent], members: Sequence[Pod], now: float
+) -> list[PageRow]:
     """Describe a PDB. `members` are the member pods that it covers."""
     return [
         *_iter_budget_rows(budget, members, now),
@@ -321,34 +326,17 @@ def _iter_condition_rows(document: Document, now: float) -> Iterator[PageRow]:
         )
 
 
-def _iter_event_rows(events: Sequence[Document], now: float) -> Iterator[PageRow]:
+def _iter_event_rows(events: Sequence[ObservedEvent], now: float) -> Iterator[PageRow]:
     yield build_heading("Events")
     if not events:
         yield build_field("", "none (Events usually expire after 1h)")
 
-    for event in sort_newest_first(events)[:MAX_EVENTS]:
-        times = get_int(event, "series", "count") or get_int(event, "count") or 1
-        is_warning = get_text(event, "type") == "Warning"
-        message = Span(
-            f"{get_text(event, 'reason')}: {get_text(event, 'message')}", Tone.WAITING if is_warning else Tone.PLAIN
-        )
-        yield build_field(
-            _format_elapsed(_get_event_time(event), now),
-            message,
-            Span(f"  (x{times})" if times > 1 else "", Tone.DIM),
-        )
-
-
-def sort_newest_first(events: Iterable[Document]) -> list[Document]:
-    return sorted(events, key=lambda event: parse_timestamp(_get_event_time(event)) or 0.0, reverse=True)
-
-
-def _get_event_time(event: Document) -> str:
-    return (
-        get_text(event, "series", "lastObservedTime")
-        or get_text(event, "lastTimestamp")
-        or get_text(event, "eventTime")
-    )
+    newest_first = sorted(events, key=lambda event: event.last_seen or 0.0, reverse=True)
+    for event in newest_first[:MAX_EVENTS]:
+        age = "?" if event.last_seen is None else format_age(now - event.last_seen)
+        tone = Tone.WAITING if event.is_warning else Tone.PLAIN
+        repeats = f"  (x{event.count})" if event.count > 1 else ""
+        yield build_field(age, Span(f"{event.reason}: {event.message}", tone), Span(repeats, Tone.DIM))
 
 
 # -- formatting

@@ -22,6 +22,7 @@ from zktui.core.kube.api_resources import (
     PODS,
     ApiResource,
 )
+from zktui.core.kube.events import NODE_EVENTS_NAMESPACE, ObservedEvent, decode_event
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
@@ -52,7 +53,6 @@ RESOURCE_BY_TYPE = {
 }
 MAX_OWNER_DEPTH = 4
 """The number of owner references that are followed upward from a pod."""
-NODE_EVENTS_NAMESPACE = "default"
 
 
 class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
@@ -301,11 +301,12 @@ async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document)
     return chain
 
 
-async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
+async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[ObservedEvent, ...]:
     reply = await api.list(EVENTS, namespace or NODE_EVENTS_NAMESPACE)
     if not isinstance(reply, Success):
-        return ({"reason": "NotRead", "type": "Warning", "message": f"Cannot list Events: {_describe_failure(reply)}"},)
-    return tuple(event for event in reply.value if get_text(event, "involvedObject", "uid") in uids)
+        message = f"Cannot list Events: {_describe_failure(reply)}"
+        return (ObservedEvent(reason="NotRead", message=message, is_warning=True),)
+    return tuple(event for event in map(decode_event, reply.value) if event.object_uid in uids)
 
 
 def _describe_failure(reply: Reply[object]) -> str:

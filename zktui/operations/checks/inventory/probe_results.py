@@ -6,9 +6,8 @@ import re
 
 from msgspec import Struct
 
-from zktui.core.diagnosis.absences import parse_event_time
+from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_text
 from zktui.maintenance.snapshot.dependencies import EVENT_MAX_AGE
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.util.redact import redact_secrets
@@ -44,23 +43,20 @@ def find_probe_failure(inventory: Inventory, pod: Pod, probe_field: str) -> Prob
     container = inventory.ensemble.get_owner_group(pod).container
     label = f"{probe_field.removesuffix('Probe').capitalize()} probe "
 
-    def is_own(event: Document) -> bool:
-        return (
-            get_text(event, "involvedObject", "uid") == pod.uid
-            and get_text(event, "involvedObject", "fieldPath").endswith(f"{{{container}}}")
-            and label in get_text(event, "message")
-        )
+    def is_own(event: ObservedEvent) -> bool:
+        return event.object_uid == pod.uid and event.field_path.endswith(f"{{{container}}}") and label in event.message
 
-    latest = max(filter(is_own, inventory.probe_events.value or ()), key=parse_event_time, default=None)
+    events = map(decode_event, inventory.probe_events.value or ())
+    latest = max(filter(is_own, events), key=lambda event: event.timestamp, default=None)
     if latest is None:
         return None
 
-    failed_at = parse_event_time(latest)
+    failed_at = latest.timestamp
     age = inventory.timestamp - failed_at
     recovered_at = pod.ready_since if pod.ready else pod.get_start_time(container)
     if age > EVENT_MAX_AGE or failed_at <= (recovered_at or 0.0):
         return None
 
-    output = get_text(latest, "message").partition(label)[2].partition(":")[2]
+    output = latest.message.partition(label)[2].partition(":")[2]
     last_line = output.strip().rpartition("\n")[2]
     return ProbeFailure(redact_secrets(last_line), age)

@@ -13,8 +13,8 @@ from zktui.core.interfaces import DynamicClient, LogBatch, LogRange, LogSource, 
 from zktui.core.kube.api_resources import (
     EVENTS,
 )
+from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import is_frame
 from zktui.core.logs.parser import LogLevel, parse_log_line
@@ -78,7 +78,8 @@ async def _read_events(objects: DynamicClient | None, pod: Pod, old: Feed) -> Fe
     if isinstance(reply, Success):
         # The Events from the start of a pod that is now terminating would look like new problems.
         since = pod.deleting_since or 0.0
-        entries = _select_since(map(_convert_event, reply.value), since)
+        events = map(decode_event, reply.value)
+        entries = _select_since(map(_convert_event, events), since)
         return Feed(tuple(sorted(entries, key=lambda entry: entry.timestamp or 0.0)))
     if isinstance(reply, Rejection):
         return Feed(old.entries, error=reply.message, is_denied=reply.is_forbidden)
@@ -89,14 +90,12 @@ def _select_since(entries: Iterable[Entry], since: float) -> list[Entry]:
     return [entry for entry in entries if entry.timestamp is None or entry.timestamp >= since]
 
 
-def _convert_event(event: Document) -> Entry:
-    paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
-    count = get_int(event, "series", "count") or get_int(event, "count") or 1
-    text = " ".join(get_text(event, "message")[:MAX_LINE_LENGTH].split())
-    if count > 1:
-        text += f" (x{count})"
-    tone = Tone.WAITING if get_text(event, "type") == "Warning" else Tone.KEY
-    return Entry(find_timestamp(event, *paths), get_text(event, "reason"), text, tone)
+def _convert_event(event: ObservedEvent) -> Entry:
+    text = " ".join(event.message[:MAX_LINE_LENGTH].split())
+    if event.count > 1:
+        text += f" (x{event.count})"
+    tone = Tone.WAITING if event.is_warning else Tone.KEY
+    return Entry(event.timestamp or None, event.reason, text, tone)
 
 
 async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Feed:

@@ -1,0 +1,47 @@
+"""Decodes Kubernetes Events."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
+
+NODE_EVENTS_NAMESPACE = "default"
+
+
+class ObservedEvent(Struct, frozen=True, kw_only=True):
+    """An Event that was read from the cluster. Its times are in epoch seconds, by the cluster's clocks."""
+
+    reason: str
+    message: str
+    is_warning: bool
+    object_kind: str = ""
+    object_name: str = ""
+    object_uid: str = ""
+    field_path: str = ""
+    count: int = 1
+    first_seen: float | None = None
+    last_seen: float | None = None
+    created_at: float | None = None
+
+    @property
+    def timestamp(self) -> float:
+        """The last occurrence, or else the Event's creation, or else 0."""
+        return self.last_seen or self.created_at or 0.0
+
+
+def decode_event(document: Document) -> ObservedEvent:
+    """Decode an Event. One that was written through events.k8s.io has its times and its count in other fields."""
+    return ObservedEvent(
+        reason=get_text(document, "reason"),
+        message=get_text(document, "message"),
+        is_warning=get_text(document, "type") == "Warning",
+        object_kind=get_text(document, "involvedObject", "kind"),
+        object_name=get_text(document, "involvedObject", "name"),
+        object_uid=get_text(document, "involvedObject", "uid"),
+        field_path=get_text(document, "involvedObject", "fieldPath"),
+        count=get_int(document, "series", "count") or get_int(document, "count") or 1,
+        first_seen=find_timestamp(document, ("firstTimestamp",), ("eventTime",)),
+        last_seen=find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",)),
+        created_at=find_timestamp(document, ("metadata", "creationTimestamp")),
+    )
