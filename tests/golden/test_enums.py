@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from tests.golden.compare import assert_golden
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth

@@ -34,7 +34,7 @@ from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode

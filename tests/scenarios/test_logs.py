@@ -20,7 +20,7 @@ from tests.scenarios.waits import PODS_PATH, get_pod, index_members, kubectl, wa
 from zktui.clients.kube.connect import connect
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 
 CONTAINER = "kubernetes-zookeeper"
 ELECTED = "LEADING - LEADER ELECTION TOOK"

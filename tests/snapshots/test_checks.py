@@ -33,7 +33,7 @@ from tests.unit.operations.checks.rules.samples import (
 )
 from tests.unit.operations.checks.topologies import check_topology
 from zktui.cli.handlers.document import format_document
-from zktui.core.member_storage import NO_EXEC_REASON
+from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.types import Member, MemberStorage, ServerMode
 from zktui.operations.checks.document import build_report_document
 from zktui.operations.checks.inventory.model import Lookup

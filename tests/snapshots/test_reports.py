@@ -20,7 +20,7 @@ from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.outcome import RunOutcome

@@ -13,7 +13,7 @@ from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_scenes, run_states, work_states
 from tests.ui.maintenance.run_scenes import rename
 from zktui.core.interfaces import Success
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.model.run import JournalEvent, NodeStep, RunStatus

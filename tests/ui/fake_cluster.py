@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, Success
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import (
     AttachLimits,
     DisruptionBudget,

@@ -6,8 +6,8 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from tests.ui.fake_cluster import FakeMembers
-from zktui.core.deltas import PollResult
 from zktui.core.interfaces import Rejection, Success
+from zktui.core.interfaces.deltas import PollResult
 from zktui.core.zookeeper.metrics import ClientConnection, RequestCount, ServerMetrics, Timing, WorkCounters
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 

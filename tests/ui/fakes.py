@@ -12,11 +12,20 @@ from msgspec.structs import replace
 from tests.ui.fake_cluster import FakeCluster, FakeMembers
 from zktui.config.settings import Settings
 from zktui.core.cache.store import Store
-from zktui.core.deltas import ConfigUpdate, PollResult, Remove, Reset, SourceFailure, SourceKind, Upsert, WatchedObject
 from zktui.core.interfaces import BrowserError, ClusterContext, FaultChoice, LogBatch, LogRange, Znode
+from zktui.core.interfaces.deltas import (
+    ConfigUpdate,
+    PollResult,
+    Remove,
+    Reset,
+    SourceFailure,
+    SourceKind,
+    Upsert,
+    WatchedObject,
+)
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import Container, DisruptionBudget, Node, OwnerReference, Pod, PodKey, PodSpec, StatefulSet
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.types import (
     Ensemble,
     EnsembleConfig,

@@ -9,7 +9,7 @@ from textual.content import Content
 from textual.pilot import Pilot
 from textual.widget import Widget
 
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.tui.support.theme import THEMES
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp

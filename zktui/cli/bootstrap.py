@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.store import Store
-from zktui.core.deltas import SourceFailure, SourceKind
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, FaultInjector
+from zktui.core.interfaces.deltas import SourceFailure, SourceKind
 from zktui.session import Session
 from zktui.util import debug_log, gc_tuning, structs, terminal
 from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
@@ -302,7 +302,7 @@ async def open_session(
 
     def build_maintenance() -> MaintenanceService:
         from zktui.clients.kube.kubeconfig.loader import SERVICE_ACCOUNT_DIR, find_default_server
-        from zktui.core.exec_batch import BatchingExecutor
+        from zktui.core.inspection.exec_batch import BatchingExecutor
         from zktui.maintenance.planner.own_machine import OwnMachine
         from zktui.maintenance.service import MaintenanceService
         from zktui.maintenance.state.exec_process import ShellLauncher

@@ -11,7 +11,7 @@ from itertools import islice
 from operator import attrgetter
 from typing import NamedTuple
 
-from zktui.core.log_buffer import LogLine, LogRing
+from zktui.core.logs.log_buffer import LogLine, LogRing
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.sort_keys import WHOLE_SECOND_CHARS, KeyedLine, LineKeyer, stamp_sort_key
 

@@ -8,8 +8,8 @@ from itertools import compress, filterfalse, takewhile
 from operator import attrgetter
 from typing import NamedTuple
 
-from zktui.core.log_buffer import LogLine, LogRing
 from zktui.core.logs.events import MAX_EVENT_SPAN, EventGrouper, all_start_events
+from zktui.core.logs.log_buffer import LogLine, LogRing
 from zktui.core.logs.polls import PollTraceFinder, is_poll
 from zktui.logs.filter import LogFilter
 from zktui.util.indexed_queue import SortedIntQueue, make_uint32_queue

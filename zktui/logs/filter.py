@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from msgspec import Struct, field
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import EventGrouper, infer_event_level, infer_level, is_frame
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LEVEL_RANKS, LogLevel
 from zktui.core.logs.polls import PollTraceFinder, is_bookkeeping, is_poll
 from zktui.core.zookeeper.own_sessions import mentions_own_session

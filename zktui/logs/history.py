@@ -12,7 +12,7 @@ from typing import cast
 
 from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.logs.polls import may_start_poll_trace
 from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
 

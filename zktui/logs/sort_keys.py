@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, continues_trace, starts_event
+from zktui.core.logs.log_buffer import LogLine
 from zktui.util.text import parse_timestamp
 
 KeyedLine = tuple[str, LogLine]

@@ -10,7 +10,7 @@ from operator import itemgetter
 
 from zktui.core.interfaces import Clock, LogSource
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs.markers import make_marker

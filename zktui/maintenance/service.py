@@ -8,10 +8,10 @@ from contextlib import AbstractAsyncContextManager, closing
 from functools import partial
 from pathlib import Path
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView
-from zktui.core.client_count import recount_clients
 from zktui.core.diagnosis.absences import CauseFinder
+from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import (
     ClientProbe,
     Clock,

@@ -11,8 +11,8 @@ import pytest
 from tests.ui.fake_load import LoadedMembers
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.ui.pane_app import make_log_line
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Success
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Pod
 from zktui.core.load.model import EnsembleLoad
 from zktui.core.zookeeper import own_sessions

@@ -8,8 +8,8 @@ from contextlib import asynccontextmanager
 from tests.real_names import ENSEMBLE
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import wait_for_paint, wait_until
-from zktui.core.deltas import Reset, SourceKind
 from zktui.core.interfaces import Rejection, Success
+from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 from zktui.tui.widgets.confirm import ConfirmScreen

@@ -7,7 +7,7 @@ import pytest
 from tests.ui.fakes import FOLLOWER, LEADER, UNREACHABLE, FakeWorld, add_ensemble, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from zktui.core.deltas import ConfigUpdate, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleConfig, Server, VoterView
 from zktui.session import Session

@@ -11,8 +11,8 @@ from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.unstructured import Document
 from zktui.maintenance.model.errors import LeaseHeldError

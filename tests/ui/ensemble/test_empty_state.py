@@ -6,8 +6,8 @@ import pytest
 
 from tests.ui.fakes import FakeWorld
 from zktui.config.settings import Settings
-from zktui.core.deltas import Reset, SourceKind
 from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.tui.ensemble.alerts import API_SOURCES
 from zktui.tui.ensemble.empty_state import EmptyReason, EmptyState, find_empty_state
 from zktui.tui.support.theme import Tone

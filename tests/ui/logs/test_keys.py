@@ -17,8 +17,8 @@ from tests.ui.helpers import read_screen, wait_for_paint
 from tests.ui.logs.driver import LogPaneDriver, open_log_pane
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines, type_text
 from tests.waiting import wait_until
-from zktui.core.deltas import SourceKind
-from zktui.core.log_buffer import LogLine
+from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import format_log_stamp

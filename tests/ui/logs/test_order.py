@@ -9,7 +9,7 @@ import pytest
 
 from tests.ui.pane_app import PaneApp
 from tests.waiting import wait_until
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs import backfill, stream
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.query import SearchQuery

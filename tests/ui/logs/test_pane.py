@@ -13,7 +13,7 @@ from tests.ui.fakes import FakeWorld
 from tests.ui.logs.driver import open_log_pane
 from tests.ui.pane_app import PaneApp, read_lines, type_text
 from tests.waiting import wait_until
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.logs.stream import END_MARKER_DELAY
 from zktui.session import Session
 from zktui.tui.logs.pane import LogPane

@@ -7,7 +7,7 @@ from tests.ui.fakes import FakeWorld, make_node
 from tests.ui.helpers import wait_for_paint
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, FakeServiceWizardDriver
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_named_world, no_edit
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 

@@ -14,7 +14,7 @@ from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, FakeServiceWizardDriver
-from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode, ServerRole
 from zktui.maintenance.model.plan import NodePlan
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodeRun, PodStep

@@ -17,7 +17,7 @@ from tests.ui.maintenance.driver import WIDE, WizardDriver
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.cache.store import Store
-from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus

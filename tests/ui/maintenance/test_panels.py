@@ -11,8 +11,8 @@ from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.run_scenes import build_view, make_world, read_details, rename
 from tests.ui.maintenance.run_states import STATES
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ProbeSession, ProbeSummary
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import GateName, GateStatus

@@ -16,9 +16,9 @@ from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService
 from tests.ui.maintenance.run_scenes import add_nodes, get_pod, make_engine, make_world, open_run_screen, rename
 from tests.ui.maintenance.run_states import STATES
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Rejection, Success
-from zktui.core.log_buffer import LogLine
+from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.logs.log_buffer import LogLine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunStatus
 from zktui.tui.maintenance import key_guard

@@ -10,7 +10,7 @@ from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.run_scenes import build_view, get_pod, make_world, poll, read_details
 from tests.ui.maintenance.run_states import STATES
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.node_checks import CheckResult, CheckStatus, CheckWait

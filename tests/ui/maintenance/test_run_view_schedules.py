@@ -17,7 +17,7 @@ from tests.unit.maintenance.schedules.mixes import MIXES
 from tests.unit.maintenance.schedules.node_work import WorkSchedule
 from tests.unit.maintenance.schedules.runner import Schedule
 from zktui.core.cache.store import Store
-from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.waits import Awaited, WaitKey

@@ -14,7 +14,7 @@ from tests.ui.fakes import make_node
 from tests.ui.helpers import read_screen
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_wizard
 from tests.ui.maintenance.named_cluster import SIZES, start_named_wizard
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.maintenance.model.errors import NoNodesError
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.tui.maintenance.options import OptionsScreen

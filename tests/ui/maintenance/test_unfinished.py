@@ -15,7 +15,7 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_app
 from zktui.cli.handlers.document import format_document
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.read_errors import ReadFailure

@@ -12,7 +12,7 @@ from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.helpers import join_rows, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import SMALL, WIDE
 from tests.ui.reports.past_runs import BROKEN_RUN, DONE_RUN, REPORT, UNATTENDED_RUN, make_reader, open_runs_screen
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING

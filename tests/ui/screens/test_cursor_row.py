@@ -17,7 +17,7 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.fake_service import start_app, start_wizard
 from tests.ui.reports.past_runs import BROKEN_RUN, DONE_RUN, UNATTENDED_RUN, make_reader, open_runs_screen
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 from zktui.tui.app import ZktuiApp
 from zktui.tui.reports.screen import RunsScreen

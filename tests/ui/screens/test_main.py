@@ -14,7 +14,7 @@ from textual.pilot import Pilot
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, record_exits, wait_for_paint, wait_until
 from zktui.config.settings import UserConfig
-from zktui.core.deltas import Reset, SourceKind
+from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.core.kube.objects import ContainerExit, StatefulSet
 from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session

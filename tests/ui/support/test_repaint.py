@@ -11,7 +11,7 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeWorld, make_node
 from zktui.core.cache.view import ClusterView
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.tui.support import repaint
 from zktui.tui.support.repaint import Painter
 

@@ -13,7 +13,7 @@ from msgspec import structs
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import work_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import ExecCommand
 from zktui.tui.app import ZktuiApp

@@ -17,7 +17,7 @@ from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeWorld, make_node
 from tests.ui.helpers import get_app, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.logs import stream
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.options import Options

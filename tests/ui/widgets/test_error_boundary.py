@@ -19,7 +19,7 @@ from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_pai
 from tests.ui.maintenance import run_states
 from zktui import tui
 from zktui.core.cache.store import Store
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session

@@ -13,8 +13,8 @@ from tests.ui.fakes import FakeBrowserSession, FakeWorld
 from tests.ui.pane_app import read_lines, type_text
 from tests.ui.znodes.driver import open_znode_pane, wait_for_toasts
 from tests.waiting import wait_until
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import BrowserError
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, ServerMode, Stat
 from zktui.session import Session

@@ -11,7 +11,7 @@ from tests.ui.fakes import FakeClock, make_node
 from zktui.cli import bootstrap
 from zktui.core.cache.store import Store
 from zktui.core.cache.view import SourceState
-from zktui.core.deltas import Batch, Reset, SourceKind
+from zktui.core.interfaces.deltas import Batch, Reset, SourceKind
 from zktui.util.concurrency import HANDLED_KEY
 
 

@@ -5,8 +5,8 @@ from msgspec.structs import replace
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_members
 from tests.unit.core.containers import make_member
+from zktui.core.inspection.member_storage import find_data_size, read_storage
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
-from zktui.core.member_storage import find_data_size, read_storage
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, MemberStorage, ServerMode
 
 OUTPUTS = {"df": "/dev/sdb 9 4 5 45% /data", "cat": "8 1 0:9 / / rw\n9 8 8:1 / /data rw"}

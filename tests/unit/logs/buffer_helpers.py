@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter
 

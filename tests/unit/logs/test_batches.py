@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from zktui.core.log_buffer import LogLine, LogRing
+from zktui.core.logs.log_buffer import LogLine, LogRing
 from zktui.logs import buffer
 from zktui.logs.filter import LogFilter
 from zktui.logs.query import SearchQuery

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from tests.unit.logs.buffer_helpers import TRACE, apply_filter, get_texts, make_event, make_line
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter

@@ -9,7 +9,7 @@ import pytest
 
 from tests.ui.fakes import FakeWorld
 from zktui.core.interfaces import LogRange
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.history import LogHistoryReader
 
 

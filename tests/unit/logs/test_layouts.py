@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from zktui.core.interfaces import LogRange
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter

@@ -12,7 +12,7 @@ from tests.ui.fakes import FakeWorld
 from tests.waiting import wait_until
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import InitContainer, Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs import stream

@@ -11,7 +11,7 @@ from tests.unit.core.builders import make_pod, make_statefulset
 from tests.unit.maintenance.cases import OPTIONS, RUN_ID
 from tests.unit.maintenance.resume.leftovers import CORRUPTED, DONE, PROD, RUNNING, STOPPED, lease, node, pick, record
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.core.command_hints import ConnectionFlags, use_cluster
+from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import Container, OwnerReference
 from zktui.core.zookeeper.types import Ensemble

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from itertools import cycle
 
 from zktui.core.kube.unstructured import dump_json
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.markers import split_marker
 from zktui.logs.query import SearchQuery

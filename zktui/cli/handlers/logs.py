@@ -17,7 +17,7 @@ from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.logs.polls import PollTraceFinder
 from zktui.logs.filter import LogFilter, StreamFilter

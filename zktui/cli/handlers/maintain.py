@@ -17,7 +17,7 @@ from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.run_follower import RunFollower, format_ending
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.status import wait_for_sync
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options

@@ -13,7 +13,7 @@ from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.run_follower import RunFollower
 from zktui.cli.handlers.select_ensemble import filter_runs
 from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.options import HoldKind, OptionChanges
 from zktui.maintenance.model.run import RunStatus, UnfinishedRun

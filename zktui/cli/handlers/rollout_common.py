@@ -14,7 +14,7 @@ from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_l
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, warn
 from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
 from zktui.cli.handlers.status import build_no_ensemble_error
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.managers import find_operator

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from zktui.cli.handlers.console import handle_interrupts, is_interactive
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import find_prompt, prompt_user
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind
 from zktui.maintenance.model.plan import ActionKind, Gate

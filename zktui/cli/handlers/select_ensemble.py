@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.session import Session
 from zktui.util.errors import NoEnsembleError, UsageError
 from zktui.util.text import join_names, sanitize

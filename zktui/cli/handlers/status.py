@@ -8,17 +8,17 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
+from zktui.core.advice.crowding import SPREAD_ACTION
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.client_count import recount_clients
-from zktui.core.crowding import SPREAD_ACTION
-from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis import voter_list
 from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
 from zktui.core.discovery import remote_voters
 from zktui.core.discovery.detect import runs_keeper
 from zktui.core.discovery.workloads import detect_ensemble
+from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import Success
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget, Node
 from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive, resolve_voter_view

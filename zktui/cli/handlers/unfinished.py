@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.cli.handlers.status import wait_for_sync
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure, find_list_failure
 from zktui.maintenance.model.run import UnfinishedRun

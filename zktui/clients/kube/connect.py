@@ -28,9 +28,9 @@ from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.clients.kube.rest.transport import RetryBudget, Timeouts, Transport
 from zktui.clients.kube.streaming.pod_exec import HttpPodExecutor
 from zktui.clients.kube.streaming.portforward import PortForwardDialer
-from zktui.core.command_hints import ConnectionFlags
-from zktui.core.deltas import SourceKind
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, Rejection, Success
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.overrides import OverrideRule
 from zktui.util.debug_log import kube_log
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, NotPermittedError

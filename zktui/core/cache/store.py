@@ -13,7 +13,12 @@ from functools import lru_cache
 from typing import cast
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState, SourceStatus, find_covering_budgets
-from zktui.core.deltas import (
+from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup
+from zktui.core.discovery.owner_groups import OwnerGroupRegistry
+from zktui.core.discovery.remote_voters import evaluate_with_remote_voters, find_remote_parts
+from zktui.core.discovery.workloads import detect_ensembles
+from zktui.core.interfaces import Clock
+from zktui.core.interfaces.deltas import (
     Batch,
     ConfigUpdate,
     Delta,
@@ -26,11 +31,6 @@ from zktui.core.deltas import (
     Upsert,
     WatchedObject,
 )
-from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup
-from zktui.core.discovery.owner_groups import OwnerGroupRegistry
-from zktui.core.discovery.remote_voters import evaluate_with_remote_voters, find_remote_parts
-from zktui.core.discovery.workloads import detect_ensembles
-from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
 from zktui.core.kube.owners import is_statefulset
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum

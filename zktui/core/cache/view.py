@@ -7,9 +7,9 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.crowding import CrowdedNode, find_crowded_nodes
-from zktui.core.deltas import SourceKind
+from zktui.core.advice.crowding import CrowdedNode, find_crowded_nodes
 from zktui.core.discovery.remote_voters import RemoteVoter
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumStatus, describe_voter_conflicts

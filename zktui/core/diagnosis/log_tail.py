@@ -9,7 +9,7 @@ from typing import cast
 
 from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 
 IDLE_TIMEOUT = 0.2
 """The end of the log is reached after this many seconds without new lines."""

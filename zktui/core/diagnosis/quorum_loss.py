@@ -11,9 +11,9 @@ from itertools import groupby
 
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive
 from zktui.core.zookeeper.quorum_verifier import is_quorum, majority_size

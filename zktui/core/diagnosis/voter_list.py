@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, Server, ServerMode, parse_ordinal
 from zktui.util.text import join_names

@@ -7,9 +7,9 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from zktui.core.deltas import Batch, SourceKind
+from zktui.core.interfaces.deltas import Batch, SourceKind
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 
 
 class DeltaSource(Protocol):

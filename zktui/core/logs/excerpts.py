@@ -8,7 +8,6 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import (
     EventGrouper,
     continues_trace,
@@ -17,6 +16,7 @@ from zktui.core.logs.events import (
     starts_event,
     starts_trace,
 )
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, parse_log_line, strip_colors
 from zktui.core.logs.polls import drop_polls
 from zktui.util.text import parse_timestamp

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import continues_trace, is_trace_line, starts_trace
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 
@@ -16,7 +16,7 @@ _NO_DATA_TEXT = "Unable to read additional data from client"
 _ZERO_SESSION_PATTERN = re.compile(r"(?:, session =| sessionid) 0x0\b")
 _CHALLENGE_TEXT = "Exception reading or writing challenge"
 _EOF_TEXT = "java.io.EOFException"
-"""With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `core.peer_connections` makes."""
+"""With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `core.inspection.peer_connections` makes."""
 _TRACE_HEAD_PATTERN = re.compile(
     rf"{_CHALLENGE_TEXT}|Unexpected exception|caught end of stream exception|[Cc]lose of session 0x"
 )

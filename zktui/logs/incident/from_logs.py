@@ -12,7 +12,7 @@ from operator import attrgetter
 
 from msgspec import Struct
 
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
 from zktui.util.text import format_count, format_duration, join_names, parse_timestamp

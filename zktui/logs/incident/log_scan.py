@@ -9,7 +9,7 @@ from contextlib import aclosing, suppress
 from zktui.core.diagnosis.log_tail import read_last_lines
 from zktui.core.interfaces import LogRange, LogSource
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import is_server_info
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.incident.from_logs import IncidentScanner

@@ -7,7 +7,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, LogSource, MemberClient
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 
 MAX_EVIDENCE_LINES = 50
 """The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""

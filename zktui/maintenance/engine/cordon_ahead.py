@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep

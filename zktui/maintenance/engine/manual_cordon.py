@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeVar
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.errors import LeaseHeldError, RunStartError

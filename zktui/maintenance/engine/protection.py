@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import Reply, Success, failure_reason
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import Options

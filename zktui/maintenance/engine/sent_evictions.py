@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.maintenance.engine.finish import fail_on_timeout, fail_run

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zktui.core.member_storage import Shortage, find_data_size, find_possible_shortage, find_shortage
+from zktui.core.inspection.member_storage import Shortage, find_data_size, find_possible_shortage, find_shortage
 from zktui.core.zookeeper.types import Ensemble, MemberStorage
 from zktui.maintenance.gates.data_loss import is_voter
 from zktui.maintenance.model.plan import Finding, FindingLevel

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import POD_NAME_LABEL, Pod
 from zktui.core.zookeeper.peer_paths import PathKind, PathStatus, PeerPath, list_failures, list_up_voters
 from zktui.core.zookeeper.quorum import resolve_voter_view

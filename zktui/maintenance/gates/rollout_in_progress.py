@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.model.plan import Finding, FindingLevel

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.kube.required_objects import RequiredObject
-from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathStatus
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding, FindingLevel

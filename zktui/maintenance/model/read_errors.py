@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, SourceState
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.interfaces.deltas import SourceKind
 
 
 class ReadFailure(Struct, frozen=True):

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerRole

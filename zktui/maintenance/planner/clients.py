@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.linger import no_linger_reason
 from zktui.core.zookeeper.types import Ensemble

@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec import Struct
 
-from zktui.core import command_hints
-from zktui.core.crowding import SPREAD_ACTION, find_crowded_nodes
+from zktui.core.advice import command_hints
+from zktui.core.advice.crowding import SPREAD_ACTION, find_crowded_nodes
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import VoterView

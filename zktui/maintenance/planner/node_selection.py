@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.labels import parse_selector

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
+from zktui.core.inspection.member_storage import find_data_size
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
-from zktui.core.member_storage import find_data_size
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, describe_voter_conflicts, is_indispensable
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from zktui.core.crowding import CrowdedNode, find_crowded_nodes
+from zktui.core.advice.crowding import CrowdedNode, find_crowded_nodes
 from zktui.core.kube.objects import DisruptionBudget, Pod
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.quorum import QuorumHealth, resolve_voter_view

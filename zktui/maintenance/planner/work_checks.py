@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.node_checks import (

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from zktui.core.crowding import CrowdedNode
+from zktui.core.advice.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, RunOutcome

@@ -6,7 +6,7 @@ import enum
 import shlex
 from collections.abc import Collection, Iterator, Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView
 from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.model.options import Options

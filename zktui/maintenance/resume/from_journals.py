@@ -13,7 +13,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
 from zktui.maintenance.resume.restore import may_be_cordoned_by_run

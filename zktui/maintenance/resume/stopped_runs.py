@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
 from zktui.maintenance.model.run import STATE_ANNOTATION, NodeRun, NodeStep, RunStatus

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.objects import Lease, StatefulSet

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterable, Sequence
 
+from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.kube.objects import Pod
-from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import (
     PathKind,
     PathResult,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import STRIMZI, STRIMZI_ROLL_ANNOTATION
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.owners import BARE_POD_KIND

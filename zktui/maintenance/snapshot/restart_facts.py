@@ -14,10 +14,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.inspection.exec_batch import BatchingExecutor
+from zktui.core.inspection.member_storage import find_data_size
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import Pod
-from zktui.core.member_storage import find_data_size
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, MemberStorage, Reports, ServerMode
 from zktui.maintenance.model.plan import Finding

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, cast
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue

@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from urllib.parse import urlsplit
 
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string, get_strings
 from zktui.maintenance.model.client_impact import ClientImpact

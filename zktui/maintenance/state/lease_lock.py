@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NoReturn
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError

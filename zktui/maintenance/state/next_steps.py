@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.command_hints import ConnectionFlags
-from zktui.core.crowding import SPREAD_ACTION
+from zktui.core.advice.command_hints import ConnectionFlags
+from zktui.core.advice.crowding import SPREAD_ACTION
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel
 from zktui.maintenance.state.effects import TaintNode

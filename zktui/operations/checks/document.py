@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.operations.checks.model import (
     Chapter,

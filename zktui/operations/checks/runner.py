@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from zktui.core.command_hints import format_zktui
+from zktui.core.advice.command_hints import format_zktui
 from zktui.core.zookeeper.standalone import describe_separate_data
 from zktui.maintenance.gates.data_loss import format_data_loss_code
 from zktui.maintenance.gates.restart_checks import DATA_LOSS_COST, describe_restart_cost

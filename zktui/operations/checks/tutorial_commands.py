@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.unstructured import get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.member_paths import MemberPaths

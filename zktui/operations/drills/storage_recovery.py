@@ -17,8 +17,8 @@ from typing import cast
 
 from msgspec import Struct
 
-from zktui.core import command_hints
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice import command_hints
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
 from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import RunStartError

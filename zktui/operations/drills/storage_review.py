@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import shlex
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import ClusterContext, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import FIELD_MANAGER, Pod

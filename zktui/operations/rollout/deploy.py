@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, describe_warnings
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import Setting, build_patch_arguments
 from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
 from zktui.core.kube.unstructured import Document, get_text

@@ -11,7 +11,7 @@ from typing import Any, cast
 import yaml
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
 from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.interfaces import NoResponse, Rejection, failure_reason
 from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey

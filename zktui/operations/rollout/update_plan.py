@@ -6,7 +6,7 @@ import enum
 
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.unstructured import Document, get_mapping, get_replicas, get_text

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.quorum_loss import QuorumAdvice, advise_on_quorum_loss
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import ServerMode

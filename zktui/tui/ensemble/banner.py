@@ -8,9 +8,9 @@ from textwrap import wrap
 from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.deltas import SourceKind
 from zktui.core.diagnosis.quorum_loss import QuorumAdvice
 from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import Run, RunStatus

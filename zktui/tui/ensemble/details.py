@@ -11,9 +11,9 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
+from zktui.core.advice.crowding import SPREAD_ACTION
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.crowding import SPREAD_ACTION
 from zktui.core.interfaces import DynamicClient, Rejection, Reply, Success
 from zktui.core.kube.api_resources import (
     BUDGETS,

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.session import Session
 

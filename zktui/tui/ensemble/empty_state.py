@@ -7,10 +7,10 @@ import enum
 from msgspec import Struct
 
 from zktui.config.settings import Settings
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, SourceState
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.tui.support.theme import Tone
 
 REQUIRED_SOURCES = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS)

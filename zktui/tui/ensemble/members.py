@@ -9,7 +9,7 @@ from textual import on
 from textual.app import ComposeResult
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.model import NO_LOAD, EnsembleLoad, MemberLoad
 from zktui.core.zookeeper.quorum import QuorumHealth

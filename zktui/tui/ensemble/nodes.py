@@ -7,7 +7,7 @@ from functools import lru_cache
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.ensemble.load_format import NO_VALUE

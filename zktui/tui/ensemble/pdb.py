@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth

@@ -11,7 +11,7 @@ from textual.message import Message
 
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.backfill import backfill_history
 from zktui.logs.export import expand_path, format_log_line, save_lines, suggest_file_name
 from zktui.logs.history import LogHistoryReader

@@ -12,7 +12,7 @@ from rich.segment import Segment
 from textual.message import Message
 from textual.style import Style
 
-from zktui.core.log_buffer import LogLine, LogRing
+from zktui.core.logs.log_buffer import LogLine, LogRing
 from zktui.logs.backfill import LateMerge, merge_late_lines
 from zktui.logs.buffer import LogBuffer, RowChange
 from zktui.logs.filter import LogFilter

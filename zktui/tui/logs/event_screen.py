@@ -9,8 +9,8 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import is_frame
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line, strip_colors
 from zktui.logs.markers import split_marker
 from zktui.tui.logs.line_renderer import TimestampFormat

@@ -9,7 +9,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line
 from zktui.logs.incident.collect import collect_evidence
 from zktui.logs.incident.model import IncidentEvent

@@ -9,7 +9,7 @@ from msgspec import Struct
 from rich.segment import Segment
 from rich.style import Style as RichStyle
 
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.markers import split_marker
 from zktui.logs.query import SearchQuery

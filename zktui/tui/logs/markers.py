@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.logs.markers import make_marker, to_step_marker

@@ -11,7 +11,7 @@ from textual.screen import Screen
 
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import make_marker

@@ -13,7 +13,7 @@ from textual import events
 from textual.binding import Binding, BindingType
 from textual.strip import Strip
 
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.log_quote import strip_packages
 from zktui.logs.backfill import LateMerge
 from zktui.logs.buffer import LogBuffer, RowChange

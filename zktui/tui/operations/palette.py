@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from textual.app import App, SystemCommand
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import EnsembleView
 from zktui.session import Session
 from zktui.tui.operations.operation import Operation, OperationRunner

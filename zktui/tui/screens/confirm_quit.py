@@ -11,7 +11,7 @@ from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.model.run import Run
 from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span, to_content

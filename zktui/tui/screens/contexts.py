@@ -12,7 +12,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from zktui.config.settings import Settings
-from zktui.core.command_hints import ALL_NAMESPACES
+from zktui.core.advice.command_hints import ALL_NAMESPACES
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.theme import Tone

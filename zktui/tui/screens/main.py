@@ -15,7 +15,7 @@ from textual.geometry import Size
 from textual.screen import Screen
 from textual.widgets import Static
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod

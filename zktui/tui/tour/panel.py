@@ -11,7 +11,7 @@ from textual import events, on
 from textual.content import Content
 from textual.widgets import Static
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultChoice, FaultInjector, Success
 from zktui.core.kube.objects import Pod

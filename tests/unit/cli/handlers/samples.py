@@ -7,7 +7,7 @@ from pathlib import Path
 
 from tests.ui.fakes import TIMESTAMP
 from zktui.core.interfaces import ClusterContext
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.read_errors import ReadFailure

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.unit.cli.handlers.samples import make_log_line
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import MemberDetail, ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent

@@ -14,10 +14,10 @@ from tests.unit.cli.handlers.samples import make_log_line
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.cli.handlers.plain import describe_cluster
-from zktui.core.deltas import PollResult, SourceKind
 from zktui.core.interfaces import LogBatch, LogRange
+from zktui.core.interfaces.deltas import PollResult, SourceKind
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.logs.markers import split_marker

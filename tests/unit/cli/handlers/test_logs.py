@@ -16,8 +16,8 @@ from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.waiting import wait_until
 from zktui.cli.handlers.log_format import TextFormatter, should_use_color
 from zktui.cli.handlers.logs import LogsRequest, run_logs
-from zktui.core.deltas import SourceKind
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.markers import make_marker
 from zktui.logs.query import SearchQuery

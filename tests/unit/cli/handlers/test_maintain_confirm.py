@@ -11,7 +11,7 @@ from tests.real_names import GKE
 from tests.ui.maintenance import run_states
 from tests.unit.maintenance.engine.helpers import list_advice
 from zktui.cli.handlers import maintain
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.engine.outcome import build_outcome
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES

@@ -16,10 +16,10 @@ from tests.unit.cli.handlers.status_helpers import capture_status
 from tests.unit.core.builders import make_config, make_statefulset
 from zktui.cli.handlers.status import is_synced, run_status
 from zktui.core.cache.view import ClusterView
-from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
 from zktui.core.interfaces import Reply, Success
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
 from zktui.core.kube.overrides import parse_override_annotations
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberReport, Server, ServerMode, VoterView
 
 

@@ -10,7 +10,7 @@ import pytest
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.status_helpers import make_session
 from zktui.cli.handlers.status import run_status
-from zktui.core.deltas import Reset, SourceKind
+from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.core.kube.overrides import Override, OverrideRule, OverrideValue
 from zktui.util.errors import NoEnsembleError
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.status_helpers import capture_status
 from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
-from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.tui.ensemble.alerts import RunActivity, find_worst_alert
 from zktui.tui.support.member_problems import FirstSeenTracker

@@ -18,7 +18,7 @@ from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchIntervals
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.deltas import Batch, Delta, SourceKind
+from zktui.core.interfaces.deltas import Batch, Delta, SourceKind
 from zktui.demo.certificates import KeyPair
 
 ConnectionFactory = Callable[..., ClusterConnection]

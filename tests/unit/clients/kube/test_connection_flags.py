@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from zktui.clients.kube.kubeconfig.loader import load_context
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 
 CONFIG = """\
 apiVersion: v1

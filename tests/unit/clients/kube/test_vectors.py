@@ -25,8 +25,8 @@ from tests.vectors import catalogue
 from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, LEASES, NODES, PODS, STATEFULSETS, Resource
 from zktui.clients.kube.api.watch import WatchEventDecoder
 from zktui.clients.kube.connect import ClusterConnection
-from zktui.core.deltas import Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 from zktui.core.interfaces import DialError, EvictionReceipt, Rejection, Reply, StatusCause, Success
+from zktui.core.interfaces.deltas import Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 from zktui.core.kube.objects import Lease, Node
 
 LEASE = Lease("zoo", "zktui", "uid", "1", "a", 30, 0.0, 0.0, 0)

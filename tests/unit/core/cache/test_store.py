@@ -11,7 +11,8 @@ from tests.unit.clocks import FakeClock
 from tests.unit.core.builders import make_budget, make_config, make_pod, make_report, make_statefulset
 from zktui.core.cache.store import Store, natural_sort_key
 from zktui.core.cache.view import SourceState
-from zktui.core.deltas import (
+from zktui.core.discovery.workloads import detect_ensembles
+from zktui.core.interfaces.deltas import (
     ConfigUpdate,
     PollResult,
     Remove,
@@ -21,7 +22,6 @@ from zktui.core.deltas import (
     SourceKind,
     Upsert,
 )
-from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode

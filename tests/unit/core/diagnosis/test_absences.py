@@ -16,7 +16,7 @@ from zktui.core.diagnosis import absences
 from zktui.core.diagnosis.absences import Absence, CauseFinder, CauseMonitor, find_absences
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Node, OwnerReference, Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.run import RunStatus

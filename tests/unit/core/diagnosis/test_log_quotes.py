@@ -9,7 +9,7 @@ from tests.ui.fakes import FakeLogs
 from zktui.core.diagnosis.log_quotes import TAIL_LINES, QuoteReader
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import ContainerExit, InitContainer, Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 
 NOW = 1_800_000_000.0

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from zktui.cli.handlers.plain import describe_cluster
 from zktui.cli.handlers.status import run_status
-from zktui.core.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.diagnosis.quorum_loss import LossCause, advise_on_quorum_loss
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.ui.fake_load import LoadedMembers
 from tests.ui.fakes import FakeWorld
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.load.history import HISTORY_SECONDS, MarkKind
 from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.metrics import Timing

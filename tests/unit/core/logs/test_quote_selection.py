@@ -7,8 +7,8 @@ import random
 
 import pytest
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.excerpts import list_excerpts
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.quote_selection import MAX_LINE_CHARS, select_quote
 
 INFO, WARN, ERROR = (f"2026-03-02 08:15:00,250 [myid:1] - {level} [main:A@1] - " for level in ("INFO", "WARN", "ERROR"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.incident.from_logs import IncidentScanner
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.timestamps import format_log_stamp

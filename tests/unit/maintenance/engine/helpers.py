@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
 from tests.unit.maintenance.sim.fakes import Harness
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.gates.remediations import RemediationRejectedError
 from zktui.maintenance.model.options import Options

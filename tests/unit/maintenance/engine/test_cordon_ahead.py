@@ -20,7 +20,7 @@ from tests.unit.maintenance.engine.scenarios import (
     trigger_once,
 )
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.model.options import Hold, HoldKind

@@ -15,7 +15,7 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import LogBatch, ProbeSession, ProbeSummary
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import AbandonedSession, register_session
 from zktui.maintenance.engine import session_counter
 from zktui.maintenance.model.options import Hold, HoldKind

@@ -14,7 +14,7 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from zktui.cli.handlers.maintain import format_plan
 from zktui.cli.handlers.plan_json import plan_to_json
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import NodeInfo, Taint
 from zktui.maintenance.model.errors import RunStartError

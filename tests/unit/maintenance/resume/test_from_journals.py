@@ -11,7 +11,7 @@ from tests.unit.maintenance.resume.interrupted_runs import make_resume_harness, 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Harness
 from tests.unit.stored_files import STORED_JOURNALS_DIR
-from zktui.core.command_hints import ConnectionFlags, use_cluster
+from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.run import JournalEvent

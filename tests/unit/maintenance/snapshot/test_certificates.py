@@ -19,7 +19,7 @@ from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.maintenance.model.errors import PlanBlockedError, RunStartError
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Finding, FindingLevel

@@ -7,7 +7,7 @@ import pytest
 from tests.tables import for_each, row
 from tests.unit.clocks import FakeClock
 from tests.unit.maintenance.cases import FAILED, NOW, OPEN_PATH, THREE, TIMESTAMP, UNREAD, with_paths
-from zktui.core.member_storage import NO_EXEC_REASON
+from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus
 from zktui.maintenance.snapshot.paths import PATH_MAX_AGE, list_due_in_scope, try_paths
 

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from tests.context_flags import find_bare_commands
 from tests.unit.operations.checks.builders import make_ensemble, make_healthy_inventory
-from zktui.core import command_hints
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice import command_hints
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.kube.labels import Selector
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.runner import run_checks

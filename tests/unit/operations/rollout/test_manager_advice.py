@@ -13,7 +13,7 @@ from tests.unit.operations.rollout.other_writers import PRAVEGA, make_managed_si
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import check_findings, get_exit_code
-from zktui.core.command_hints import ConnectionFlags, use_cluster
+from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.kube import manager_profiles as profiles
 from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
 from zktui.operations.rollout.documents import build_update_preview

@@ -17,7 +17,7 @@ from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_l
 from zktui.cli.handlers.output import warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.znode.output import OutputWriter
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces.clock import Clock, SystemClock
 from zktui.core.interfaces.znode_browser import BrowserError

@@ -11,8 +11,8 @@ from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
 from typing import NamedTuple, cast
 
-from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, Upsert, WatchedObject
 from zktui.core.interfaces import Clock, DeltaSource
+from zktui.core.interfaces.deltas import Batch, Delta, Remove, Reset, SourceFailure, Upsert, WatchedObject
 from zktui.core.kube.objects import Node, Pod
 from zktui.util.concurrency import spawn_task
 

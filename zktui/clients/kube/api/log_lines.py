@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.util.text import parse_timestamp
 
 _KUBELET_ERROR_PATTERN = re.compile(

@@ -23,7 +23,7 @@ from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.transport import Query, ResponseStream, StreamBrokenError, Transport
 from zktui.core.interfaces import LogBatch, LogRange, NoResponse, Rejection
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.util.concurrency import report_handled_error
 from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp

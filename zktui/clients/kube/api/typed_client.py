@@ -32,8 +32,8 @@ from zktui.clients.kube.codec import decode as codec
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import MERGE_PATCH, RetryBudget, Transport, join_path
-from zktui.core.deltas import SourceKind, WatchedObject
 from zktui.core.interfaces import DeltaSource, EvictionReceipt, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces.deltas import SourceKind, WatchedObject
 from zktui.core.interfaces.kube import MAX_CONCURRENT_WRITES
 from zktui.core.kube.objects import (
     FIELD_MANAGER,

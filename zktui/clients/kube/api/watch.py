@@ -22,7 +22,8 @@ from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.endpoint import MIN_RENEW_INTERVAL
 from zktui.clients.kube.rest.errors import to_rejection
 from zktui.clients.kube.rest.transport import RETRY_TIMEOUT, ResponseStream, StreamBrokenError, Transport
-from zktui.core.deltas import (
+from zktui.core.interfaces import NoResponse, Rejection, Success
+from zktui.core.interfaces.deltas import (
     Batch,
     Delta,
     Remove,
@@ -33,7 +34,6 @@ from zktui.core.deltas import (
     Upsert,
     WatchedObject,
 )
-from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.util.concurrency import report_handled_error
 
 _EVENT_DECODER = structs.get_decoder(structs.WatchEvent)

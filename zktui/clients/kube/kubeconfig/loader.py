@@ -18,7 +18,7 @@ from zktui.clients.kube.kubeconfig.schema import (
     read_kubeconfig,
 )
 from zktui.clients.kube.net.hostname import is_valid_host
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
 from zktui.util.errors import UsageError
 from zktui.util.structs import replace

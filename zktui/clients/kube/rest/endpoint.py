@@ -16,7 +16,7 @@ from zktui.clients.kube.kubeconfig.loader import ResolvedContext, can_reread, lo
 from zktui.clients.kube.kubeconfig.schema import UserEntry
 from zktui.clients.kube.net.proxy import Proxy, find_proxy
 from zktui.clients.kube.rest.official_client import RestClient
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.util.debug_log import kube_log, log_request
 from zktui.util.errors import UsageError, ZktuiError

@@ -569,7 +569,7 @@ class PodMemberClient:
         return await self._data_dirs.read_storage(ensemble, pod, await self.read_data_dirs(ensemble, pod))
 
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
-        from zktui.core.peer_connections import try_paths  # noqa: PLC0415 - late, as `_data_dirs` is
+        from zktui.core.inspection.peer_connections import try_paths  # noqa: PLC0415 - late, as `_data_dirs` is
 
         if self._executor is None:
             return {}

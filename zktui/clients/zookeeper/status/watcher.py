@@ -10,8 +10,8 @@ from typing import Literal, Protocol
 
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.status.member_client import PollOutcome, not_running_reason
-from zktui.core.deltas import Batch, ConfigUpdate, Delta, PollResult, SourceFailure, SourceKind
 from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces.deltas import Batch, ConfigUpdate, Delta, PollResult, SourceFailure, SourceKind
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,

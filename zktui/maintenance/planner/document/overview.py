@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
 from zktui.maintenance.model.plan import FindingLevel, Plan, RemedyKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE

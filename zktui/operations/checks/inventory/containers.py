@@ -10,12 +10,12 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
-from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.inspection.exec_batch import BatchingExecutor
+from zktui.core.inspection.member_storage import read_storage
+from zktui.core.inspection.peer_connections import try_paths
 from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_text
-from zktui.core.member_storage import read_storage
-from zktui.core.peer_connections import try_paths
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
 from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PeerPath, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND

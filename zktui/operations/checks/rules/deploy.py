@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.diagnosis.voter_list import UNLISTED_STATE, find_unlisted_members, get_pod_name
 from zktui.core.discovery.client_ports import infer_listen_ports
 from zktui.core.kube.labels import Requirement, Selector

@@ -10,7 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.diagnosis.voter_list import get_pod_name
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod

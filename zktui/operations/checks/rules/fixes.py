@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube import managers
 from zktui.core.kube.labels import Labels, Requirement, Selector
 from zktui.core.kube.manager_profiles import Setting

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.gates.restart_checks import RESTART_CODES
 from zktui.maintenance.gates.unchecked import UNINSPECTED_CODE
 from zktui.maintenance.model.client_impact import LINGERING_WORST_GAP

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.diagnosis.voter_list import find_leftover_voters, get_pod_name, is_group_host
 from zktui.core.zookeeper.quorum import assemble_members, find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, Server, ServerMode

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import OPERATORS, Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_objects, get_strings, get_text

@@ -11,10 +11,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core.discovery.data_volumes import DataVolume, VolumeKind, find_storage
+from zktui.core.inspection.member_storage import NO_EXEC_REASON, find_data_size, find_possible_shortage, find_shortage
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
-from zktui.core.member_storage import NO_EXEC_REASON, find_data_size, find_possible_shortage, find_shortage
 from zktui.core.zookeeper.types import Ensemble, MemberStorage
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult, find_worst_result

@@ -15,8 +15,8 @@ from zktui.core.kube.api_resources import (
 )
 from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import is_frame
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.core.logs.polls import drop_polls
 from zktui.tui.support.text import Span, fit_spans

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable, Sequence
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ProbeSummary
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.outcome import RunOutcome

@@ -11,7 +11,7 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import POD_KEY
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import LogBatch, LogRange
-from zktui.core.log_buffer import LogCursor
+from zktui.core.logs.log_buffer import LogCursor
 
 POD_PATH = "/api/v1/namespaces/zoo/pods/zk-0"
 RUNNING = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}

@@ -24,8 +24,8 @@ from tests.unit.clients.kube.apiserver import (
 from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.api import list_cache
 from zktui.clients.kube.connect import ClusterConnection
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Success
+from zktui.core.interfaces.deltas import SourceKind
 
 ALL_PODS_PATH, ZOO_PODS_PATH = "/api/v1/pods", "/api/v1/namespaces/zoo/pods"
 

@@ -19,7 +19,7 @@ from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, respond_wi
 from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
-from zktui.core.log_buffer import LogCursor
+from zktui.core.logs.log_buffer import LogCursor
 from zktui.logs.history import LogHistoryReader
 
 KUBELET_ERROR = "unable to retrieve container logs for containerd://4f2a"

@@ -31,7 +31,7 @@ from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
 from zktui.clients.kube.api.pod_logs import LogIntervals
 from zktui.core.interfaces import LogRange
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 
 TERMINATED = {"terminated": {"exitCode": 143, "reason": "Error"}}
 

@@ -31,7 +31,7 @@ from tests.unit.clients.kube.conftest import FAST_INTERVALS, ConnectionFactory, 
 from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchEventDecoder
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
+from zktui.core.interfaces.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 
 NODES_PATH = "/api/v1/nodes"
 HOLD_OPEN = stream_chunks()

@@ -32,7 +32,7 @@ from zktui.clients.zookeeper.connection.endpoints import Endpoint, UnusablePortE
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.quorum import assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.demo.certificates import CertificateAuthority

@@ -18,7 +18,7 @@ from zktui.clients.zookeeper.admin.parsers import parse_mntr
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
-from zktui.core.client_count import recount_clients
+from zktui.core.inspection.client_count import recount_clients
 from zktui.core.zookeeper.types import Member
 
 ENSEMBLE, POD = make_ensemble(), make_pod("zk-0")

@@ -32,8 +32,8 @@ from zktui.clients.zookeeper.protocol.types import SessionLostError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
 from zktui.clients.zookeeper.znode_connect import PodConnector
-from zktui.core.deltas import PollResult
 from zktui.core.interfaces import BrowserError, BrowserSession, NoResponse, Success
+from zktui.core.interfaces.deltas import PollResult
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, list_unconfirmed_sessions
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum

@@ -18,7 +18,7 @@ from tests.unit.clocks import RealClock
 from tests.waiting import wait_until
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
-from zktui.core.deltas import PollResult
+from zktui.core.interfaces.deltas import PollResult
 from zktui.core.load.clients import ClientMeter
 from zktui.core.load.history import MarkKind
 from zktui.core.load.monitor import LoadMonitor

@@ -11,7 +11,7 @@ from tests.unit.clients.zookeeper.status.watcher_harness import (
     CONFIG,
     run_watcher,
 )
-from zktui.core.deltas import ConfigUpdate, PollResult, SourceFailure, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceFailure, SourceKind
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
     MemberDetail,

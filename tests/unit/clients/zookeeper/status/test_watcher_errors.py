@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.unit.clients.zookeeper.status.watcher_harness import run_watcher
-from zktui.core.deltas import ConfigUpdate, PollResult
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult
 from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import HANDLED_KEY
 

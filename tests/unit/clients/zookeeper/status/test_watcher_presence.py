@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.servers import make_pod
 from tests.unit.clients.zookeeper.status.watcher_harness import WatcherHarness, run_watcher
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
-from zktui.core.deltas import ConfigUpdate, PollResult
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 

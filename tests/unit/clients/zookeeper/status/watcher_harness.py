@@ -10,8 +10,8 @@ from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.clocks import FakeClock
 from zktui.clients.zookeeper.status.member_client import PollOutcome
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
-from zktui.core.deltas import Batch, ConfigUpdate, PollResult, SourceFailure
 from zktui.core.interfaces import NoResponse, Reply, Success
+from zktui.core.interfaces.deltas import Batch, ConfigUpdate, PollResult, SourceFailure
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberReport, Server, ServerMode
 

@@ -9,7 +9,7 @@ from tests.unit.core.builders import make_pod
 from tests.unit.operations.checks.builders import make_exec_result
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import PodKey
-from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.operations.checks.inventory import log_discovery
 from zktui.operations.checks.inventory.log_discovery import (
     build_class_path_commands,

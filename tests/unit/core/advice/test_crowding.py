@@ -4,8 +4,8 @@ import random
 
 from msgspec.structs import replace
 
-from zktui.core.command_hints import ConnectionFlags
-from zktui.core.crowding import find_crowded_nodes
+from zktui.core.advice.command_hints import ConnectionFlags
+from zktui.core.advice.crowding import find_crowded_nodes
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, ServerRole

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.kube.objects import POD_NAME_LABEL, Pod
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode, VoterView

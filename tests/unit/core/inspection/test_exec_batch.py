@@ -6,8 +6,8 @@ import random
 import pytest
 
 from tests.local_shell import LocalExecutor
-from zktui.core import exec_batch
-from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.inspection import exec_batch
+from zktui.core.inspection.exec_batch import BatchingExecutor
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection
 from zktui.core.kube.objects import PodKey
 

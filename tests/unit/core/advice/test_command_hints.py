@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from zktui.core import command_hints
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice import command_hints
+from zktui.core.advice.command_hints import ConnectionFlags
 
 PROD = ConnectionFlags("prod", "/home/ann/.kube/prod config", "zoo")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from zktui.core.log_buffer import LogLine, LogRing
+from zktui.core.logs.log_buffer import LogLine, LogRing
 
 
 def make_lines(*texts: str) -> list[LogLine]:

@@ -6,9 +6,9 @@ import socket
 import pytest
 
 from tests.local_shell import LocalExecutor
+from zktui.core.inspection.peer_connections import try_paths
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
 from zktui.core.kube.objects import PodKey
-from zktui.core.peer_connections import try_paths
 from zktui.core.zookeeper.peer_paths import PathKind, PathStatus, Peer, PeerPath
 
 HOST = "127.0.0.2"

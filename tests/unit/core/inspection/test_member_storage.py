@@ -9,9 +9,9 @@ from tests.local_shell import LocalExecutor
 from tests.unit.core.builders import make_storage
 from tests.unit.core.containers import make_member
 from zktui.core.discovery.data_volumes import VolumeKind, find_storage
-from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.inspection.exec_batch import BatchingExecutor
+from zktui.core.inspection.member_storage import find_possible_shortage, find_shortage, read_storage
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
-from zktui.core.member_storage import find_possible_shortage, find_shortage, read_storage
 from zktui.core.zookeeper.types import DataDirs
 
 MIB = 1 << 20

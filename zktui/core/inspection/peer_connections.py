@@ -9,9 +9,9 @@ import re
 import shlex
 from collections.abc import Sequence
 
+from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.interfaces import PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import PodKey
-from zktui.core.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus, PeerPath
 
 CONNECT_TIMEOUT = 3

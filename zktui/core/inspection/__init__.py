@@ -1,0 +1,1 @@
+"""Gathers facts from running members, mostly with commands in their containers."""
