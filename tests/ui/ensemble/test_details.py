@@ -14,7 +14,7 @@ from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.api_resources import ApiResource
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.maintenance.model.errors import LeaseHeldError
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
@@ -91,16 +91,16 @@ class FakeObjects:
 
     def __init__(self, **documents: Any) -> None:
         self.documents = {name.replace("_", "-"): document for name, document in documents.items()}
-        self.events: list[Document] = []
+        self.events: list[Unstructured] = []
 
-    async def read(self, _resource: ApiResource, _namespace: str, name: str) -> Reply[Document]:
+    async def read(self, _resource: ApiResource, _namespace: str, name: str) -> Reply[Unstructured]:
         if name not in self.documents:
             return Rejection(404, "NotFound", f'"{name}" not found', 0.0)
         return Success(self.documents[name], 0.0)
 
     async def list(
         self, _resource: ApiResource, _namespace: str = "", _selector: str = ""
-    ) -> Reply[tuple[Document, ...]]:
+    ) -> Reply[tuple[Unstructured, ...]]:
         return Success(tuple(self.events), 0.0)
 
 

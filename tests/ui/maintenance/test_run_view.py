@@ -13,7 +13,7 @@ from tests.ui.maintenance.run_states import STATES
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.node_checks import CheckResult, CheckStatus, CheckWait
+from zktui.maintenance.model.node_checks import CheckStatus, CheckWait, NodeCheckResult
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodStep, RunStatus
@@ -198,7 +198,7 @@ async def test_only_steps_that_apply_are_listed(options, index, kinds):
     ],
 )
 async def test_node_check_is_done_only_if_it_passed(result, status):
-    run = work_states.update_node(work_states.STATES["running"](), checks=(CheckResult(VOLUMES, result, "detail"),))
+    run = work_states.update_node(work_states.STATES["running"](), checks=(NodeCheckResult(VOLUMES, result, "detail"),))
     assert get_steps(build_view(run))[VOLUMES] is status
 
 

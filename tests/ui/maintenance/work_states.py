@@ -9,8 +9,8 @@ from tests.ui.maintenance import run_states
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_work import (
     ExecOutput,
-    ExecResult,
     ExecStatus,
+    NodeCommandResult,
     NodeHealth,
     NodeWork,
     WaitKind,
@@ -40,7 +40,7 @@ def make_run(work, health=UNCHANGED, options=OPTIONS):
 
 
 def make_work(status, exit_code=None, **changes):
-    return replace(NodeWork("boot-1", 1, ExecResult(status, exit_code)), **changes)
+    return replace(NodeWork("boot-1", 1, NodeCommandResult(status, exit_code)), **changes)
 
 
 def make_failed_run(options=OPTIONS, attempts=1):

@@ -17,7 +17,7 @@ from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import Rejection, Reply, StatusCause, Success
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.summary import ObstacleCode
 from zktui.session import Session
@@ -35,12 +35,12 @@ class FakeObjects:
         self.pdb_rejection = pdb_rejection
         self.applied: list[str] = []
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         return Rejection(404, "NotFound", "not found", 0.0)
 
     async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
+        self, resource: ApiResource, document: Unstructured, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         if self.pdb_rejection is not None and resource.plural == "poddisruptionbudgets":
             return self.pdb_rejection
         if not dry_run:

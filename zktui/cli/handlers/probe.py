@@ -25,7 +25,7 @@ STATUS_INTERVAL = 10.0
 """Seconds without output after which a status line is printed."""
 
 OutputFormat = Literal["text", "jsonl"]
-Document = dict[str, JsonValue]
+JsonObject = dict[str, JsonValue]
 
 
 class ProbeRequest(Struct, frozen=True):
@@ -152,7 +152,7 @@ def format_gap(gap: ProbeGap) -> str:
     )
 
 
-def build_gap_document(gap: ProbeGap) -> Document:
+def build_gap_document(gap: ProbeGap) -> JsonObject:
     return {
         "kind": "gap",
         "time": gap.timestamp,
@@ -164,7 +164,7 @@ def build_gap_document(gap: ProbeGap) -> Document:
     }
 
 
-def _build_session_document(session: ProbeSession, *, with_writes: bool) -> Document:
+def _build_session_document(session: ProbeSession, *, with_writes: bool) -> JsonObject:
     return {
         "namespace": session.namespace,
         "session": session.home,
@@ -179,7 +179,7 @@ def _build_session_document(session: ProbeSession, *, with_writes: bool) -> Docu
     }
 
 
-def _build_totals(summary: ProbeSummary) -> Document:
+def _build_totals(summary: ProbeSummary) -> JsonObject:
     return {
         "operations": summary.operations,
         "failures": summary.failures,

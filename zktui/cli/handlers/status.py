@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from zktui.cli.handlers.status_explain import DetectionReport
     from zktui.maintenance.model.run import JsonValue
 
-    Document = dict[str, JsonValue]
+    JsonObject = dict[str, JsonValue]
 
 FIRST_POLL_TIMEOUT = 10.0
 """Seconds to wait for the first response of every member."""
@@ -160,7 +160,7 @@ async def _read_explanation(session: Session) -> DetectionReport:
 
 def _print_status(view: ClusterView, session: Session, output: str, explanation: DetectionReport | None) -> None:
     if output == "json":
-        extra_fields: Document = {"workloads": explanation.build_documents(view)} if explanation is not None else {}
+        extra_fields: JsonObject = {"workloads": explanation.build_documents(view)} if explanation is not None else {}
         echo_json(build_status_document(view, session) | extra_fields, indent=2)
     else:
         text = _format_status(view, session)
@@ -303,7 +303,7 @@ def _describe_keepers(session: Session) -> str:
     return sanitize(f"ClickHouse Keeper is not supported: {summarize_names(names)}.") if names else ""
 
 
-def build_status_document(view: ClusterView, session: Session) -> Document:
+def build_status_document(view: ClusterView, session: Session) -> JsonObject:
     """Return the JSON document of `zktui status -o json`. Its keys are stable."""
     nodes_known = find_list_failure(view, SourceKind.NODES) is None
     return {
@@ -316,7 +316,7 @@ def build_status_document(view: ClusterView, session: Session) -> Document:
     }
 
 
-def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> Document:
+def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> JsonObject:
     quorum = view.quorum
     pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
     budgets_known = find_list_failure(cluster_view, SourceKind.BUDGETS) is None
@@ -347,7 +347,7 @@ def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> D
     }
 
 
-def _build_member_document(member: Member, config: EnsembleConfig | None) -> Document:
+def _build_member_document(member: Member, config: EnsembleConfig | None) -> JsonObject:
     pod = member.pod
     report = member.report
     voters = resolve_voter_view(member, config).voters if config is not None else None
@@ -372,7 +372,7 @@ def _build_member_document(member: Member, config: EnsembleConfig | None) -> Doc
     }
 
 
-def _build_budget_document(budget: DisruptionBudget) -> Document:
+def _build_budget_document(budget: DisruptionBudget) -> JsonObject:
     return {
         "name": budget.name,
         "disruptionsAllowed": budget.disruptions_allowed,
@@ -386,7 +386,7 @@ def _build_budget_document(budget: DisruptionBudget) -> Document:
     }
 
 
-def _build_node_document(node: Node) -> Document:
+def _build_node_document(node: Node) -> JsonObject:
     return {"name": node.name, "uid": node.uid, "ready": node.ready, "unschedulable": node.unschedulable}
 
 

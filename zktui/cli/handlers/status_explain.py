@@ -23,7 +23,7 @@ from zktui.util.text import format_path, join_names, sanitize
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
 
-    Document = dict[str, JsonValue]
+    JsonObject = dict[str, JsonValue]
 
 WRAP_WIDTH = 80
 _ZOOKEEPER_HINT_PATTERN = re.compile(r"zoo-?keeper|\bzk|\b2181\b", re.IGNORECASE)
@@ -264,7 +264,7 @@ def _wrap(text: str, depth: int = 0) -> str:
 # --- JSON output ------------------------------------------------------------------------------------------------------
 
 
-def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, _ListedMember]) -> Document:
+def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, _ListedMember]) -> JsonObject:
     kind, name = workload.sample.workload
     detection = workload.detection
     return {
@@ -279,7 +279,7 @@ def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, _L
     }
 
 
-def _build_pod_document(pod: Pod, members_by_uid: Mapping[str, _ListedMember]) -> Document:
+def _build_pod_document(pod: Pod, members_by_uid: Mapping[str, _ListedMember]) -> JsonObject:
     """Return the detection details of a pod. A member's other fields are in its ensemble's document."""
     if pod.uid not in members_by_uid:
         return {"pod": pod.name, "uid": pod.uid, "ensemble": None}

@@ -24,7 +24,7 @@ from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRec
 from zktui.session import Session
 from zktui.util.text import format_duration, sanitize, summarize_names
 
-Document = dict[str, JsonValue]
+JsonObject = dict[str, JsonValue]
 
 
 async def run_where(session: Session, output: str = "text") -> int:
@@ -124,7 +124,7 @@ def _format_remote_drill(drill: DrillRecovery) -> str:
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _build_drill_document(drill: DrillRecovery) -> Document:
+def _build_drill_document(drill: DrillRecovery) -> JsonObject:
     """Return the JSON document of an unfinished storage drill of this machine."""
     return {
         "namespace": drill.namespace,
@@ -145,7 +145,7 @@ def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
     return f"run {run_id}, {state}"
 
 
-def build_overview_document(overview: UnfinishedOverview) -> Document:
+def build_overview_document(overview: UnfinishedOverview) -> JsonObject:
     """Return the JSON document of `zktui where -o json`. Its keys are stable."""
     cordoned = overview.cordoned
     return {
@@ -173,11 +173,11 @@ def build_overview_document(overview: UnfinishedOverview) -> Document:
     }
 
 
-def _build_cordon_document(node: Node) -> Document:
+def _build_cordon_document(node: Node) -> JsonObject:
     return {"node": node.name, "uid": node.uid, "run": get_cordon_run_id(node) or None}
 
 
-def _build_journal_run_document(run: JournaledRun) -> Document:
+def _build_journal_run_document(run: JournaledRun) -> JsonObject:
     context = run.context
     return {
         "run": run.run_id,
@@ -193,7 +193,7 @@ def _build_journal_run_document(run: JournaledRun) -> Document:
     }
 
 
-def _build_run_document(run: UnfinishedRun) -> Document:
+def _build_run_document(run: UnfinishedRun) -> JsonObject:
     return {
         "run": run.run_id,
         "namespace": run.namespace,

@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.core.interfaces.replies import Reply
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import PodKey
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 
 
 class ExecResult(Struct, frozen=True):
@@ -40,17 +40,17 @@ class PodExecutor(Protocol):
 class DynamicClient(Protocol):
     """Reads and changes objects of any kind as JSON documents. Reads are never cached, and a change is sent once."""
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]: ...
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]: ...
 
     async def list(
         self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
-    ) -> Reply[tuple[Document, ...]]:
+    ) -> Reply[tuple[Unstructured, ...]]:
         """List objects by label (`selector`) and field (`fields`), in all namespaces if `namespace` is empty."""
         ...
 
     async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
+        self, resource: ApiResource, document: Unstructured, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         """Send a server-side apply as the field manager `zktui`.
 
         A 409 names the fields that another manager owns, and `force` takes them over. `dry_run` passes through
@@ -63,21 +63,23 @@ class DynamicClient(Protocol):
         resource: ApiResource,
         namespace: str,
         name: str,
-        patch: Document | Sequence[Document],
+        patch: Unstructured | Sequence[Unstructured],
         *,
         dry_run: bool = False,
-    ) -> Reply[Document]:
+    ) -> Reply[Unstructured]:
         """Send a JSON patch if `patch` is a list, and otherwise a strategic merge patch.
 
         Include a resourceVersion or a `test` operation to guard against concurrent changes.
         """
         ...
 
-    async def create(self, resource: ApiResource, document: Document, *, dry_run: bool = False) -> Reply[Document]: ...
+    async def create(
+        self, resource: ApiResource, document: Unstructured, *, dry_run: bool = False
+    ) -> Reply[Unstructured]: ...
 
     async def delete(
         self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
-    ) -> Reply[Document]:
+    ) -> Reply[Unstructured]:
         """Delete the object with this UID (409 for another UID). `orphan` keeps its dependents (`--cascade=orphan`)."""
         ...
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
+from zktui.core.kube.unstructured import Unstructured, find_timestamp, get_int, get_text
 
 NODE_EVENTS_NAMESPACE = "default"
 
@@ -30,7 +30,7 @@ class ObservedEvent(Struct, frozen=True, kw_only=True):
         return self.last_seen or self.created_at or 0.0
 
 
-def decode_event(document: Document) -> ObservedEvent:
+def decode_event(document: Unstructured) -> ObservedEvent:
     """Decode an Event. One that was written through events.k8s.io has its times and its count in other fields."""
     return ObservedEvent(
         reason=get_text(document, "reason"),

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.manager_profiles import GITOPS_CONTROLLERS, OPERATORS, UNKNOWN, Profile
 from zktui.core.kube.objects import OwnerReference
-from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_bool, get_mapping, get_nested, get_objects, get_text
 from zktui.util.text import format_rfc3339
 
 _MANAGED_BY_LABEL = "app.kubernetes.io/managed-by"
@@ -82,18 +82,18 @@ def _find_parent_resource(workload: object, pod_labels: Labels, custom_set: Owne
     return _ParentResource()
 
 
-def find_manager(workload: Document) -> Manager | None:
+def find_manager(workload: Unstructured) -> Manager | None:
     """Return the workload's operator, or else the GitOps controller that tracks it or sets its update strategy."""
     labels = get_mapping(workload, "spec", "template", "metadata", "labels")
     pod_labels = {key: str(value) for key, value in labels.items()}
     return find_operator(workload, pod_labels) or _find_gitops(workload)
 
 
-def _get_marks(workload: Document) -> Document:
+def _get_marks(workload: Unstructured) -> Unstructured:
     return {**get_mapping(workload, "metadata", "labels"), **get_mapping(workload, "metadata", "annotations")}
 
 
-def _find_gitops(workload: Document) -> Manager | None:
+def _find_gitops(workload: Unstructured) -> Manager | None:
     marks = _get_marks(workload)
     writers = [
         get_text(entry, "manager")
@@ -116,7 +116,7 @@ def _find_gitops(workload: Document) -> Manager | None:
     return None
 
 
-def _find_marked_name(profile: Profile, marks: Document) -> str:
+def _find_marked_name(profile: Profile, marks: Unstructured) -> str:
     """Return the name of the controller's resource in a workload's labels and annotations, or ""."""
     for mark in profile.marks:
         name, _, _ = get_text(marks, mark).partition(":")
@@ -125,7 +125,7 @@ def _find_marked_name(profile: Profile, marks: Document) -> str:
     return ""
 
 
-def _build_gitops_manager(profile: Profile, marks: Document, marked_name: str) -> Manager:
+def _build_gitops_manager(profile: Profile, marks: Unstructured, marked_name: str) -> Manager:
     name = marked_name or get_text(marks, profile.shared_mark)
     if not name:
         return Manager(profile.controller or profile.kind, name="", profile=profile)
@@ -134,7 +134,7 @@ def _build_gitops_manager(profile: Profile, marks: Document, marked_name: str) -
     return Manager(profile.kind, name, profile)
 
 
-def describe_helm_upgrade(workload: Document) -> str:
+def describe_helm_upgrade(workload: Unstructured) -> str:
     """Return the sentence on what Helm does to a patch of this workload, or "" if Helm did not install it."""
     marks = _get_marks(workload)
     release = get_text(marks, "meta.helm.sh/release-name")

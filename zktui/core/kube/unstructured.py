@@ -12,7 +12,7 @@ from typing import cast
 
 from zktui.util.text import parse_timestamp
 
-Document = Mapping[str, object]
+Unstructured = Mapping[str, object]
 """A JSON object."""
 
 
@@ -65,9 +65,9 @@ def get_items(document: object, *path: str | int) -> Sequence[object]:
     return cast("Sequence[object]", value) if isinstance(value, list | tuple) else ()
 
 
-def get_objects(document: object, *path: str | int) -> tuple[Document, ...]:
+def get_objects(document: object, *path: str | int) -> tuple[Unstructured, ...]:
     """Return the JSON objects in the list at the path, in order. Other items are skipped."""
-    return tuple(cast("Document", item) for item in get_items(document, *path) if isinstance(item, Mapping))
+    return tuple(cast("Unstructured", item) for item in get_items(document, *path) if isinstance(item, Mapping))
 
 
 def get_strings(document: object, *path: str | int) -> tuple[str, ...]:
@@ -75,10 +75,10 @@ def get_strings(document: object, *path: str | int) -> tuple[str, ...]:
     return tuple(item for item in get_items(document, *path) if isinstance(item, str))
 
 
-def get_mapping(document: object, *path: str | int) -> Document:
+def get_mapping(document: object, *path: str | int) -> Unstructured:
     """Return the JSON object at the path, or an empty one for any other value."""
     value = get_nested(document, *path)
-    return cast("Document", value) if isinstance(value, Mapping) else {}
+    return cast("Unstructured", value) if isinstance(value, Mapping) else {}
 
 
 def find_timestamp(document: object, *paths: tuple[str, ...]) -> float | None:
@@ -87,13 +87,13 @@ def find_timestamp(document: object, *paths: tuple[str, ...]) -> float | None:
     return next((timestamp for timestamp in timestamps if timestamp is not None), None)
 
 
-def get_replicas(workload: Document) -> int:
+def get_replicas(workload: Unstructured) -> int:
     """Return a workload's `spec.replicas`, which Kubernetes defaults to 1."""
     replicas = get_int(workload, "spec", "replicas")
     return 1 if replicas is None else replicas
 
 
-def parse_object(encoded: str | bytes) -> Document:
+def parse_object(encoded: str | bytes) -> Unstructured:
     """Decode a JSON object. Malformed JSON and values of any other type give an empty object."""
     try:
         return get_mapping(json.loads(encoded))

@@ -10,7 +10,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.events import NODE_EVENTS_NAMESPACE
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.logs.incident.from_members import MemberFindings, examine_member
 from zktui.logs.incident.log_scan import LogScan
@@ -134,7 +134,7 @@ async def _read_events(
 ) -> None:
     if sources.objects is None:
         return
-    documents: list[Document] = []
+    documents: list[Unstructured] = []
     for namespace in dict.fromkeys((view.ensemble.namespace, NODE_EVENTS_NAMESPACE)):
         reply = await sources.objects.list(EVENTS, namespace)
         if isinstance(reply, Success):

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable
 
 from zktui.core.kube.events import ObservedEvent, decode_event
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.logs.incident.model import IncidentEvent
 from zktui.util.text import format_age
 
@@ -28,7 +28,7 @@ _SCHEDULED_PATTERN = re.compile(r"Successfully assigned \S+ to (\S+)")
 
 
 def convert_kube_events(
-    documents: Iterable[Document], pods: Collection[str], nodes: Collection[str], since: float, until: float
+    documents: Iterable[Unstructured], pods: Collection[str], nodes: Collection[str], since: float, until: float
 ) -> list[IncidentEvent]:
     """Return the incident events for the named pods and nodes that were reported between `since` and `until`."""
     names_by_kind = {"Pod": pods, "Node": nodes}

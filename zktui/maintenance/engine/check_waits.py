@@ -13,9 +13,9 @@ from zktui.maintenance.gates.workload_check import Cordons
 from zktui.maintenance.model.node_checks import (
     Agent,
     Baseline,
-    CheckResult,
     CheckStatus,
     CheckWait,
+    NodeCheckResult,
     WaitReason,
     Workload,
 )
@@ -60,7 +60,7 @@ def _list_due(ctx: StepContext, node: NodeRun, *phases: CheckPhase) -> list[Node
     return [check for check in checks if _applies(ctx, node, check) and not is_moot.get(check)]
 
 
-def _evaluate(ctx: StepContext, node: NodeRun, check: NodeCheck) -> CheckResult | None:
+def _evaluate(ctx: StepContext, node: NodeRun, check: NodeCheck) -> NodeCheckResult | None:
     """Return the check's result, or None if the snapshot's scope lacks what it needs."""
     baseline = node.baseline or Baseline(is_missing=True)
     match check:
@@ -86,7 +86,7 @@ def _get_node(ctx: StepContext, name: str) -> NodeRun:
     return next(node for node in ctx.run.nodes if node.name == name)
 
 
-def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
+def _set_result(ctx: StepContext, name: str, result: NodeCheckResult) -> None:
     """Store the result, and journal it unless only a detail has changed. Any result but UNMET ends the wait."""
     node = _get_node(ctx, name)
     wait = ctx.run.check_wait
@@ -103,7 +103,7 @@ def _set_result(ctx: StepContext, name: str, result: CheckResult) -> None:
             ctx.update_run(check_wait=None)
 
 
-def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
+def _journal_result(ctx: StepContext, name: str, result: NodeCheckResult) -> None:
     if result.status is CheckStatus.UNMET and ctx.run.node is not None:
         text = _build_wait(ctx, name, result).message
     elif result.status in (CheckStatus.GAVE_UP, CheckStatus.NOT_CHECKED):
@@ -116,7 +116,7 @@ def _journal_result(ctx: StepContext, name: str, result: CheckResult) -> None:
     ctx.record(JournalKind.CHECK, text, data=data, node=name, routine=routine)
 
 
-def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
+def _build_wait(ctx: StepContext, name: str, result: NodeCheckResult) -> CheckWait:
     check = result.check
     phase = result.check.spec.phase
     is_on_node = phase in (CheckPhase.BEFORE_COMMAND, CheckPhase.BEFORE_UNCORDON)
@@ -134,7 +134,7 @@ def _build_wait(ctx: StepContext, name: str, result: CheckResult) -> CheckWait:
     )
 
 
-def _wait(ctx: StepContext, name: str, result: CheckResult | None) -> bool:
+def _wait(ctx: StepContext, name: str, result: NodeCheckResult | None) -> bool:
     """Wait while the result is unmet, and fail the run at --hold-timeout. Without one, a wider snapshot follows."""
     if result is None:
         return True
@@ -176,7 +176,7 @@ def override_check(ctx: StepContext, name: str, check: NodeCheck) -> None:
 
     last = node.get_check(check)
     state = f", although {last.detail}" if last is not None and last.status is CheckStatus.UNMET else ""
-    _set_result(ctx, name, CheckResult(check, CheckStatus.OVERRIDDEN, f"{ctx.user} chose to continue{state}"))
+    _set_result(ctx, name, NodeCheckResult(check, CheckStatus.OVERRIDDEN, f"{ctx.user} chose to continue{state}"))
 
     if check is NodeCheck.CAPACITY and pools is not None:  # the same missing nodes must not hold up the next node too
         ctx.update_observed(pools=capacity_check.accept_replacements(ctx.snapshot, pools, lambda _: ""))
@@ -230,7 +230,7 @@ def wait_before_command(ctx: StepContext) -> bool:
     return _wait_for_phases(ctx, ctx.node, CheckPhase.BEFORE_COMMAND, CheckPhase.BEFORE_CORDON)
 
 
-def _check_volumes(ctx: StepContext, name: str) -> CheckResult | None:
+def _check_volumes(ctx: StepContext, name: str) -> NodeCheckResult | None:
     observed = find_node(ctx.snapshot, name)
     pods = ctx.snapshot.pods_by_node[name].value or ()
     last = _get_node(ctx, name).get_check(NodeCheck.VOLUMES)
@@ -243,7 +243,7 @@ def _check_volumes(ctx: StepContext, name: str) -> CheckResult | None:
         return result
 
     detail = f"after {format_age(VOLUMES_TIMEOUT)}, {result.detail}. Its detach may take six minutes"
-    return CheckResult(NodeCheck.VOLUMES, CheckStatus.GAVE_UP, detail)
+    return NodeCheckResult(NodeCheck.VOLUMES, CheckStatus.GAVE_UP, detail)
 
 
 def _keep_waiting(ctx: StepContext, wait: CheckWait) -> bool:
@@ -267,7 +267,7 @@ def wait_before_uncordon(ctx: StepContext, *, restores_quorum: bool) -> bool:
         if would_wait and (restores_quorum or held):
             cause = "restores quorum" if restores_quorum else f"lets pod {held[0].key.qualified_name} be scheduled"
             defer_agents(ctx)
-            result = CheckResult(check, CheckStatus.DEFERRED, f"the uncordon comes first, because it {cause}")
+            result = NodeCheckResult(check, CheckStatus.DEFERRED, f"the uncordon comes first, because it {cause}")
         if _wait(ctx, node.name, result):
             return True
     return False
@@ -283,10 +283,10 @@ def wait_for_deferred_checks(ctx: StepContext) -> bool:
     return is_deferred and _wait_for_phases(ctx, ctx.node, CheckPhase.BEFORE_UNCORDON)
 
 
-def _check_agents(ctx: StepContext, name: str, baseline: Baseline) -> CheckResult | None:
+def _check_agents(ctx: StepContext, name: str, baseline: Baseline) -> NodeCheckResult | None:
     read = ctx.snapshot.target_nodes[name]
     if is_node_gone(ctx):
-        return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists")
+        return NodeCheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, "the node no longer exists")
     if read.value is None:
         return node_checks.build_result(NodeCheck.AGENTS, [WaitReason(read.reason)], success="")
 
@@ -321,7 +321,7 @@ def _get_cordons(ctx: StepContext, name: str) -> Cordons:
     return Cordons(frozenset(ctx.run.cordoned), is_settled=is_settled)
 
 
-def _check_capacity(ctx: StepContext, baseline: Baseline) -> CheckResult | None:
+def _check_capacity(ctx: StepContext, baseline: Baseline) -> NodeCheckResult | None:
     pools = ctx.state.observed.pools
     needed = _build_replacement_scope(ctx, baseline)
     is_read = needed.pods_on <= ctx.snapshot.pods_by_node.keys() and needed.daemonsets <= ctx.snapshot.daemonsets.keys()

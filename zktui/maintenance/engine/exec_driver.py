@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from zktui.maintenance.model.node_work import ExecOutput, ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecOutput, ExecStatus, NodeCommandResult
 from zktui.maintenance.state.effects import AttachExec, ExecEffect, StartExec, StopExec
 from zktui.maintenance.state.exec_output import MAX_LINES_PER_READ
 from zktui.maintenance.state.exec_process import ExecLauncher, ExecProcess
@@ -22,7 +22,7 @@ class ExecDriver:
         launcher: ExecLauncher | None,
         run_id: str,
         on_output: Callable[[], None],
-        on_ended: Callable[[ExecResult], None],
+        on_ended: Callable[[NodeCommandResult], None],
     ) -> None:
         self._launcher = launcher
         self._run_id = run_id
@@ -53,14 +53,14 @@ class ExecDriver:
         self._task = asyncio.get_running_loop().create_task(self._wait(process))
 
     async def _wait(self, process: ExecProcess | None) -> None:
-        result = ExecResult(
+        result = NodeCommandResult(
             ExecStatus.UNKNOWN, reason="this session cannot access the command, which may still be running"
         )
         try:
             if process is not None:
                 result = await process.wait(self._add_lines)
         except Exception as error:  # noqa: BLE001 - the run must not wait forever for a result
-            result = ExecResult(
+            result = NodeCommandResult(
                 ExecStatus.UNKNOWN, reason=f"zktui could not monitor the command ({type(error).__name__})"
             )
         self._process = None

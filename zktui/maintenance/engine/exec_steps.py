@@ -8,7 +8,7 @@ from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates.exec_checks import check_exec
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeWork
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
@@ -59,7 +59,7 @@ def _launch_command(
         text = f"{pod.namespace}/{pod.name} stays on {node.name}: it tolerates the cordon and replaces an evicted pod"
         ctx.note("pod-tolerates-cordon", text, pod.key, routine=True)
 
-    ctx.update_node(work=NodeWork(node.info.boot_id, attempt, ExecResult(ExecStatus.RUNNING)))
+    ctx.update_node(work=NodeWork(node.info.boot_id, attempt, NodeCommandResult(ExecStatus.RUNNING)))
     suffix = f" (attempt {attempt})" if attempt > 1 else ""
     ctx.record(JournalKind.EXEC, f"Running the command for {node.name}{suffix}", data={"attempt": attempt})
     ctx.effects.append(StartExec(command, node, attempt))
@@ -96,7 +96,7 @@ def stop_command(ctx: StepContext) -> None:
         ctx.effects.append(StopExec())
 
 
-def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
+def on_command_ended(ctx: StepContext, result: NodeCommandResult) -> None:
     """Store the result. The run stays on a node while its command is running, so it belongs to the current one."""
     ctx.update_work(result=result, waiting_for="")
     ctx.update_run(stopping_command=False)
@@ -109,7 +109,7 @@ def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
     ctx.record(JournalKind.EXEC_END, text, data=data, routine=result.status is ExecStatus.SUCCEEDED)
 
 
-def describe_result(node: str, result: ExecResult) -> str:
+def describe_result(node: str, result: NodeCommandResult) -> str:
     if result.status is ExecStatus.UNKNOWN:
         reason = result.reason or "it was interrupted"
         return f"The outcome of the command for {node} is unknown: {reason}"

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from zktui.core.kube.objects import Node, Pod, PodSpec
 from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
 from zktui.maintenance.gates.node_checks import NOT_RECORDED, build_result, describe_unready, is_up
-from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, CheckStatus, ReadyPeriod, WaitReason
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, NodeCheckResult, ReadyPeriod, WaitReason
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.node_filters import node_affinity_reason, taint_reason
@@ -124,10 +124,10 @@ def list_absent_daemonsets(agents: Iterable[Agent], pods: Pods) -> list[Agent]:
 
 def check_agents(
     snapshot: ClusterSnapshot, node: Node, baseline: Baseline, ready_for: Mapping[str, float]
-) -> CheckResult:
+) -> NodeCheckResult:
     """Require the agents that were healthy to be so again, and the node to have no new bad condition."""
     if baseline.is_missing:
-        return CheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, NOT_RECORDED)
+        return NodeCheckResult(NodeCheck.AGENTS, CheckStatus.NOT_CHECKED, NOT_RECORDED)
     problems = [
         WaitReason(f"the node has {name}") for name in list_bad_conditions(node) if name not in baseline.conditions
     ]

@@ -10,7 +10,7 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.gates.agent_check import list_other_daemonsets
 from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
 from zktui.maintenance.gates.node_checks import build_result
-from zktui.maintenance.model.node_checks import Agent, Baseline, CheckResult, PoolRecord, WaitReason
+from zktui.maintenance.model.node_checks import Agent, Baseline, NodeCheckResult, PoolRecord, WaitReason
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.util.structs import replace
@@ -49,7 +49,7 @@ def find_pool(node: Node) -> str | None:
     return next((f"{label}={node.labels[label]}" for label in POOL_LABELS if label in node.labels), "")
 
 
-def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> CheckResult:
+def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> NodeCheckResult:
     """Require a new, healthy and schedulable node for each deleted one, in the same pool if that had one."""
     if not any(pools.deleted.values()):
         return build_result(NodeCheck.CAPACITY, problems=(), success="")

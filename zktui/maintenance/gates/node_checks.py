@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod
-from zktui.maintenance.model.node_checks import CheckResult, CheckStatus, WaitReason
+from zktui.maintenance.model.node_checks import CheckStatus, NodeCheckResult, WaitReason
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
@@ -27,10 +27,10 @@ MAX_MESSAGE_LENGTH = 200
 NOT_RECORDED = "nothing was recorded before the drain"
 
 
-def build_result(check: NodeCheck, problems: Sequence[WaitReason], success: str) -> CheckResult:
+def build_result(check: NodeCheck, problems: Sequence[WaitReason], success: str) -> NodeCheckResult:
     """Return the result that names the first problems, or that says `success` if there are none."""
     if not problems:
-        return CheckResult(check, CheckStatus.PASSED, success)
+        return NodeCheckResult(check, CheckStatus.PASSED, success)
 
     named = problems[:MAX_NAMED_PROBLEMS]
     detail = "; ".join(map(str, named))
@@ -39,7 +39,7 @@ def build_result(check: NodeCheck, problems: Sequence[WaitReason], success: str)
 
     # The problems after the first that has a changing state tend to come and go too.
     lasting = next((named[: index + 1] for index, problem in enumerate(named) if problem.state), ())
-    return CheckResult(check, CheckStatus.UNMET, detail, tuple(problem.summary for problem in lasting))
+    return NodeCheckResult(check, CheckStatus.UNMET, detail, tuple(problem.summary for problem in lasting))
 
 
 def is_up(pod: Pod) -> bool:
@@ -79,7 +79,7 @@ def is_needed_for_api(snapshot: ClusterSnapshot, name: str, *, assume_ready: boo
     return loses_etcd_majority or loses_last_api_server
 
 
-def check_control_plane(snapshot: ClusterSnapshot, name: str) -> CheckResult | None:
+def check_control_plane(snapshot: ClusterSnapshot, name: str) -> NodeCheckResult | None:
     """Require every control-plane node other than this one, and each of its static pods, to be Ready."""
     problems = [WaitReason(snapshot.nodes.reason)] if snapshot.nodes.value is None else []
     others = [node for node in list_control_plane(snapshot) if node.name != name]
@@ -109,7 +109,7 @@ def list_volume_users(node: Node, pods: Pods) -> list[Pod]:
     return [pod for pod in pods if pod.spec.claims and not pod.is_finished and not pod.is_terminating]
 
 
-def check_volumes(snapshot: ClusterSnapshot, node: Node, pods: Pods) -> CheckResult | None:
+def check_volumes(snapshot: ClusterSnapshot, node: Node, pods: Pods) -> NodeCheckResult | None:
     """Require that only the pods that stay on the node use a volume.
 
     Kubernetes waits six minutes before it detaches a volume from a node that has not reported it unmounted.
@@ -121,7 +121,7 @@ def check_volumes(snapshot: ClusterSnapshot, node: Node, pods: Pods) -> CheckRes
         for read in (snapshot.claims[pod.namespace], snapshot.volumes):
             if read.value is None:
                 status = CheckStatus.NOT_CHECKED if read.denied else CheckStatus.UNMET
-                return CheckResult(NodeCheck.VOLUMES, status, read.reason)
+                return NodeCheckResult(NodeCheck.VOLUMES, status, read.reason)
 
     remaining = list(node.volumes_in_use)
     # A volume without a handle matches any name of its driver, so it must choose last.

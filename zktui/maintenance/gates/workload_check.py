@@ -13,8 +13,8 @@ from zktui.maintenance.model.node_checks import (
     REPLICATED_KINDS,
     Baseline,
     Census,
-    CheckResult,
     CheckStatus,
+    NodeCheckResult,
     WaitReason,
     Workload,
 )
@@ -93,7 +93,7 @@ def list_short(
     return problems
 
 
-def check_workloads(snapshot: ClusterSnapshot, baseline: Baseline, cordons: Cordons) -> CheckResult | None:
+def check_workloads(snapshot: ClusterSnapshot, baseline: Baseline, cordons: Cordons) -> NodeCheckResult | None:
     """Require each workload to have recovered. One that has not is enough to fail, but a pass needs all to be read."""
     counted = [workload for workload in baseline.workloads if workload.ready is not None]
     if short := list_short(snapshot, counted, cordons):
@@ -105,7 +105,7 @@ def check_workloads(snapshot: ClusterSnapshot, baseline: Baseline, cordons: Cord
     if unread or baseline.is_missing:
         names = f"{summarize_names(workload.label for workload in unread)}: " if unread else ""
         reason = next((workload.error for workload in unread), "") or NOT_RECORDED
-        return CheckResult(NodeCheck.WORKLOADS, CheckStatus.NOT_CHECKED, f"{names}{reason}")
+        return NodeCheckResult(NodeCheck.WORKLOADS, CheckStatus.NOT_CHECKED, f"{names}{reason}")
 
     success = "the owners of the evicted pods have recovered" if counted else ""
     if exempt := list_short(snapshot, counted, Cordons(frozenset(), is_settled=True)):

@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Document, get_bool, get_float, get_int, get_objects, get_string
+from zktui.core.kube.unstructured import Unstructured, get_bool, get_float, get_int, get_objects, get_string
 from zktui.util.text import format_count
 
 JSON_KEY = "clientSessions"
@@ -144,7 +144,7 @@ class SessionCount(Struct, frozen=True):
         }
 
     @classmethod
-    def from_json(cls, document: Document) -> SessionCount:
+    def from_json(cls, document: Unstructured) -> SessionCount:
         """Read what `to_json` wrote. A missing or damaged value becomes unknown."""
         steps: list[StepExpiries] = []
         for step in get_objects(document, "steps"):

@@ -44,7 +44,7 @@ class WaitReason(Struct, frozen=True):
         return f"{self.summary} ({self.state})" if self.state else self.summary
 
 
-class CheckResult(Struct, frozen=True):
+class NodeCheckResult(Struct, frozen=True):
     check: NodeCheck
     status: CheckStatus
     detail: str
@@ -52,7 +52,7 @@ class CheckResult(Struct, frozen=True):
     summaries: tuple[str, ...] = ()
     """The parts of `detail` that last, if others can change with every snapshot."""
 
-    def repeats(self, other: CheckResult) -> bool:
+    def repeats(self, other: NodeCheckResult) -> bool:
         return self.status is other.status and (self.summaries or self.detail) == (other.summaries or other.detail)
 
     @property

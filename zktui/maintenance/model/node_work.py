@@ -25,7 +25,7 @@ class ExecStatus(enum.StrEnum):
     """The command was stopped, ran on another machine, or ended without leaving an exit code."""
 
 
-class ExecResult(Struct, frozen=True):
+class NodeCommandResult(Struct, frozen=True):
     """How one attempt of the --exec command ended."""
 
     status: ExecStatus
@@ -80,7 +80,7 @@ class NodeWork(Struct, frozen=True):
     """The boot ID that must change for `Until.REBOOTED`. It is read again right before each attempt."""
     attempts: int = 0
     """The number of times that the command was started."""
-    result: ExecResult = ExecResult(ExecStatus.NOT_STARTED)
+    result: NodeCommandResult = NodeCommandResult(ExecStatus.NOT_STARTED)
     """The state of the latest attempt."""
     failure_accepted: bool = False
     """Whether the user chose to go on to --until although the command failed."""

@@ -17,7 +17,7 @@ from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.eviction_result import EvictionOutcome
-from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckWait
+from zktui.maintenance.model.node_checks import Baseline, CheckWait, NodeCheckResult
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
@@ -223,12 +223,12 @@ class NodeRun(Struct, frozen=True):
     """The id of the run that finished this node while this run was stopped. The node's step is then SKIPPED."""
     baseline: Baseline | None = None
     """What was healthy before the cordon. It is kept until the node's last check is over, if any node check applies."""
-    checks: tuple[CheckResult, ...] = ()
+    checks: tuple[NodeCheckResult, ...] = ()
     """The latest result of each node check. The Lease does not store them."""
     has_unknown_cordon: bool = False
     """Whether it has a cordon that may be this run's or someone else's. The run leaves it. Not stored in the Lease."""
 
-    def get_check(self, check: NodeCheck) -> CheckResult | None:
+    def get_check(self, check: NodeCheck) -> NodeCheckResult | None:
         return next((result for result in self.checks if result.check is check), None)
 
     @property

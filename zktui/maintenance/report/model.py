@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from zktui.core.advice.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
+from zktui.core.kube.unstructured import Unstructured, get_float, get_objects, get_string, get_strings
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, RunOutcome
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, NodeStep, RunStatus
 from zktui.maintenance.report.blind_spots import (
@@ -289,7 +289,7 @@ def _drop_cordons(outcome: RunOutcome, names: Sequence[str], cordon_text: str) -
     return replace(outcome, headline=headline, cordoned=left)
 
 
-def _read_crowded_node(data: Document) -> CrowdedNode:
+def _read_crowded_node(data: Unstructured) -> CrowdedNode:
     return CrowdedNode(
         node=get_string(data, "node"),
         namespace=get_string(data, "namespace"),
@@ -439,7 +439,7 @@ def _merge_probe_results(summaries: Sequence[Mapping[str, JsonValue]]) -> ProbeS
     )
 
 
-def _parse_session(document: Document) -> ProbeSession:
+def _parse_session(document: Unstructured) -> ProbeSession:
     return ProbeSession(
         namespace=get_string(document, "namespace"),
         home=get_string(document, "home"),
@@ -454,7 +454,7 @@ def _parse_session(document: Document) -> ProbeSession:
     )
 
 
-def _parse_gap(document: Document) -> ProbeGap:
+def _parse_gap(document: Unstructured) -> ProbeGap:
     return ProbeGap(
         timestamp=get_float(document, "wall"),
         seconds=get_float(document, "seconds"),

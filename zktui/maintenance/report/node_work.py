@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import NodeInfo
 from zktui.core.kube.unstructured import get_string
-from zktui.maintenance.model.node_checks import CheckResult, CheckStatus
+from zktui.maintenance.model.node_checks import CheckStatus, NodeCheckResult
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
@@ -30,7 +30,7 @@ class NodeEvidence(Struct, frozen=True):
     ready: bool | None = None
     gone: bool = False
     heartbeat_age: float | None = None
-    checks: tuple[CheckResult, ...] = ()
+    checks: tuple[NodeCheckResult, ...] = ()
     """The last result of each node check."""
 
     @property
@@ -94,7 +94,9 @@ def _apply_command(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> Nod
 
 def _apply_check(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> NodeEvidence:
     try:
-        result = CheckResult(NodeCheck(data.get("check")), CheckStatus(data.get("status")), get_string(data, "detail"))
+        result = NodeCheckResult(
+            NodeCheck(data.get("check")), CheckStatus(data.get("status")), get_string(data, "detail")
+        )
     except ValueError:  # written by a later release
         return evidence
     others = (other for other in evidence.checks if other.check is not result.check)

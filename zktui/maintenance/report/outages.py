@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Document, get_float, get_items, get_string
+from zktui.core.kube.unstructured import Unstructured, get_float, get_items, get_string
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
@@ -337,7 +337,7 @@ def _sum_min_seconds(states: Sequence[QuorumPeriod], is_outage: Callable[[Quorum
     return sum(max(0.0, run[-1].last_poll - run[0].first_poll.end) for run in runs)
 
 
-def _get_poll(data: Document, key: str) -> Poll | None:
+def _get_poll(data: Unstructured, key: str) -> Poll | None:
     """Return the poll under `key`, or None unless that is a list with exactly two numbers."""
     numbers = [float(item) for item in get_items(data, key) if isinstance(item, int | float)]
     return Poll(start=numbers[0], end=numbers[1]) if len(numbers) == 2 else None

@@ -21,7 +21,7 @@ from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, 
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.exec_steps import describe_result
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
 from zktui.maintenance.model.run import (
@@ -88,7 +88,7 @@ class LeasedRun(Struct, frozen=True):
     """Whether the record is missing because a newer zktui wrote it."""
     from_journal: bool = False
     """Whether the record comes from the local journal, because no Lease has it any more."""
-    command: ExecResult | None = None
+    command: NodeCommandResult | None = None
     """The state of the --exec command according to its files, if the record shows it as running."""
     lease_records: Mapping[str, str] = {}
     """By namespace, the record that each Lease held. Set only by `find_run`."""
@@ -437,7 +437,7 @@ def needs_attention(run: LeasedRun) -> bool:
         return bool(run.lease.holder or list_cordoned_nodes(run))
 
     status = run.record.status
-    is_active = run.process_alive or run.command == ExecResult(ExecStatus.RUNNING)
+    is_active = run.process_alive or run.command == NodeCommandResult(ExecStatus.RUNNING)
     is_open = not status.has_ended and (is_active or not run.from_journal)
     return is_open or (status is not RunStatus.DONE and bool(list_cordoned_nodes(run)))
 
@@ -489,7 +489,7 @@ def to_unfinished_run(run: LeasedRun, takeover: TakeoverStatus, selectors: dict[
     )
 
 
-def _describe_status(record: LeaseRecord, command: ExecResult | None) -> str:
+def _describe_status(record: LeaseRecord, command: NodeCommandResult | None) -> str:
     """Return the run's last message, unless the command that it shows as running has ended since."""
     remaining = list_remaining_nodes(record)
     if command is None or command.status is ExecStatus.RUNNING or record.status.has_ended or not remaining:
@@ -546,7 +546,9 @@ def _iter_inspection_commands(record: LeaseRecord, selectors: Mapping[EnsembleKe
         yield command_hints.format_kubectl("get", *target, namespace=key.namespace)
 
 
-def _iter_exec_warnings(record: LeaseRecord, nodes: Sequence[NodeRun], command: ExecResult | None) -> Iterator[str]:
+def _iter_exec_warnings(
+    record: LeaseRecord, nodes: Sequence[NodeRun], command: NodeCommandResult | None
+) -> Iterator[str]:
     has_exited = command is not None and command.exit_code is not None
     for node in nodes:
         if may_be_running(record, node) and not has_exited:

@@ -13,7 +13,7 @@ from msgspec import Struct
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.eviction_result import KUBECTL_RETRY_DELAY
-from zktui.maintenance.model.node_work import ExecResult
+from zktui.maintenance.model.node_work import NodeCommandResult
 from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import NodePlan, Plan
 from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
@@ -325,7 +325,7 @@ def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tupl
     return tuple(dict.fromkeys(names))
 
 
-def describe_next_step(record: LeaseRecord, command: ExecResult | None = None) -> str:
+def describe_next_step(record: LeaseRecord, command: NodeCommandResult | None = None) -> str:
     """Describe in one sentence what the run would do next if it were resumed."""
     if record.current >= len(record.nodes):
         return "Finish the run. All nodes are complete."

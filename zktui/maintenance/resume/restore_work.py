@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork, WorkOutcome
 from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, NodeStep
 from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
 from zktui.maintenance.state.intent import Intent, IntentVerb
@@ -27,7 +27,7 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
         attempt = work.attempts + 1
         started = (e.data.get("attempt") for e in events if e.kind == JournalKind.EXEC and e.node == node.name)
         if not events or attempt in started:
-            return NodeWork(work.boot_id, attempt, ExecResult(ExecStatus.RUNNING))
+            return NodeWork(work.boot_id, attempt, NodeCommandResult(ExecStatus.RUNNING))
 
     if work.has_failed(options):
         return replace(work, retry_requested=True, resumed_after_failure=True)
@@ -74,7 +74,7 @@ def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bo
     return False
 
 
-def describe_next_work(record: LeaseRecord, node: NodeRun, command: ExecResult | None) -> str:
+def describe_next_work(record: LeaseRecord, node: NodeRun, command: NodeCommandResult | None) -> str:
     """Describe how the held node's work would continue, or return "" if it has none left.
 
     `command` is the current state of a command that the record shows as running.

@@ -20,7 +20,7 @@ from zktui.core.kube.api_resources import (
 )
 from zktui.core.kube.objects import POD_NAME_LABEL
 from zktui.core.kube.quantity import parse_quantity
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 
 ADMISSION_TIMEOUT = 15.0
@@ -61,9 +61,9 @@ class Admission(Struct, frozen=True):
 class TemplateChange(Struct, frozen=True):
     """The change that a rollout is about to make to the pod template."""
 
-    template: Document | None = None
+    template: Unstructured | None = None
     """The whole new template, if it is known."""
-    patch: Document | None = None
+    patch: Unstructured | None = None
     """The strategic merge patch of the StatefulSet, if the whole template is not known."""
 
 
@@ -103,7 +103,7 @@ async def _try_admission(
     return classify_admission(await objects.create(PODS, pod, dry_run=True))
 
 
-def build_replacement_pod(statefulset: Document, template: Document, name: str) -> Document:
+def build_replacement_pod(statefulset: Unstructured, template: Unstructured, name: str) -> Unstructured:
     """Return the pod that the controller would create, but without an owner, which takes further permissions."""
     volumes = {get_text(volume, "name"): volume for volume in get_objects(template, "spec", "volumes")}
     for claim_template in get_objects(statefulset, "spec", "volumeClaimTemplates"):
@@ -130,7 +130,7 @@ def build_replacement_pod(statefulset: Document, template: Document, name: str) 
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-def classify_admission(reply: Reply[Document]) -> Admission:
+def classify_admission(reply: Reply[Unstructured]) -> Admission:
     """Interpret the reply to the dry run. The admission plugins identify themselves only in its message."""
     if isinstance(reply, Success):
         return Admission(AdmissionStatus.ADMITTED)

@@ -9,7 +9,7 @@ from msgspec import Struct
 from zktui.core.diagnosis.absences import AbsenceCause
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
-from zktui.maintenance.model.node_work import ExecResult
+from zktui.maintenance.model.node_work import NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import JournalEvent, RunCommand
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -156,7 +156,7 @@ class CommandInput(Struct, frozen=True):
 
 
 class ExecEndedInput(Struct, frozen=True):
-    result: ExecResult
+    result: NodeCommandResult
 
 
 class TimerInput(Struct, frozen=True):

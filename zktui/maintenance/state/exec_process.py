@@ -19,7 +19,7 @@ from typing import Protocol
 
 from zktui.core.interfaces import Clock, ClusterContext
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import create_private_file, get_output_path, get_status_path
 from zktui.maintenance.state.exec_output import MAX_KEPT_BYTES, OutputReader, format_header, trim_output
@@ -36,15 +36,17 @@ After SIGTERM from anyone, the shell waits for the command and exits without a c
 """
 MAX_STATUS_BYTES = 4096
 
-STOPPED = ExecResult(ExecStatus.UNKNOWN, reason="it was stopped, and remote work may continue")
-NOT_FOUND = ExecResult(ExecStatus.UNKNOWN, reason="this machine has no record of it, and it may still be running")
-LOST = ExecResult(ExecStatus.UNKNOWN, reason="it left no exit code, and may still be running")
+STOPPED = NodeCommandResult(ExecStatus.UNKNOWN, reason="it was stopped, and remote work may continue")
+NOT_FOUND = NodeCommandResult(
+    ExecStatus.UNKNOWN, reason="this machine has no record of it, and it may still be running"
+)
+LOST = NodeCommandResult(ExecStatus.UNKNOWN, reason="it left no exit code, and may still be running")
 
 
 class ExecProcess(Protocol):
     """One attempt of the command."""
 
-    async def wait(self, on_output: Callable[[list[str]], None]) -> ExecResult:
+    async def wait(self, on_output: Callable[[list[str]], None]) -> NodeCommandResult:
         """Pass on the output until the command ends. Cancellation leaves it running, unless it is being stopped."""
         ...
 
@@ -89,10 +91,10 @@ class ShellLauncher:
         return _ShellProcess(get_output_path(self._folder, run_id, node, attempt), self._clock)
 
 
-def read_attempt_result(state_folder: Path, run_id: str, node: str, attempt: int) -> ExecResult:
+def read_attempt_result(state_folder: Path, run_id: str, node: str, attempt: int) -> NodeCommandResult:
     """Return the current state of an attempt that another zktui process started, without waiting for it."""
     status_path = get_status_path(get_output_path(state_folder, run_id, node, attempt))
-    return ExecResult(ExecStatus.RUNNING) if _is_locked(status_path) else _read_result(status_path)
+    return NodeCommandResult(ExecStatus.RUNNING) if _is_locked(status_path) else _read_result(status_path)
 
 
 def has_run_other_command(state_folder: Path, run_id: str, node: str, attempt: int, command: ExecCommand) -> bool:
@@ -117,13 +119,13 @@ def _read_status(status_path: Path) -> tuple[bytes, dict[str, int]]:
     return header, {key: int(value) for key, _, value in entries if value.isdecimal()}
 
 
-def _read_result(status_path: Path) -> ExecResult:
+def _read_result(status_path: Path) -> NodeCommandResult:
     """Return the result of a command whose supervisor has exited."""
     _, status = _read_status(status_path)
     if "stopped" in status:
         return STOPPED
     if "exit" in status:
-        return ExecResult(ExecStatus.SUCCEEDED if status["exit"] == 0 else ExecStatus.FAILED, status["exit"])
+        return NodeCommandResult(ExecStatus.SUCCEEDED if status["exit"] == 0 else ExecStatus.FAILED, status["exit"])
     return LOST if status_path.exists() else NOT_FOUND
 
 
@@ -162,9 +164,9 @@ class _ShellProcess:
         except ValueError:
             self._spawn_error = "the command or one of the node's values contains an invalid character"
 
-    async def wait(self, on_output: Callable[[list[str]], None]) -> ExecResult:
+    async def wait(self, on_output: Callable[[list[str]], None]) -> NodeCommandResult:
         if self._spawn_error:
-            return ExecResult(ExecStatus.FAILED, reason=f"it could not be started: {self._spawn_error}")
+            return NodeCommandResult(ExecStatus.FAILED, reason=f"it could not be started: {self._spawn_error}")
 
         header, _ = await asyncio.to_thread(_read_status, self._status_path)
         reader = OutputReader(self._output_path, header)

@@ -17,7 +17,7 @@ from zktui.core.kube.objects import Lease, NodeInfo, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
-from zktui.maintenance.model.node_work import ExecResult, NodeHealth, NodeWork
+from zktui.maintenance.model.node_work import NodeCommandResult, NodeHealth, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, PodDrainVerdict
@@ -452,7 +452,7 @@ def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRu
 
 
 def _decode_work(stored: StoredWork) -> NodeWork:
-    result = ExecResult(stored.status, stored.exit_code, stored.reason)
+    result = NodeCommandResult(stored.status, stored.exit_code, stored.reason)
     return NodeWork(
         boot_id=stored.boot_id,
         attempts=stored.attempts,

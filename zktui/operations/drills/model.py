@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor, WriteChecker
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding, Gate, GateStatus
@@ -105,7 +105,7 @@ class StorageReview(Struct, frozen=True):
     ensemble: Ensemble
     orphan: bool
     """Whether the pods remain (`--cascade=orphan`). Otherwise all members stop at once, which is an outage."""
-    document: Document | None
+    document: Unstructured | None
     """The StatefulSet as the API server returns it."""
     pods: tuple[Pod, ...] = ()
     blockers: tuple[str, ...] = ()

@@ -12,7 +12,7 @@ from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_replicas, get_text
+from zktui.core.kube.unstructured import Unstructured, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.restart_checks import require_acknowledged
@@ -274,7 +274,7 @@ class StorageDrill:
         self._outcome = replace(self._outcome, recreated=self._get_elapsed())
         self._emit(JournalKind.RECREATED, f"StatefulSet {recovery.name} recreated", seconds=self._outcome.recreated)
 
-    async def _send_manifest(self, manifest: Document) -> Reply[Document]:
+    async def _send_manifest(self, manifest: Unstructured) -> Reply[Unstructured]:
         """Send the manifest by server-side apply if zktui managed the fields, so that it manages them again.
 
         Otherwise create the object, so that the annotation from `kubectl apply` stays accurate.
@@ -385,7 +385,7 @@ class StorageDrill:
 
     # --- helpers ---
 
-    async def _read_statefulset(self) -> Reply[Document]:
+    async def _read_statefulset(self) -> Reply[Unstructured]:
         return await self._clients.objects.read(STATEFULSETS, self._recovery.namespace, self._recovery.name)
 
     async def _renew_lease(self) -> None:

@@ -10,7 +10,7 @@ from typing import Any, Protocol
 from zktui.core.interfaces import Success
 from zktui.core.kube.api_resources import PODS
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import ServerMode
@@ -126,12 +126,12 @@ class RestartWatcher:
     def _update_outcome(self, **changes: Any) -> None:
         self._outcome = replace(self._outcome, **changes)
 
-    async def _read_pod(self) -> Document | None:
+    async def _read_pod(self) -> Unstructured | None:
         reply = await self._clients.objects.read(PODS, self._pod.namespace, self._pod.name)
         return reply.value if isinstance(reply, Success) else None
 
-    def _get_container_status(self, document: Document) -> Document:
-        empty: Document = {}
+    def _get_container_status(self, document: Unstructured) -> Unstructured:
+        empty: Unstructured = {}
         statuses = get_objects(document, "status", "containerStatuses")
         container = self._ensemble.get_owner_group(self._pod).container
         return next((status for status in statuses if get_text(status, "name") == container), empty)
@@ -170,7 +170,7 @@ class RestartWatcher:
             self._leader = leader.pod.name
         self._update_outcome(leader=leader.pod.name)
 
-    def _track_container(self, document: Document) -> None:
+    def _track_container(self, document: Unstructured) -> None:
         """Record the restart of the container when it is first seen."""
         if self._outcome.restarted is not None or not self._has_restarted(document):
             return
@@ -187,17 +187,17 @@ class RestartWatcher:
             message += f"; last state: {exit_reason}"
         self._emit(JournalKind.RESTARTED, message, seconds=self._outcome.restarted)
 
-    def _has_restarted(self, document: Document) -> bool:
+    def _has_restarted(self, document: Unstructured) -> bool:
         status = self._get_container_status(document)
         is_running = get_nested(status, "state", "running") is not None
         restart_counted = (get_int(status, "restartCount") or 0) > self._restarts
         id_changed = bool(self._container_id) and get_text(status, "containerID") != self._container_id
         return is_running and (restart_counted or id_changed or self._is_replaced(document))
 
-    def _is_replaced(self, document: Document) -> bool:
+    def _is_replaced(self, document: Unstructured) -> bool:
         return get_text(document, "metadata", "uid") != self._pod.uid
 
-    def _track_pod(self, document: Document) -> None:
+    def _track_pod(self, document: Unstructured) -> None:
         """Record when the restarted member becomes Ready, and switch to its successor if its pod was replaced."""
         if self._outcome.restarted is None:
             return

@@ -20,7 +20,7 @@ from msgspec import Struct
 from zktui.core.advice import command_hints
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
-from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
+from zktui.core.kube.unstructured import Unstructured, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
@@ -60,7 +60,7 @@ class DrillRecovery(Struct, frozen=True):
     """The start of a kubectl command for this cluster."""
     applied: bool
     """Whether zktui managed the fields through server-side apply, and must do so again."""
-    manifest: Document
+    manifest: Unstructured
 
     @property
     def journal(self) -> Path:
@@ -104,7 +104,7 @@ class DrillRecovery(Struct, frozen=True):
         )
 
 
-def to_manifest(document: Document) -> Document:
+def to_manifest(document: Unstructured) -> Unstructured:
     """Return the object as it would be created, without the fields that the API server adds."""
     metadata = {k: v for k, v in get_mapping(document, "metadata").items() if k not in SERVER_SET_METADATA}
     body = {key: value for key, value in document.items() if key != "status"}
@@ -221,8 +221,8 @@ def _read_recovery(folder: Path) -> DrillRecovery | None:
     return DrillRecovery(folder, **fields, kubectl=prefix, applied=get_bool(record, "applied"), manifest=manifest)
 
 
-def _read_json_object(path: Path) -> Document:
+def _read_json_object(path: Path) -> Unstructured:
     document: object = json.loads(path.read_text(encoding="utf-8"))
     if not isinstance(document, Mapping):
         raise ValueError("not an object")
-    return cast("Document", document)
+    return cast("Unstructured", document)

@@ -13,7 +13,7 @@ from zktui.core.advice import command_hints
 from zktui.core.interfaces import ClusterContext, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import FIELD_MANAGER, Pod
-from zktui.core.kube.unstructured import Document, get_bool, get_nested, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_bool, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble
@@ -108,7 +108,7 @@ async def _poll_until_known(
     return snapshot
 
 
-def _find_statefulset_blockers(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
+def _find_statefulset_blockers(document: Unstructured, ensemble: Ensemble) -> tuple[str, ...]:
     blockers: list[str] = []
     if get_text(document, "metadata", "uid") != ensemble.key.uid:
         blockers.append("The StatefulSet was replaced by another with the same name")
@@ -161,7 +161,7 @@ def _find_data_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble, *, orphan
     return (f"The data of {', '.join(names)} would be lost: {cause}",)
 
 
-def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:
+def _build_remarks(document: Unstructured, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:
     remarks: list[str] = []
     if orphan:
         remarks.append(f"The new StatefulSet adopts the running pods ({len(pods)})")
@@ -176,13 +176,13 @@ def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -
     return tuple(remarks)
 
 
-def list_apply_managers(document: Document) -> tuple[str, ...]:
+def list_apply_managers(document: Unstructured) -> tuple[str, ...]:
     """Return the field managers that have changed the object through server-side apply."""
     fields = get_objects(document, "metadata", "managedFields")
     return tuple(get_text(entry, "manager") for entry in fields if get_text(entry, "operation") == "Apply")
 
 
-def is_applied_by_zktui(document: Document) -> bool:
+def is_applied_by_zktui(document: Unstructured) -> bool:
     """Return whether zktui manages the object's fields through server-side apply."""
     return FIELD_MANAGER in list_apply_managers(document)
 

@@ -21,7 +21,7 @@ from zktui.core.kube.api_resources import (
     STATEFULSETS,
     ApiResource,
 )
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_text
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.diff import Difference, diff_documents
 from zktui.util.text import join_names
@@ -77,7 +77,7 @@ class ApplyResult(Struct, frozen=True):
 
     title: str
     """The object's name as kubectl prints it, such as `statefulset.apps/zk`."""
-    document: Document
+    document: Unstructured
     status: ApplyStatus
     differences: tuple[Difference, ...] = ()
     """The differences between the live object and the applied one."""
@@ -85,8 +85,8 @@ class ApplyResult(Struct, frozen=True):
     error: str = ""
     """The server's message if the object was not accepted."""
     forbidden: bool = False
-    before: Document | None = None
-    after: Document | None = None
+    before: Unstructured | None = None
+    after: Unstructured | None = None
     replaces_members: bool = False
     """Whether the template of an existing StatefulSet changes, so that its members are replaced."""
     warnings: tuple[str, ...] = ()
@@ -107,12 +107,12 @@ class ApplyResult(Struct, frozen=True):
         return () if self.status.is_accepted else (self.error,)
 
 
-def get_api_resource(document: Document) -> ApiResource:
+def get_api_resource(document: Unstructured) -> ApiResource:
     """Return the document's API resource. Raises `KeyError` for a kind that the manifests do not use."""
     return RESOURCES_BY_KIND[get_text(document, "kind")]
 
 
-def format_title(document: Document) -> str:
+def format_title(document: Unstructured) -> str:
     """Return the kind, group and name as kubectl prints them: `service/zk-hs`, `statefulset.apps/zk`."""
     group = get_text(document, "apiVersion").rpartition("/")[0]
     kind = get_text(document, "kind").lower()
@@ -121,19 +121,19 @@ def format_title(document: Document) -> str:
 
 
 async def preview(
-    client: DynamicClient, documents: Sequence[Document], *, force: bool = False
+    client: DynamicClient, documents: Sequence[Unstructured], *, force: bool = False
 ) -> tuple[ApplyResult, ...]:
     """Return the result of a dry run for each document. Changes nothing."""
     dry_runs = (_apply_one(client, document, force=force, dry_run=True) for document in documents)
     return tuple(await asyncio.gather(*dry_runs))
 
 
-async def apply_object(client: DynamicClient, document: Document, *, force: bool = False) -> ApplyResult:
+async def apply_object(client: DynamicClient, document: Unstructured, *, force: bool = False) -> ApplyResult:
     """Apply one object once. If the outcome is unknown, applying it again is safe and shows the state."""
     return await _apply_one(client, document, force=force, dry_run=False)
 
 
-async def _apply_one(client: DynamicClient, document: Document, *, force: bool, dry_run: bool) -> ApplyResult:
+async def _apply_one(client: DynamicClient, document: Unstructured, *, force: bool, dry_run: bool) -> ApplyResult:
     resource = get_api_resource(document)
     namespace = get_text(document, "metadata", "namespace")
     name = get_text(document, "metadata", "name")
@@ -171,7 +171,7 @@ async def _apply_one(client: DynamicClient, document: Document, *, force: bool, 
     )
 
 
-def with_live_claim_templates(document: Document, live: Document) -> Document:
+def with_live_claim_templates(document: Unstructured, live: Unstructured) -> Unstructured:
     """Return the document with the live PVC templates if they differ from its own only by the server's defaults.
 
     The list is immutable and owned as a whole, so without the defaults it would look like a change.
@@ -187,13 +187,13 @@ def with_live_claim_templates(document: Document, live: Document) -> Document:
 def _is_subset(part: object, whole: object) -> bool:
     """Return whether everything in `part` is also in `whole`."""
     if isinstance(part, dict) and isinstance(whole, dict):
-        subset = cast("Document", part)
-        superset = cast("Document", whole)
+        subset = cast("Unstructured", part)
+        superset = cast("Unstructured", whole)
         return all(key in superset and _is_subset(value, superset[key]) for key, value in subset.items())
     return part == whole
 
 
-def _build_failure(document: Document, reply: Reply[Document]) -> ApplyResult:
+def _build_failure(document: Unstructured, reply: Reply[Unstructured]) -> ApplyResult:
     title = format_title(document)
     match reply:
         case Rejection():

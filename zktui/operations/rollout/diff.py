@@ -14,7 +14,7 @@ from typing import Any, cast
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 
 _MERGE_KEYS = ("name", "containerPort", "port", "mountPath", "topologyKey", "key", "uid")
 _SERVER_SET_FIELDS = frozenset(
@@ -51,16 +51,16 @@ def _abbreviate(value: str | None) -> str:
     return f"{lines[0]} ... ({len(lines)} lines)" if len(lines) > 1 else value
 
 
-def diff_documents(before: Document | None, after: Document) -> tuple[Difference, ...]:
+def diff_documents(before: Unstructured | None, after: Unstructured) -> tuple[Difference, ...]:
     """Return all differences except in the status and server-set fields. If `before` is None, everything is new."""
-    old: Document = _strip_server_fields(before) if before is not None else {}
+    old: Unstructured = _strip_server_fields(before) if before is not None else {}
     return tuple(_compare("", old, _strip_server_fields(after)))
 
 
-def _strip_server_fields(document: Document) -> Document:
+def _strip_server_fields(document: Unstructured) -> Unstructured:
     stripped = {key: value for key, value in document.items() if key not in ("status", "apiVersion", "kind")}
     if isinstance(metadata := stripped.get("metadata"), dict):
-        fields = cast("Document", metadata)
+        fields = cast("Unstructured", metadata)
         stripped["metadata"] = {key: value for key, value in fields.items() if key not in _SERVER_SET_FIELDS}
     return stripped
 
@@ -75,7 +75,7 @@ def _compare(path: str, before: object, after: object) -> Iterator[Difference]:
         after = _get_empty_counterpart(before)
 
     if isinstance(before, dict) and isinstance(after, dict):
-        yield from _compare_mappings(path, cast("Document", before), cast("Document", after))
+        yield from _compare_mappings(path, cast("Unstructured", before), cast("Unstructured", after))
     elif isinstance(before, list) and isinstance(after, list):
         yield from _compare_lists(path, cast("list[object]", before), cast("list[object]", after))
     else:
@@ -91,7 +91,7 @@ def _get_empty_counterpart(value: object) -> object:
     return _ABSENT
 
 
-def _compare_mappings(path: str, before: Document, after: Document) -> Iterator[Difference]:
+def _compare_mappings(path: str, before: Unstructured, after: Unstructured) -> Iterator[Difference]:
     for key in {**before, **after}:
         yield from _compare(path + _format_path_segment(key), before.get(key, _ABSENT), after.get(key, _ABSENT))
 
@@ -119,7 +119,7 @@ def _find_merge_key(*lists: Sequence[object]) -> str:
     if not items or not all(isinstance(item, dict) for item in items):
         return ""
 
-    documents = [cast("Document", item) for item in items]
+    documents = [cast("Unstructured", item) for item in items]
     for key in _MERGE_KEYS:
         is_always_set = all(isinstance(document.get(key), str | int) for document in documents)
         if is_always_set and all(len(_index_by(key, values)) == len(values) for values in lists):
@@ -128,7 +128,7 @@ def _find_merge_key(*lists: Sequence[object]) -> str:
 
 
 def _index_by(key: str, items: Sequence[object]) -> dict[str, object]:
-    return {json.dumps(cast("Document", item)[key]): item for item in items}
+    return {json.dumps(cast("Unstructured", item)[key]): item for item in items}
 
 
 def _format_value(value: Any) -> str | None:

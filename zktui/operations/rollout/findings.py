@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts, describe_restart_cost
@@ -25,8 +25,8 @@ async def review_replacements(
     partition: int,
     revision: str = "",
     *,
-    template: Document | None = None,
-    patch: Document | None = None,
+    template: Unstructured | None = None,
+    patch: Unstructured | None = None,
     applied: Collection[RequiredObject] = (),
     repairs: Collection[str] = (),
 ) -> tuple[Finding, ...]:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import Setting, build_patch_arguments
 from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.maintenance.gates.restart_checks import describe_restart_cost
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan
@@ -16,7 +16,7 @@ MANAGED_CODE = "managed"
 HELM_CODE = "helm"
 
 
-def check_manager(statefulset: Document, timestamp: float, plan: UpdatePlan | None = None) -> tuple[Finding, ...]:
+def check_manager(statefulset: Unstructured, timestamp: float, plan: UpdatePlan | None = None) -> tuple[Finding, ...]:
     """Return the warning about the StatefulSet's manager or Helm release. It is never a stop. A deploy has no plan."""
     manager = find_manager(statefulset)
     action = plan.request.action if plan is not None else None
@@ -40,7 +40,7 @@ def check_manager(statefulset: Document, timestamp: float, plan: UpdatePlan | No
     return (Finding(FindingLevel.WARN, text, remedy, MANAGED_CODE, command=command),)
 
 
-def _describe_risk(statefulset: Document, manager: Manager, action: UpdateAction | None) -> str:
+def _describe_risk(statefulset: Unstructured, manager: Manager, action: UpdateAction | None) -> str:
     if action is UpdateAction.PAUSE:
         risk = "reset the partition, which ends the pause"
     elif get_text(statefulset, "spec", "updateStrategy", "type") == "OnDelete":

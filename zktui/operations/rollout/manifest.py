@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
-from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
 
@@ -59,7 +59,7 @@ def read_manifest(filename: str) -> str:
     return Path(__file__).parents[3].joinpath("manifests", filename).read_text(encoding="utf-8")
 
 
-def render_manifest(spec: DeploySpec) -> tuple[Document, ...]:
+def render_manifest(spec: DeploySpec) -> tuple[Unstructured, ...]:
     """Return the objects to apply in order, with everything that a pod needs before the StatefulSet.
 
     Quantities are in the server's canonical form. Otherwise applying them again would look like a change.
@@ -98,7 +98,7 @@ def find_spec_error(spec: DeploySpec) -> str:
     return _find_heap_error(render_manifest(spec)[-1])
 
 
-def _find_heap_error(statefulset: Document) -> str:
+def _find_heap_error(statefulset: Unstructured) -> str:
     for container in get_objects(statefulset, "spec", "template", "spec", "containers"):
         heap = find_max_heap(get_strings(container, "command"), {})
         requested = get_text(container, "resources", "requests", "memory")
@@ -147,7 +147,7 @@ def _with_flags(command: str, flags: dict[str, str]) -> str:
     return command
 
 
-def to_yaml(document: Document) -> str:
+def to_yaml(document: Unstructured) -> str:
     """Return the document as `kubectl get -o yaml` would print it, without the server-set fields."""
     stripped = {key: value for key, value in copy.deepcopy(dict(document)).items() if key != "status"}
     metadata = stripped.get("metadata")

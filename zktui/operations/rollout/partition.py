@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_replicas, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_nested, get_replicas, get_text
 
 HELD_ANNOTATION = "zktui/partition"
 """The annotation on a held StatefulSet. Its value is the original partition, or `NO_PARTITION`."""
@@ -14,25 +14,25 @@ The server fills in a partition only if `rollingUpdate` exists or the strategy h
 because `kubectl rollout status` reports a partitioned rollout for any partition, even 0.
 """
 
-ROLLING_UPDATE_DEFAULTS: Document = {"maxUnavailable": 1}
+ROLLING_UPDATE_DEFAULTS: Unstructured = {"maxUnavailable": 1}
 """The fields that Kubernetes 1.37 adds to a `rollingUpdate` besides the partition, and assumes without one."""
 
 
-def get_partition(document: Document) -> int:
+def get_partition(document: Unstructured) -> int:
     return get_int(document, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
 
 
-def is_held(document: Document) -> bool:
+def is_held(document: Unstructured) -> bool:
     """Return whether zktui is holding the update through the partition."""
     return HELD_ANNOTATION in get_mapping(document, "metadata", "annotations")
 
 
-def is_paused(document: Document) -> bool:
+def is_paused(document: Unstructured) -> bool:
     """Return whether zktui's hold still keeps a member back. The annotation outlasts another client's reset."""
     return get_partition(document) > get_original_partition(document)
 
 
-def get_original_partition(document: Document) -> int:
+def get_original_partition(document: Unstructured) -> int:
     """Return the partition that the StatefulSet had before zktui held the update."""
     saved = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
     if saved == NO_PARTITION:
@@ -42,12 +42,12 @@ def get_original_partition(document: Document) -> int:
     return get_partition(document)
 
 
-def build_partition_patch(partition: int) -> Document:
+def build_partition_patch(partition: int) -> Unstructured:
     """Return a patch that keeps the members below this partition unchanged."""
     return {"spec": {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": partition}}}}
 
 
-def build_hold_patch(document: Document) -> Document:
+def build_hold_patch(document: Unstructured) -> Unstructured:
     """Return a patch that keeps all members unchanged, and saves the original partition unless it is already saved."""
     if is_held(document):
         saved = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
@@ -57,9 +57,9 @@ def build_hold_patch(document: Document) -> Document:
     return {"metadata": _build_metadata(document, saved), **build_partition_patch(get_replicas(document))}
 
 
-def build_release_patch(document: Document) -> Document:
+def build_release_patch(document: Unstructured) -> Unstructured:
     """Return a patch that restores the original partition. Other `rollingUpdate` fields set since then are kept."""
-    rolling_update: Document | None = {"partition": get_original_partition(document)}
+    rolling_update: Unstructured | None = {"partition": get_original_partition(document)}
     if get_text(document, "metadata", "annotations", HELD_ANNOTATION) == NO_PARTITION:
         other_fields = {**get_mapping(document, "spec", "updateStrategy", "rollingUpdate")}
         other_fields.pop("partition", None)
@@ -69,12 +69,12 @@ def build_release_patch(document: Document) -> Document:
     return {"metadata": _build_metadata(document, saved=None), "spec": {"updateStrategy": strategy}}
 
 
-def build_forget_patch(document: Document) -> Document:
+def build_forget_patch(document: Unstructured) -> Unstructured:
     """Return a patch that removes the saved partition and leaves the spec alone."""
     return {"metadata": _build_metadata(document, saved=None)}
 
 
-def _build_metadata(document: Document, saved: str | None) -> Document:
+def _build_metadata(document: Unstructured, saved: str | None) -> Unstructured:
     """Return a patch's metadata. The UID makes the server reject the patch if the StatefulSet was recreated."""
     metadata: dict[str, object] = {}
     if uid := get_text(document, "metadata", "uid"):
@@ -83,7 +83,7 @@ def _build_metadata(document: Document, saved: str | None) -> Document:
     return metadata
 
 
-def is_patch_applied(patch: Document, before: Document, after: Document) -> bool:
+def is_patch_applied(patch: Unstructured, before: Unstructured, after: Unstructured) -> bool:
     """Return whether `after` shows that this partition patch was applied to `before`.
 
     A template change is detected by the generation, which the server increments with each change of the spec.
@@ -96,7 +96,7 @@ def is_patch_applied(patch: Document, before: Document, after: Document) -> bool
     return annotated and (changed or not get_mapping(patch, "spec", "template"))
 
 
-def merge_patches(base: Document, override: Document) -> Document:
+def merge_patches(base: Unstructured, override: Unstructured) -> Unstructured:
     """Merge two patches. `override` wins on conflicts."""
     merged: dict[str, object] = {**base}
     for key, value in override.items():

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap
 
 RESOURCE_NAMES = ("cpu", "memory")
@@ -26,7 +26,7 @@ class ResourceRequirements(Struct, frozen=True):
     def __bool__(self) -> bool:
         return bool(self.requests or self.limits)
 
-    def to_document(self) -> Document:
+    def to_document(self) -> Unstructured:
         """Return a container's `resources` with only these values."""
         parts = {"requests": self.requests, "limits": self.limits}
         return {key: dict(quantities) for key, quantities in parts.items() if quantities}
@@ -46,19 +46,19 @@ def parse_resources(argument: str) -> dict[str, str]:
     return quantities
 
 
-def build_resources_patch(container: str, requirements: ResourceRequirements) -> Document:
+def build_resources_patch(container: str, requirements: ResourceRequirements) -> Unstructured:
     """Return a strategic merge patch for the StatefulSet."""
     change = {"name": container, "resources": requirements.to_document()}
     return {"spec": {"template": {"spec": {"containers": [change]}}}}
 
 
-def find_template_container(statefulset: Document, name: str) -> Document | None:
+def find_template_container(statefulset: Unstructured, name: str) -> Unstructured | None:
     containers = get_objects(statefulset, "spec", "template", "spec", "containers")
     return next((container for container in containers if get_text(container, "name") == name), None)
 
 
 def get_effective_resources(
-    container: Document, requirements: ResourceRequirements
+    container: Unstructured, requirements: ResourceRequirements
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the resulting requests and limits. A limit without a request is also the request, as on the server."""
     requests = {**_stringify_values(get_mapping(container, "resources", "requests")), **requirements.requests}
@@ -66,11 +66,11 @@ def get_effective_resources(
     return {**limits, **requests}, limits
 
 
-def _stringify_values(document: Document) -> dict[str, str]:
+def _stringify_values(document: Unstructured) -> dict[str, str]:
     return {key: str(value) for key, value in document.items()}
 
 
-def find_resources_error(container: Document, requirements: ResourceRequirements) -> str:
+def find_resources_error(container: Unstructured, requirements: ResourceRequirements) -> str:
     """Return why members could not run or would be killed with these resources, or ""."""
     requests, limits = get_effective_resources(container, requirements)
     for name in RESOURCE_NAMES:
@@ -87,5 +87,5 @@ def find_resources_error(container: Document, requirements: ResourceRequirements
     return ""
 
 
-def get_environment(container: Document) -> dict[str, str]:
+def get_environment(container: Unstructured) -> dict[str, str]:
     return {get_text(entry, "name"): get_text(entry, "value") for entry in get_objects(container, "env")}

@@ -11,7 +11,7 @@ from zktui.core.kube.api_resources import (
     CONTROLLER_REVISIONS,
 )
 from zktui.core.kube.objects import StatefulSet
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_objects, get_text
 from zktui.operations.rollout.diff import Difference, diff_documents
 
 CHANGE_CAUSE_ANNOTATION = "kubernetes.io/change-cause"
@@ -22,8 +22,8 @@ class Revision(Struct, frozen=True):
     name: str
     created: str
     """The creation time as the server writes it (RFC 3339, UTC)."""
-    template: Document
-    data: Document
+    template: Unstructured
+    data: Unstructured
     """The strategic merge patch that restores the template."""
     cause: str = ""
     """The value of the change-cause annotation."""
@@ -39,7 +39,7 @@ async def list_revisions(client: DynamicClient, sts: StatefulSet) -> Reply[tuple
     return Success(parse_revisions(reply.value, sts.uid), reply.at)
 
 
-def parse_revisions(documents: Sequence[Document], uid: str) -> tuple[Revision, ...]:
+def parse_revisions(documents: Sequence[Unstructured], uid: str) -> tuple[Revision, ...]:
     """Return the revisions that belong to the StatefulSet with this UID."""
     owned = [document for document in documents if _is_owned_by(document, uid)]
     revisions: list[Revision] = []
@@ -59,7 +59,7 @@ def parse_revisions(documents: Sequence[Document], uid: str) -> tuple[Revision, 
     return tuple(revisions)
 
 
-def _is_owned_by(document: Document, uid: str) -> bool:
+def _is_owned_by(document: Unstructured, uid: str) -> bool:
     return any(get_text(owner, "uid") == uid for owner in get_objects(document, "metadata", "ownerReferences"))
 
 

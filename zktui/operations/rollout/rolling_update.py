@@ -19,7 +19,7 @@ from zktui.core.advice import command_hints
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
@@ -134,7 +134,7 @@ class RollingUpdate:
         self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
 
-    async def run(self, change: Document | None, applied: ApplyResult | None = None) -> RolloutResult:
+    async def run(self, change: Unstructured | None, applied: ApplyResult | None = None) -> RolloutResult:
         """Apply a strategic merge patch to the StatefulSet and roll it out. With None, continue the open update.
 
         `applied` is the result of a deploy that has just held the update and changed the template. The caller must
@@ -181,7 +181,7 @@ class RollingUpdate:
             sessions=self._progress.count_sessions() if changed else None,
         )
 
-    async def _run_with_lease(self, change: Document, applied: ApplyResult | None) -> str:
+    async def _run_with_lease(self, change: Unstructured, applied: ApplyResult | None) -> str:
         """Run the update, holding the Lease from before the first change until after the last."""
         try:
             await self._lease.acquire()
@@ -204,7 +204,7 @@ class RollingUpdate:
             await self._sessions.close()
             await self._lease.release()
 
-    async def _roll_out(self, change: Document, applied: ApplyResult | None) -> str:
+    async def _roll_out(self, change: Unstructured, applied: ApplyResult | None) -> str:
         await self._poll()  # Without the pods and the epoch from before the change, an immediate restart is missed.
         original = await self._target.begin(change, applied)
         on_delete = self._target.partition is None

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
-from zktui.core.kube.unstructured import Document, get_mapping
+from zktui.core.kube.unstructured import Unstructured, get_mapping
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.restart_checks import RESTART_CODES, require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
@@ -120,7 +120,11 @@ class RolloutService:
         return replace(plan, findings=(*warnings, *plan.findings))
 
     async def _review(
-        self, plan: UpdatePlan, statefulset: Document, snapshot: RolloutSnapshot, on_progress: Callable[[str], object]
+        self,
+        plan: UpdatePlan,
+        statefulset: Unstructured,
+        snapshot: RolloutSnapshot,
+        on_progress: Callable[[str], object],
     ) -> UpdatePlan:
         action = plan.request.action
         ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import StatefulSet
-from zktui.core.kube.unstructured import Document, get_mapping, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_text
 from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import is_spec_observed, list_outdated
 from zktui.operations.rollout.progress import RolloutProgress
@@ -54,13 +54,13 @@ class Takeover(Struct, frozen=True):
 class TemplateChange(Struct, frozen=True):
     """The StatefulSet before and after a rollout's change. They have the same template if the rollout was resumed."""
 
-    before: Document
-    after: Document
+    before: Unstructured
+    after: Unstructured
 
-    def is_intact(self, live: Document) -> bool:
+    def is_intact(self, live: Unstructured) -> bool:
         return _get_template(live) == _get_template(self.after)
 
-    def evaluate(self, live: Document, update_revision: str) -> ChangeOutcome:
+    def evaluate(self, live: Unstructured, update_revision: str) -> ChangeOutcome:
         """Return what the live StatefulSet has made of the change. Fields that others only added do not affect it."""
         if self.is_intact(live):
             return ChangeOutcome.KEPT
@@ -77,7 +77,7 @@ class TemplateChange(Struct, frozen=True):
         return ChangeOutcome.KEPT if only_added else ChangeOutcome.OVERWRITTEN
 
 
-def _get_template(statefulset: Document) -> Document:
+def _get_template(statefulset: Unstructured) -> Unstructured:
     return get_mapping(statefulset, "spec", "template")
 
 

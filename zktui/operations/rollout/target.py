@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from zktui.core.interfaces import DynamicClient, Rejection, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
-from zktui.core.kube.unstructured import Document, get_int, get_replicas, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.member_order import (
@@ -44,12 +44,12 @@ class RolloutTarget:
         self._objects = objects
         self.partition: int | None = None
         """The partition that zktui has set. None under OnDelete, and before `begin`."""
-        self.document: Document = {}
+        self.document: Unstructured = {}
         """The StatefulSet as the server last returned it, including in replies to patches."""
         self.change: TemplateChange | None = None
         """None until the StatefulSet has been changed."""
 
-    async def begin(self, change: Document, applied: ApplyResult | None) -> Document:
+    async def begin(self, change: Unstructured, applied: ApplyResult | None) -> Unstructured:
         """Apply the change with all members held, and return the StatefulSet as it was before."""
         original = await self._read_original()
         self.document = original
@@ -77,7 +77,7 @@ class RolloutTarget:
         sts = snapshot.statefulset
         return not snapshot.failed and sts.generation == self._generation and is_spec_observed(sts)
 
-    async def _read_original(self) -> Document:
+    async def _read_original(self) -> Unstructured:
         """Read the StatefulSet before the first change, or abort the rollout."""
         ensemble = self._ensemble
         reply = await self._objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
@@ -94,7 +94,7 @@ class RolloutTarget:
             return True
         return False
 
-    async def patch(self, patch: Document) -> None:
+    async def patch(self, patch: Unstructured) -> None:
         """Patch the StatefulSet, with its UID as a precondition.
 
         If the reply is lost, read the StatefulSet to see whether the patch was applied.
@@ -120,7 +120,7 @@ class RolloutTarget:
         self.partition = partition
         await self.patch(build_partition_patch(partition))
 
-    def _build_change(self, original: Document, applied: ApplyResult | None) -> TemplateChange:
+    def _build_change(self, original: Unstructured, applied: ApplyResult | None) -> TemplateChange:
         """Return the change to roll out. For a deploy, it excludes what others have changed since it was applied."""
         before = None
         after = None

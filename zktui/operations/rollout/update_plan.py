@@ -9,7 +9,7 @@ from msgspec import Struct
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.managers import find_manager
-from zktui.core.kube.unstructured import Document, get_mapping, get_replicas, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.rollout.diff import diff_documents
@@ -61,7 +61,7 @@ class UpdatePlan(Struct, frozen=True):
     request: UpdateRequest
     changes: tuple[str, ...] = ()
     """The changes to the pod template as lines of text. A continuation line is indented."""
-    patch: Document | None = None
+    patch: Unstructured | None = None
     """The strategic merge patch for the StatefulSet, or None to release an update that is already open."""
     obstacles: tuple[Obstacle, ...] = ()
     order: str = ""
@@ -96,7 +96,7 @@ def is_update_open(snapshot: RolloutSnapshot) -> bool:
     return snapshot.statefulset.is_updating or any(snapshot.is_outdated(member) for member in snapshot.members)
 
 
-def find_foreign_pause(document: Document, snapshot: RolloutSnapshot | None) -> Obstacle | None:
+def find_foreign_pause(document: Unstructured, snapshot: RolloutSnapshot | None) -> Obstacle | None:
     """Return an obstacle if only a partition that zktui did not set holds the update. A resume preserves that one."""
     if snapshot is None or is_held(document) or not list_outdated(snapshot, min_ordinal=0):
         return None
@@ -113,7 +113,7 @@ def find_foreign_pause(document: Document, snapshot: RolloutSnapshot | None) -> 
 def build_update_plan(
     request: UpdateRequest,
     ensemble: Ensemble,
-    document: Document,
+    document: Unstructured,
     snapshot: RolloutSnapshot | None,
     history: Reply[tuple[Revision, ...]] | None,
     timestamp: float,
@@ -148,7 +148,7 @@ def _with_order(plan: UpdatePlan, snapshot: RolloutSnapshot) -> UpdatePlan:
 def _plan_resume(
     request: UpdateRequest,
     ensemble: Ensemble,
-    document: Document,
+    document: Unstructured,
     snapshot: RolloutSnapshot | None,
     history: Reply[tuple[Revision, ...]] | None,
 ) -> UpdatePlan:
@@ -188,7 +188,7 @@ def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[
     )
 
 
-def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
+def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Unstructured) -> UpdatePlan:
     if get_text(document, "spec", "updateStrategy", "type") == "OnDelete":
         obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The OnDelete strategy never restarts members automatically"),)
     elif get_partition(document) >= get_replicas(document):
@@ -207,7 +207,7 @@ def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Document) 
     )
 
 
-def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
+def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Unstructured) -> UpdatePlan:
     name = request.container or ensemble.container
     requirements = request.resources
     container = find_template_container(document, name)

@@ -8,7 +8,7 @@ from zktui.core.interfaces import Success
 from zktui.core.kube.api_resources import (
     PODS,
 )
-from zktui.core.kube.unstructured import Document, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import describe_quorum
@@ -97,7 +97,7 @@ async def list_unready_reasons(snapshot: RolloutSnapshot, clients: RolloutClient
     return tuple(reasons)
 
 
-def pod_waiting_reason(pod: Document) -> str:
+def pod_waiting_reason(pod: Unstructured) -> str:
     """Return why a pod is not running according to its status, such as a scheduling failure, image error or crash."""
     for condition in get_objects(pod, "status", "conditions"):
         if get_text(condition, "type") == "PodScheduled" and get_text(condition, "status") == "False":

@@ -9,7 +9,7 @@ from typing import cast
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import FIELD_MANAGER, Pod
 from zktui.core.kube.unstructured import (
-    Document,
+    Unstructured,
     get_bool,
     get_int,
     get_mapping,
@@ -43,7 +43,7 @@ _LABEL_WIDTH = 14
 
 
 def describe_pod(
-    pod: Document, events: Sequence[ObservedEvent], node: Document | None, owners: Sequence[str], now: float
+    pod: Unstructured, events: Sequence[ObservedEvent], node: Unstructured | None, owners: Sequence[str], now: float
 ) -> list[PageRow]:
     """Describe a pod. `node` is its node, if that could be read, and `owners` is its chain of controllers."""
     return [
@@ -56,7 +56,7 @@ def describe_pod(
 
 
 def describe_node(
-    node: Document, events: Sequence[ObservedEvent], pods: Sequence[Pod] | str, now: float
+    node: Unstructured, events: Sequence[ObservedEvent], pods: Sequence[Pod] | str, now: float
 ) -> list[PageRow]:
     """Describe a node. `pods` holds the pods on it, or the reason why they are unknown."""
     return [
@@ -68,7 +68,7 @@ def describe_node(
 
 
 def describe_budget(
-    budget: Document, events: Sequence[ObservedEvent], members: Sequence[Pod], now: float
+    budget: Unstructured, events: Sequence[ObservedEvent], members: Sequence[Pod], now: float
 ) -> list[PageRow]:
     """Describe a PDB. `members` are the member pods that it covers."""
     return [
@@ -78,7 +78,7 @@ def describe_budget(
     ]
 
 
-def _iter_budget_rows(budget: Document, members: Sequence[Pod], now: float) -> Iterator[PageRow]:
+def _iter_budget_rows(budget: Unstructured, members: Sequence[Pod], now: float) -> Iterator[PageRow]:
     spec = get_mapping(budget, "spec")
     status = get_mapping(budget, "status")
     yield build_heading("PodDisruptionBudget")
@@ -104,7 +104,7 @@ def _iter_budget_rows(budget: Document, members: Sequence[Pod], now: float) -> I
         yield build_field("evicted", f"{name}, {_format_ago(str(evicted_at), now)}")
 
 
-def sanitize_document(document: Document) -> Document:
+def sanitize_document(document: Unstructured) -> Unstructured:
     """Return the document without managed fields and the last-applied annotation, and with secrets redacted."""
     metadata = {key: value for key, value in get_mapping(document, "metadata").items() if key != "managedFields"}
     annotations = {
@@ -135,7 +135,9 @@ def _redact_value(value: object) -> object:
 # -- pods and nodes
 
 
-def _iter_pod_rows(pod: Document, node: Document | None, owners: Sequence[str], now: float) -> Iterator[PageRow]:
+def _iter_pod_rows(
+    pod: Unstructured, node: Unstructured | None, owners: Sequence[str], now: float
+) -> Iterator[PageRow]:
     yield build_heading("Pod")
     phase = get_text(pod, "status", "phase")
     status = [Span(phase or "unknown", Tone.PLAIN if phase == "Running" else Tone.WAITING)]
@@ -157,7 +159,7 @@ def _iter_pod_rows(pod: Document, node: Document | None, owners: Sequence[str], 
     yield build_field("created", _format_ago(get_text(pod, "metadata", "creationTimestamp"), now))
 
 
-def _iter_node_rows(node: Document, now: float) -> Iterator[PageRow]:
+def _iter_node_rows(node: Unstructured, now: float) -> Iterator[PageRow]:
     yield build_heading("Node")
     if get_bool(node, "spec", "unschedulable"):
         yield build_field("cordoned", Span(describe_cordon(node, now), Tone.WAITING))
@@ -183,7 +185,7 @@ def _iter_node_rows(node: Document, now: float) -> Iterator[PageRow]:
     yield build_field("created", _format_ago(get_text(node, "metadata", "creationTimestamp"), now))
 
 
-def describe_cordon(node: Document, now: float) -> str:
+def describe_cordon(node: Unstructured, now: float) -> str:
     """Describe which field manager cordoned the node and when, and for which maintenance run, if any."""
     run_id = get_text(node, "metadata", "annotations", RUN_ANNOTATION)
     for entry in get_objects(node, "metadata", "managedFields"):
@@ -216,8 +218,8 @@ def _iter_node_pod_rows(pods: Sequence[Pod] | str) -> Iterator[PageRow]:
 # -- containers and volumes
 
 
-def _iter_all_container_rows(pod: Document, now: float) -> Iterator[PageRow]:
-    statuses: dict[str, Document] = {}
+def _iter_all_container_rows(pod: Unstructured, now: float) -> Iterator[PageRow]:
+    statuses: dict[str, Unstructured] = {}
     for kind in ("initContainerStatuses", "containerStatuses"):
         for status in get_objects(pod, "status", kind):
             statuses[get_text(status, "name")] = status
@@ -229,7 +231,7 @@ def _iter_all_container_rows(pod: Document, now: float) -> Iterator[PageRow]:
             yield from _iter_container_rows(spec, statuses.get(name, {}), now)
 
 
-def _iter_container_rows(spec: Document, status: Document, now: float) -> Iterator[PageRow]:
+def _iter_container_rows(spec: Unstructured, status: Unstructured, now: float) -> Iterator[PageRow]:
     yield build_field("image", get_text(spec, "image"))
     yield build_field("state", _format_container_state(get_mapping(status, "state"), now))
     restarts = get_int(status, "restartCount") or 0
@@ -245,7 +247,7 @@ def _iter_container_rows(spec: Document, status: Document, now: float) -> Iterat
             yield build_field(name, _describe_probe(probe))
 
 
-def _format_container_state(state: Document, now: float) -> Span:
+def _format_container_state(state: Unstructured, now: float) -> Span:
     if running := get_mapping(state, "running"):
         return Span(f"running for {_format_elapsed(get_text(running, 'startedAt'), now)}")
     if terminated := get_mapping(state, "terminated"):
@@ -256,7 +258,7 @@ def _format_container_state(state: Document, now: float) -> Span:
     return Span("not started", Tone.WAITING)
 
 
-def _describe_exit(terminated: Document, now: float) -> str:
+def _describe_exit(terminated: Unstructured, now: float) -> str:
     code = get_int(terminated, "exitCode")
     ago = _format_ago(get_text(terminated, "finishedAt"), now)
     reason = get_text(terminated, "reason") or "Terminated"
@@ -265,7 +267,7 @@ def _describe_exit(terminated: Document, now: float) -> str:
     return f"{summary}: {message}" if message else summary
 
 
-def _describe_probe(probe: Document) -> str:
+def _describe_probe(probe: Unstructured) -> str:
     """Describe a probe's action and timing."""
     if command := get_strings(probe, "exec", "command"):
         action = " ".join(command)
@@ -282,7 +284,7 @@ def _describe_probe(probe: Document) -> str:
     return f"{action}  period {period}s, timeout {timeout}s, failure threshold {threshold}"
 
 
-def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
+def _iter_volume_rows(pod: Unstructured) -> Iterator[PageRow]:
     volumes = get_objects(pod, "spec", "volumes")
     if not volumes:
         return
@@ -305,7 +307,7 @@ def _iter_volume_rows(pod: Document) -> Iterator[PageRow]:
 # -- conditions and Events
 
 
-def _iter_condition_rows(document: Document, now: float) -> Iterator[PageRow]:
+def _iter_condition_rows(document: Unstructured, now: float) -> Iterator[PageRow]:
     conditions = get_objects(document, "status", "conditions")
     if conditions:
         yield build_heading("Conditions")
@@ -350,7 +352,7 @@ def build_field(name: str, *body: Span | str) -> PageRow:
     return build_row(Span(f"  {name:<{_LABEL_WIDTH}} ", Tone.DIM), body)
 
 
-def _join_fields(document: Document, keys: Iterable[str], separator: str) -> str:
+def _join_fields(document: Unstructured, keys: Iterable[str], separator: str) -> str:
     """Join the texts of the document's fields, leaving out the missing and empty ones."""
     texts = (get_text(document, key) for key in keys)
     return separator.join(text for text in texts if text)

@@ -25,7 +25,7 @@ from zktui.core.kube.api_resources import (
 from zktui.core.kube.events import NODE_EVENTS_NAMESPACE, ObservedEvent, decode_event
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
-from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_bool, get_objects, get_text
 from zktui.core.load.model import NO_LOAD
 from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.metrics import ServerMetrics
@@ -90,8 +90,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._resource_version = ""
         """The object's resource version in the newest view. A change triggers a new read."""
         self._show_yaml = False
-        self._document: Document | None = None
-        self._raw_node: Document | None = None
+        self._document: Unstructured | None = None
+        self._raw_node: Unstructured | None = None
         """The unsanitized document of a node, whose managed fields show who changed what."""
         self._description_rows: list[PageRow] = []
         self._page = Page()
@@ -174,7 +174,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self.action_cordon(cordon=True)
         self._asks_cordon = False
 
-    async def _read_description(self, api: DynamicClient, document: Document) -> list[PageRow]:
+    async def _read_description(self, api: DynamicClient, document: Unstructured) -> list[PageRow]:
         """Read the Events and the objects that are related to the subject, and describe it."""
         subject = self._subject
         # The kubelet's Events about a node use the node's name as the UID.
@@ -278,7 +278,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self.notify("Copied this page.")
 
 
-async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document) -> list[str]:
+async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Unstructured) -> list[str]:
     """Return the object's controller, the controller of that, and so on, up to the first one that cannot be read."""
     chain: list[str] = []
     for _ in range(MAX_OWNER_DEPTH):
@@ -313,7 +313,7 @@ def _describe_failure(reply: Reply[object]) -> str:
     return reply.message if isinstance(reply, Rejection) else getattr(reply, "error", "")
 
 
-def _dump_yaml(document: Document) -> str:
+def _dump_yaml(document: Unstructured) -> str:
     import yaml  # noqa: PLC0415  # takes 50 ms, and only the YAML view needs it
 
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=1_000_000)

@@ -8,7 +8,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from zktui.core.kube.unstructured import Document, get_strings, parse_object
+from zktui.core.kube.unstructured import Unstructured, get_strings, parse_object
 
 BOOKMARKS_FILE = "bookmarks.json"
 MAX_HISTORY = 100
@@ -65,7 +65,7 @@ class NavigationHistory:
             self._cached_bookmarks = [path for path in paths if path.startswith("/")]
         return self._cached_bookmarks
 
-    def _read(self) -> Document:
+    def _read(self) -> Unstructured:
         try:
             return parse_object(self._file.read_text("utf-8"))
         except (OSError, ValueError):

@@ -11,13 +11,13 @@ from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.node_checks import (
     Agent,
     Baseline,
-    CheckResult,
     CheckStatus,
     CheckWait,
+    NodeCheckResult,
     ReadyPeriod,
     Workload,
 )
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Until
 from zktui.maintenance.model.run import STATE_ANNOTATION, NodeStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
@@ -56,7 +56,7 @@ NO_AGENT = Baseline((Agent("default", "cni"),))
 
 
 def ended(case, status, code=None, **fields):
-    return case.at(work=NodeWork("a", 1, ExecResult(status, code), **fields))
+    return case.at(work=NodeWork("a", 1, NodeCommandResult(status, code), **fields))
 
 
 RUNNING = ended(DUE, ExecStatus.RUNNING)
@@ -72,7 +72,7 @@ AGENT_MISSING = (
 
 
 def with_result(case, check, status=UNMET, name="node-1"):
-    return case.at(name=name, checks=(CheckResult(check, status, "detail"),))
+    return case.at(name=name, checks=(NodeCheckResult(check, status, "detail"),))
 
 
 def waiting_for(case, check, name="node-1"):

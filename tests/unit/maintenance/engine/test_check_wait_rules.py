@@ -45,8 +45,8 @@ from zktui.maintenance.model.node_checks import (
     Agent,
     Baseline,
     Census,
-    CheckResult,
     CheckStatus,
+    NodeCheckResult,
     PoolRecord,
 )
 from zktui.maintenance.model.node_work import ExecStatus
@@ -102,7 +102,7 @@ def observe_wait(wait, case, **kwargs):
         ),
         "result goes to the current node, not to a finished one": (
             AGENT_MISSING.at(
-                NodeStep.VERIFIED, "node-4", checks=(CheckResult(VOLUMES, CheckStatus.PASSED, ""),)
+                NodeStep.VERIFIED, "node-4", checks=(NodeCheckResult(VOLUMES, CheckStatus.PASSED, ""),)
             ).second,
             "wait, agents unmet",
         ),

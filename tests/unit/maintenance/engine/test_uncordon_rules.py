@@ -36,7 +36,7 @@ from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine import hold, node_heartbeat, node_steps
 from zktui.maintenance.model.node_checks import Agent, Baseline
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeHealth, NodeWork, WorkOutcome
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork, WorkOutcome
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
@@ -95,7 +95,7 @@ def test_wait_for_members_to_rejoin(case, has_lease, expected):
 
 
 HELD = THREE.own_cordon(NodeStep.HOLD)
-SUCCEEDED = NodeWork("a", 1, ExecResult(ExecStatus.SUCCEEDED, 0), outcome=WorkOutcome.COMPLETED)
+SUCCEEDED = NodeWork("a", 1, NodeCommandResult(ExecStatus.SUCCEEDED, 0), outcome=WorkOutcome.COMPLETED)
 
 
 @for_each(

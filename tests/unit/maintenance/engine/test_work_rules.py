@@ -25,8 +25,8 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import exec_steps, node_steps, node_work, until
 from zktui.maintenance.model.node_work import (
     SSH_DISCONNECT_CODE,
-    ExecResult,
     ExecStatus,
+    NodeCommandResult,
     NodeHealth,
     NodeWork,
     WaitKind,
@@ -52,7 +52,7 @@ def rebooted(case, heartbeats=1):
 CUT_OFF = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE)
 CUT_OFF_RETRY = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE, retry_requested=True)
 FAILURE_ACCEPTED = ended(REBOOTING, ExecStatus.FAILED, 1, failure_accepted=True)
-NO_BOOT_ID = NodeWork(boot_id="", attempts=1, result=ExecResult(ExecStatus.SUCCEEDED, 0))
+NO_BOOT_ID = NodeWork(boot_id="", attempts=1, result=NodeCommandResult(ExecStatus.SUCCEEDED, 0))
 DELETED = REPLACING.remove("node-1").at(name="node-4")
 
 
@@ -172,7 +172,7 @@ def test_reboot_is_journaled_with_only_the_versions_that_changed():
 
 def test_drains_before_the_command_do_not_count_against_its_retry():
     ctx = advance(DUE.drain_state(repeats=exec_steps.MAX_REPEATED_DRAINS))
-    ctx.update_work(result=ExecResult(ExecStatus.FAILED, 1), retry_requested=True)
+    ctx.update_work(result=NodeCommandResult(ExecStatus.FAILED, 1), retry_requested=True)
     assert summarize(advance(after(ctx, LANDED))) == "drain"
 
 

@@ -33,8 +33,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.gates import node_checks, workload_check
 from zktui.maintenance.gates.exec_checks import check_exec, list_landed_pods
 from zktui.maintenance.gates.workload_check import Cordons
-from zktui.maintenance.model.node_checks import Baseline, Census, CheckResult, CheckStatus, WaitReason, Workload
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
+from zktui.maintenance.model.node_checks import Baseline, Census, CheckStatus, NodeCheckResult, WaitReason, Workload
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeWork
 from zktui.maintenance.model.options import ExecCommand, Until
 from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
@@ -240,7 +240,7 @@ def test_workload_of_a_custom_kind_is_judged_by_its_pods(case, workload, expecte
 
 
 def test_workloads_are_not_checked_without_a_baseline():
-    assert workload_check.check_workloads(THREE.snapshot, Baseline(is_missing=True), NO_CORDONS) == CheckResult(
+    assert workload_check.check_workloads(THREE.snapshot, Baseline(is_missing=True), NO_CORDONS) == NodeCheckResult(
         "workloads", NOT_CHECKED, node_checks.NOT_RECORDED
     )
 
@@ -379,7 +379,7 @@ def test_checks_before_the_command(case, expected, tolerated):
     assert [pod.name for pod in verdict.tolerated] == tolerated
 
 
-RUNNING = NodeWork(result=ExecResult(ExecStatus.RUNNING))
+RUNNING = NodeWork(result=NodeCommandResult(ExecStatus.RUNNING))
 LANDED = DRAINED.at(work=RUNNING, cordoned_by_us=False).add(make_other_pod("web-1"))
 
 

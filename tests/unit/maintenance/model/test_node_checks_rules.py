@@ -2,7 +2,7 @@
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import TIMESTAMP, make_node, make_other_pod
-from zktui.maintenance.model.node_checks import CLOCK_MARGIN, Census, CheckResult, CheckStatus, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import CLOCK_MARGIN, Census, CheckStatus, NodeCheckResult, PoolRecord, Workload
 from zktui.maintenance.model.options import NodeCheck
 
 CUTOFF = TIMESTAMP - CLOCK_MARGIN
@@ -32,7 +32,7 @@ def test_deletion_keeps_the_taints_of_other_pools():
 
 
 def result(detail, *summaries, status=CheckStatus.UNMET):
-    return CheckResult(NodeCheck.AGENTS, status, detail, summaries)
+    return NodeCheckResult(NodeCheck.AGENTS, status, detail, summaries)
 
 
 @for_each(

@@ -22,7 +22,7 @@ from tests.unit.maintenance.resume.leftovers import (
     written,
 )
 from zktui.core.interfaces import ClusterContext, NoResponse, Rejection, Success
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand, Options
 from zktui.maintenance.model.run import (
     PRIMARY_NAMESPACE_ANNOTATION,
@@ -52,7 +52,7 @@ UNCORDONED, TWO_NAMESPACES = record(node(1)), record(namespaces=("a", "default")
 LATER_JOURNALS = [Journal(record(node(8), run=f"run-9{n}")) for n in range(MAX_LOCAL_RUNS)]
 OTHER_NODES = (make_node("node-9"),)
 STAGING, DEMO = ClusterContext("staging", "", "", "", ""), ClusterContext("demo", "", "", "", "", demo=True)
-COMMAND_RUNNING = ExecResult(ExecStatus.RUNNING)
+COMMAND_RUNNING = NodeCommandResult(ExecStatus.RUNNING)
 
 
 class Cluster:
@@ -298,7 +298,7 @@ def test_summary(case, expected):
 
 GROUPS, KEEP_NODE = record(crews=[[{"name": "zk-a"}]]), record(options={"keep_node": True})
 PROTECTED = tuple(replace(n, annotations={**n.annotations, SAVED_AUTOSCALER_ANNOTATION: "{}"}) for n in NODES)
-EXECUTING, EXITED = with_command("running"), ExecResult(ExecStatus.SUCCEEDED, 0)
+EXECUTING, EXITED = with_command("running"), NodeCommandResult(ExecStatus.SUCCEEDED, 0)
 
 
 @for_each(

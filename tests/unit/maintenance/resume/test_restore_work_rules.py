@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import THREE
 from tests.unit.maintenance.resume.restore_cases import COMPLETED, HEALTH, UNSTARTED, journal, make_record
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork, WorkOutcome
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeWork, WorkOutcome
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import JournalKind, NodeStep
 from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running, restore_finished_work, restore_work
@@ -13,8 +13,8 @@ from zktui.maintenance.state.intent import Intent, IntentVerb
 
 HELD = THREE.given(exec=ExecCommand("reboot")).at(NodeStep.HOLD)
 ANNOUNCED, INFO = Intent(IntentVerb.EXEC, "node-1"), {"bootId": "a"}
-RUNNING = NodeWork(attempts=1, result=ExecResult(ExecStatus.RUNNING))
-FAILED = NodeWork(attempts=1, result=ExecResult(ExecStatus.FAILED, 1))
+RUNNING = NodeWork(attempts=1, result=NodeCommandResult(ExecStatus.RUNNING))
+FAILED = NodeWork(attempts=1, result=NodeCommandResult(ExecStatus.FAILED, 1))
 TO_RETRY = replace(FAILED, retry_requested=True, resumed_after_failure=True)
 
 

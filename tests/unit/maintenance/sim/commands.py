@@ -3,7 +3,7 @@
 import asyncio
 from dataclasses import dataclass, field
 
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.state.exec_process import NOT_FOUND, STOPPED
 
 
@@ -11,7 +11,7 @@ from zktui.maintenance.state.exec_process import NOT_FOUND, STOPPED
 class FakeProcess:
     clock: object
     line: str = ""
-    result: ExecResult | None = None
+    result: NodeCommandResult | None = None
     stopped: bool = False
 
     async def wait(self, on_output):
@@ -46,4 +46,4 @@ class FakeLauncher:
 
     async def _run(self, process, script):
         code = await script
-        process.result = process.result or ExecResult(ExecStatus.FAILED if code else ExecStatus.SUCCEEDED, code)
+        process.result = process.result or NodeCommandResult(ExecStatus.FAILED if code else ExecStatus.SUCCEEDED, code)

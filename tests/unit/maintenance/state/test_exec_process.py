@@ -21,7 +21,7 @@ from tests.unit.clocks import FakeClock
 from tests.waiting import wait_until
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.exec_process import LOST, NOT_FOUND, STOPPED, ExecProcess, ShellLauncher
@@ -29,7 +29,7 @@ from zktui.maintenance.state.exec_process import LOST, NOT_FOUND, STOPPED, ExecP
 RUN = "20260101-000000-abcd"
 NODE = Node("node-1", "uid-1", address="10.0.0.1", provider_id="aws:///eu-west-1a/i-1")
 CONTEXT = ClusterContext("prod", "prod", "https://prod", "ann", "default", "/kube/a:/kube/b")
-SUCCEEDED = ExecResult(ExecStatus.SUCCEEDED, 0)
+SUCCEEDED = NodeCommandResult(ExecStatus.SUCCEEDED, 0)
 EARLIER_ZKTUI = f"""
 import os, pathlib, sys
 from zktui.core.interfaces import ClusterContext
@@ -75,13 +75,13 @@ class Shell:
     def attach(self) -> ExecProcess:
         return self.launcher.attach(RUN, NODE.name, 1)
 
-    def follow(self, process: ExecProcess) -> asyncio.Task[ExecResult]:
+    def follow(self, process: ExecProcess) -> asyncio.Task[NodeCommandResult]:
         return asyncio.create_task(process.wait(self.lines.extend))
 
-    async def run(self, command: str, node: Node = NODE) -> ExecResult:
+    async def run(self, command: str, node: Node = NODE) -> NodeCommandResult:
         return await self.follow(self.start(command, node))
 
-    async def assert_still_waiting(self, task: asyncio.Task[ExecResult]) -> None:
+    async def assert_still_waiting(self, task: asyncio.Task[NodeCommandResult]) -> None:
         target = self.clock.sleep_count + 3
         await wait_until(lambda: task.done() or self.clock.sleep_count >= target)
         assert not task.done()
@@ -149,7 +149,7 @@ async def test_password_prompt_fails_although_zktui_has_a_terminal(shell: Shell)
     ("command", "code"), [("exit 7", 7), ("exit 255", 255), ("no-such-program", 127), ("if", 2), ("kill -9 $$", 137)]
 )
 async def test_failure_has_the_exit_code(shell: Shell, command: str, code: int) -> None:
-    assert await shell.run(command) == ExecResult(ExecStatus.FAILED, code)
+    assert await shell.run(command) == NodeCommandResult(ExecStatus.FAILED, code)
 
 
 async def test_output_is_shown_while_the_command_runs(shell: Shell, gated: GatedCommand) -> None:
@@ -259,11 +259,11 @@ async def test_later_zktui_waits_for_the_command_and_gets_its_result(shell: Shel
     await wait_until(lambda: gated.started)
     await shell.assert_still_waiting(task)
     gated.release()
-    assert (await task, shell.lines) == (ExecResult(ExecStatus.FAILED, 7), ["before", "after"])
+    assert (await task, shell.lines) == (NodeCommandResult(ExecStatus.FAILED, 7), ["before", "after"])
 
     ended = shell.attach()
     ended.stop()  # too late to have any effect
-    assert await shell.follow(ended) == ExecResult(ExecStatus.FAILED, 7)
+    assert await shell.follow(ended) == NodeCommandResult(ExecStatus.FAILED, 7)
     assert gated.started == ["node-1"]
 
 
@@ -293,7 +293,7 @@ async def test_attempt_without_files_is_unknown(shell: Shell) -> None:
 
 async def test_command_is_not_run_without_its_output_file(shell: Shell) -> None:
     shell.folder.touch()  # unlike a mode, this also stops root
-    assert await shell.run("touch x") == ExecResult(
+    assert await shell.run("touch x") == NodeCommandResult(
         ExecStatus.FAILED, reason="it could not be started: Not a directory"
     )
     assert not (shell.folder.parent / "x").exists()

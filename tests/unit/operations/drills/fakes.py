@@ -16,7 +16,7 @@ from tests.unit.maintenance.sim.fakes import FakeKubeClient, FakeMemberClient, V
 from zktui.core.interfaces import ClusterContext, ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Lease, OwnerReference, Pod, PodKey, StatefulSet
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import Ensemble, Zxid
 from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
@@ -83,9 +83,9 @@ class FakeDynamicClient:
     spec: dict[str, Any] = field(default_factory=lambda: {"replicas": 3})
     metadata: dict[str, Any] = field(default_factory=dict[str, Any])
     changes: list[str] = field(default_factory=list[str])
-    bodies: list[Document] = field(default_factory=list[Document])
-    on_delete: Callable[[], Reply[Document] | None] = lambda: None
-    on_create: Callable[[], Reply[Document] | None] = lambda: None
+    bodies: list[Unstructured] = field(default_factory=list[Unstructured])
+    on_delete: Callable[[], Reply[Unstructured] | None] = lambda: None
+    on_create: Callable[[], Reply[Unstructured] | None] = lambda: None
 
     def make_document(self) -> dict[str, Any]:
         server_fields = {
@@ -96,7 +96,7 @@ class FakeDynamicClient:
         }
         return {"metadata": {**server_fields, **self.metadata}, "spec": self.spec, "status": {"replicas": 3}}
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         at = self.cluster.clock.now()
         await self.cluster.clock.sleep(0.02)
         if resource.plural == "pods":
@@ -122,27 +122,29 @@ class FakeDynamicClient:
         ready = {"type": "Ready", "status": str(world.is_ready(pod))}
         return {"metadata": {"uid": pod.uid}, "status": {"containerStatuses": [status], "conditions": [ready]}}
 
-    async def list(self, resource: ApiResource, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
+    async def list(
+        self, resource: ApiResource, namespace: str = "", selector: str = ""
+    ) -> Reply[tuple[Unstructured, ...]]:
         raise AssertionError("unexpected list request")
 
     async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
+        self, resource: ApiResource, document: Unstructured, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         self.changes.append("apply")
         return await self._create_statefulset(document)
 
     async def patch(
-        self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
-    ) -> Reply[Document]:
+        self, resource: ApiResource, namespace: str, name: str, patch: Unstructured | Sequence[Unstructured]
+    ) -> Reply[Unstructured]:
         raise AssertionError("unexpected patch request")
 
-    async def create(self, resource: ApiResource, document: Document, *, dry_run=False) -> Reply[Document]:
+    async def create(self, resource: ApiResource, document: Unstructured, *, dry_run=False) -> Reply[Unstructured]:
         if dry_run:
             return Rejection(409, "AlreadyExists", "exists", self.cluster.clock.now())
         self.changes.append("create")
         return await self._create_statefulset(document)
 
-    async def _create_statefulset(self, document: Document) -> Reply[Document]:
+    async def _create_statefulset(self, document: Unstructured) -> Reply[Unstructured]:
         at = self.cluster.clock.now()
         await self.cluster.clock.sleep(0.02)
         self.bodies.append(document)
@@ -155,7 +157,7 @@ class FakeDynamicClient:
 
     async def delete(
         self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
-    ) -> Reply[Document]:
+    ) -> Reply[Unstructured]:
         at = self.cluster.clock.now()
         self.changes.append(f"delete{' orphan' if orphan else ''}")
         await self.cluster.clock.sleep(0.02)

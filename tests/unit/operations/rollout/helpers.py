@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.api_resources import ApiResource
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
@@ -52,19 +52,19 @@ class FakeApplyClient:
         self._rejected_resource = rejected_resource
         self.applied: list[str] = []
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         if resource.plural in self._missing:
             return Rejection(404, "NotFound", "not found", 0.0)
         return await self._objects.read(resource, namespace, name)
 
     async def patch(
-        self, resource: ApiResource, namespace: str, name: str, patch: Document, **options
-    ) -> Reply[Document]:
+        self, resource: ApiResource, namespace: str, name: str, patch: Unstructured, **options
+    ) -> Reply[Unstructured]:
         return await self._objects.patch(resource, namespace, name, patch, **options)
 
     async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
+        self, resource: ApiResource, document: Unstructured, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         if not dry_run and resource.plural == self._rejected_resource:
             return Rejection(403, "Forbidden", "no", 0.0)
         if not dry_run:

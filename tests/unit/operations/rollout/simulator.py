@@ -22,7 +22,7 @@ from zktui.core.interfaces import (
 )
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey, PodSpec, StatefulSet
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.types import (
     DataDirs,
     Ensemble,
@@ -198,11 +198,11 @@ class RolloutSimulator:
             )
         return tuple(pods)
 
-    def refuse_pod(self, pod: Document) -> str:
+    def refuse_pod(self, pod: Unstructured) -> str:
         """Return why admission refuses the pod. A test replaces this."""
         return ""
 
-    def make_document(self) -> Document:
+    def make_document(self) -> Unstructured:
         has_rolling_update = self.strategy == "RollingUpdate" and self.partition is not None
         rolling = (
             {"rollingUpdate": {"partition": self.partition, **self.rolling_update_fields}} if has_rolling_update else {}
@@ -342,12 +342,18 @@ class _FakeMemberClient:
 class _FakeDynamicClient:
     sim: RolloutSimulator
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         return Success(self.sim.make_document(), self.sim.time)
 
     async def patch(
-        self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document], *, dry_run=False
-    ) -> Reply[Document]:
+        self,
+        resource: ApiResource,
+        namespace: str,
+        name: str,
+        patch: Unstructured | Sequence[Unstructured],
+        *,
+        dry_run=False,
+    ) -> Reply[Unstructured]:
         if dry_run:
             return Success({**self.sim.make_document(), **patch}, self.sim.time)
         if self.sim.patch_failures:
@@ -358,7 +364,7 @@ class _FakeDynamicClient:
         self.sim.apply_patch(patch)
         return Success(self.sim.make_document(), self.sim.time)
 
-    async def create(self, resource: ApiResource, document: Document, *, dry_run: bool) -> Reply[Document]:
+    async def create(self, resource: ApiResource, document: Unstructured, *, dry_run: bool) -> Reply[Unstructured]:
         assert dry_run
         if refusal := self.sim.refuse_pod(document):
             return Rejection(403, "Forbidden", f'pods "zk-0" is forbidden: {refusal}', self.sim.time)
@@ -366,7 +372,7 @@ class _FakeDynamicClient:
 
     async def list(
         self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
-    ) -> Reply[tuple[Document, ...]]:
+    ) -> Reply[tuple[Unstructured, ...]]:
         """Return the ControllerRevisions. The older one is `NEW_REVISION`."""
         return Success(
             tuple(_make_revision(*revision) for revision in ((1, NEW_REVISION, "3.8"), (2, OLD_REVISION, "3.9"))),
@@ -374,7 +380,7 @@ class _FakeDynamicClient:
         )
 
 
-def _make_revision(number: int, name: str, version: str) -> Document:
+def _make_revision(number: int, name: str, version: str) -> Unstructured:
     template = {"spec": {"containers": [{"name": "zookeeper", "image": f"zookeeper:{version}"}]}}
     metadata = {"name": name, "ownerReferences": [{"uid": "sts-zk"}]}
     return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}

@@ -8,7 +8,7 @@ import pytest
 
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.api_resources import ApiResource
-from zktui.core.kube.unstructured import Document
+from zktui.core.kube.unstructured import Unstructured
 from zktui.operations.rollout.apply import (
     ApplyStatus,
     FieldConflict,
@@ -20,8 +20,8 @@ from zktui.operations.rollout.apply import (
     with_live_claim_templates,
 )
 
-SERVICE: Document = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "zk-hs", "namespace": "default"}}
-STATEFULSET: Document = {
+SERVICE: Unstructured = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "zk-hs", "namespace": "default"}}
+STATEFULSET: Unstructured = {
     "apiVersion": "apps/v1",
     "kind": "StatefulSet",
     "metadata": {"name": "zk", "namespace": "default"},
@@ -39,21 +39,21 @@ CONFLICT = Rejection(409, "Conflict", "Apply failed with 1 conflict: …", 0.0, 
 class StubDynamicClient:
     """A client with at most one live object and a preset reply to `apply`."""
 
-    def __init__(self, live: Document | None, reply: Reply[Document] | None = None) -> None:
+    def __init__(self, live: Unstructured | None, reply: Reply[Unstructured] | None = None) -> None:
         self.live, self.reply = live, reply
-        self.sent: list[tuple[Document, bool, bool]] = []
+        self.sent: list[tuple[Unstructured, bool, bool]] = []
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         return Success(self.live, 0.0) if self.live is not None else Rejection(404, "NotFound", "not found", 0.0)
 
     async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
+        self, resource: ApiResource, document: Unstructured, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         self.sent.append((document, force, dry_run))
         return self.reply or Success(document, 0.0)
 
 
-async def preview_document(client: Any, document: Document = STATEFULSET, **options: Any) -> Any:
+async def preview_document(client: Any, document: Unstructured = STATEFULSET, **options: Any) -> Any:
     (result,) = await preview(client, [document], **options)
     return result
 

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from zktui.core.kube.unstructured import Document, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.operations.rollout.apply import format_title
 from zktui.operations.rollout.manifest import (
     DEFAULT_MANIFEST,
@@ -26,7 +26,7 @@ FOR_BOTH_MANIFESTS = pytest.mark.parametrize(
 )
 
 
-def find_by_kind(documents: tuple[Document, ...], kind: str) -> Any:
+def find_by_kind(documents: tuple[Unstructured, ...], kind: str) -> Any:
     return next(d for d in documents if d["kind"] == kind)
 
 
@@ -183,7 +183,7 @@ def test_object_names_start_with_zk(file: str) -> None:
 
 
 def test_to_yaml_drops_server_fields_and_uses_block_scalars() -> None:
-    document: Document = {
+    document: Unstructured = {
         "metadata": {"name": "a", "uid": "x", "managedFields": []},
         "data": {"s": "a\nb\n"},
         "status": {},

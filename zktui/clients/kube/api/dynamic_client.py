@@ -15,7 +15,7 @@ from zktui.clients.kube.rest.transport import PAGE_SIZE, Query, RetryBudget, Tra
 from zktui.core.interfaces import Reply, Success
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import FIELD_MANAGER
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.util.concurrency import DaemonThreadPool
 
 T = TypeVar("T")
@@ -42,7 +42,7 @@ class HttpDynamicClient:
         self._transport = transport
         self._workers = DaemonThreadPool("zktui-objects", 4)
 
-    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         path = build_path(resource, namespace, name)
         return await self._run(
             lambda retry_budget: self._transport.get(path, _decode_document, retry_budget=retry_budget)
@@ -50,14 +50,14 @@ class HttpDynamicClient:
 
     async def list(
         self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
-    ) -> Reply[tuple[Document, ...]]:
+    ) -> Reply[tuple[Unstructured, ...]]:
         return await self._run(
             lambda retry_budget: self._list(build_path(resource, namespace), selector, fields, retry_budget)
         )
 
     async def apply(
-        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
-    ) -> Reply[Document]:
+        self, resource: ApiResource, document: Unstructured, *, force: bool = False, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         query = {**_build_write_query(dry_run=dry_run), "force": force}
         namespace = get_text(document, "metadata", "namespace")
         name = get_text(document, "metadata", "name")
@@ -69,23 +69,25 @@ class HttpDynamicClient:
         resource: ApiResource,
         namespace: str,
         name: str,
-        patch: Document | Sequence[Document],
+        patch: Unstructured | Sequence[Unstructured],
         *,
         dry_run: bool = False,
-    ) -> Reply[Document]:
+    ) -> Reply[Unstructured]:
         content_type = STRATEGIC_PATCH if isinstance(patch, Mapping) else JSON_PATCH
         path = build_path(resource, namespace, name)
         query = _build_write_query(dry_run=dry_run)
         return await self._write("PATCH", path, patch, content_type=content_type, query=query)
 
-    async def create(self, resource: ApiResource, document: Document, *, dry_run: bool = False) -> Reply[Document]:
+    async def create(
+        self, resource: ApiResource, document: Unstructured, *, dry_run: bool = False
+    ) -> Reply[Unstructured]:
         path = build_path(resource, get_text(document, "metadata", "namespace"))
         query = _build_write_query(dry_run=dry_run)
         return await self._write("POST", path, document, content_type="application/json", query=query)
 
     async def delete(
         self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
-    ) -> Reply[Document]:
+    ) -> Reply[Unstructured]:
         options = {
             "apiVersion": "v1",
             "kind": "DeleteOptions",
@@ -98,9 +100,11 @@ class HttpDynamicClient:
     def close(self) -> None:
         self._workers.close()
 
-    def _list(self, path: str, selector: str, fields: str, retry_budget: RetryBudget) -> Reply[tuple[Document, ...]]:
+    def _list(
+        self, path: str, selector: str, fields: str, retry_budget: RetryBudget
+    ) -> Reply[tuple[Unstructured, ...]]:
         sent_at = self._transport.clock.now()
-        documents: list[Document] = []
+        documents: list[Unstructured] = []
         query: dict[str, str | int | bool] = {"limit": PAGE_SIZE}
         if selector:
             query["labelSelector"] = selector
@@ -121,7 +125,9 @@ class HttpDynamicClient:
         finally:
             retry_budget.cancel()
 
-    async def _write(self, method: str, path: str, body: object, *, content_type: str, query: Query) -> Reply[Document]:
+    async def _write(
+        self, method: str, path: str, body: object, *, content_type: str, query: Query
+    ) -> Reply[Unstructured]:
         return await self._run(
             lambda retry_budget: self._transport.write_with_retry(
                 method, path, body, _decode_document, retry_budget=retry_budget, content_type=content_type, query=query
@@ -136,5 +142,5 @@ def _build_write_query(*, dry_run: bool) -> Query:
     return query
 
 
-def _decode_document(data: bytes) -> Document:
+def _decode_document(data: bytes) -> Unstructured:
     return _DOCUMENT_DECODER.decode(data)

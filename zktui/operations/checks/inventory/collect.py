@@ -36,7 +36,7 @@ from zktui.core.kube.api_resources import (
     ApiResource,
 )
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.types import (
@@ -176,7 +176,7 @@ async def collect_inventory(
         changed_config_maps=changed_config_maps,
         paths=paths,
         word_replies=word_replies.result(),
-        statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Document]()),
+        statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Unstructured]()),
         controllers=controllers.result(),
         pod_documents=documents,
         services=resources["services"],
@@ -237,10 +237,10 @@ async def _read_pods(ensemble: Ensemble, cluster: KubeClient) -> Lookup[tuple[Po
     return Lookup(tuple(pods_by_uid.values()), reason="")
 
 
-async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Lookup[Document]]:
+async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Lookup[Unstructured]]:
     """Read the pods' controllers, keyed by their kubectl names. Custom resources are not read."""
 
-    async def read(group: Ensemble) -> Lookup[Document]:
+    async def read(group: Ensemble) -> Lookup[Unstructured]:
         kind = group.controller.kind if group.controller is not None else "StatefulSet"
         name = group.owner_names[0].partition("/")[2]
         if kind not in CONTROLLER_RESOURCES:

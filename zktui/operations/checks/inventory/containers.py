@@ -15,7 +15,7 @@ from zktui.core.inspection.member_storage import read_storage
 from zktui.core.inspection.peer_connections import try_paths
 from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
 from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PeerPath, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
@@ -49,7 +49,7 @@ class ContainerInspector:
         self.reads = BatchingExecutor(executor)
         """A reader that starts together with `inspect`, and has at most three rounds, adds no exec through this."""
 
-    async def inspect(self, pod: Pod, document: Document, conf: str, hosts: Sequence[str]) -> ContainerInspection:
+    async def inspect(self, pod: Pod, document: Unstructured, conf: str, hosts: Sequence[str]) -> ContainerInspection:
         """Inspect one container. `conf` is its server's reply to that word, and `hosts` are the names to resolve."""
         name = self._ensemble.get_owner_group(pod).container
         containers = {get_text(c, "name"): c for c in get_objects(document, "spec", "containers")}
@@ -76,7 +76,7 @@ class ContainerInspector:
         outgoing = [path for path in paths if path.source.pod == pod.key]
         return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, outgoing)
 
-    async def _read(self, pod: Pod, container: Document, conf: str) -> ContainerInspection:
+    async def _read(self, pod: Pod, container: Unstructured, conf: str) -> ContainerInspection:
         group = self._ensemble.get_owner_group(pod)
         results = await self._run(self.reads, pod, _build_initial_commands(container))
         processes = ContainerInspection(results).get_output("processes").value or ""
@@ -111,7 +111,7 @@ class ContainerInspector:
         return {name: to_lookup(reply, "exec") for name, reply in zip(commands, replies, strict=True)}
 
 
-def _build_initial_commands(container: Document) -> Commands:
+def _build_initial_commands(container: Unstructured) -> Commands:
     scripts = {find_script_path(container, field) for field in ("startupProbe", "readinessProbe", "livenessProbe")}
     return {
         "hostname": ("hostname",),

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Node, Pod
-from zktui.core.kube.unstructured import Document, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, MemberStorage
 from zktui.core.zookeeper.write_check import WriteCheckResult
@@ -49,7 +49,7 @@ def to_lookup(reply: Reply[T], subject: str) -> Lookup[T]:
             return Lookup(None, f"{subject}: {reply.error}", unanswered=True)
 
 
-Documents = tuple[Document, ...]
+Documents = tuple[Unstructured, ...]
 CommandResults = Mapping[str, Lookup[ExecResult]]
 """The outcomes of commands in a container, by command name."""
 
@@ -110,11 +110,11 @@ class Inventory(Struct, frozen=True):
     paths: PathResults = {}
     word_replies: Mapping[tuple[str, str], Lookup[str]] = {}
     """The replies to `conf`, `envi` and `srvr`, by (pod name, four-letter word)."""
-    statefulset: Lookup[Document] = Lookup()
+    statefulset: Lookup[Unstructured] = Lookup()
     """The StatefulSet, if a single one owns all the pods."""
-    controllers: Mapping[str, Lookup[Document]] = {}
+    controllers: Mapping[str, Lookup[Unstructured]] = {}
     """The pods' controllers, by kubectl name, such as `deployment/zoo1`."""
-    pod_documents: Mapping[str, Document] = {}
+    pod_documents: Mapping[str, Unstructured] = {}
     """The pods as the API server returns them, by name."""
     services: Lookup[Documents] = Lookup()
     """The Services of the namespace."""
@@ -133,11 +133,11 @@ class Inventory(Struct, frozen=True):
     drain_preview: Lookup[DrainPreview] = Lookup()
     """The maintenance service's review of the members' nodes."""
 
-    def get_controller(self, group: Ensemble) -> Lookup[Document]:
+    def get_controller(self, group: Ensemble) -> Lookup[Unstructured]:
         """Return the controller of this owner group's pods."""
         if self.ensemble.is_statefulset:
             return self.statefulset
-        return self.controllers.get(group.owner_names[0], Lookup[Document]())
+        return self.controllers.get(group.owner_names[0], Lookup[Unstructured]())
 
     @property
     def storage(self) -> dict[str, MemberStorage]:
@@ -154,7 +154,7 @@ class Inventory(Struct, frozen=True):
         return self.inspections.get(pod_name, ContainerInspection())
 
 
-def find_server_container(inventory: Inventory, pod: Pod) -> Document | None:
+def find_server_container(inventory: Inventory, pod: Pod) -> Unstructured | None:
     """Return ZooKeeper's container from the pod's own spec, or None if the pod was not read."""
     document = inventory.pod_documents.get(pod.name, {})
     for container in get_objects(document, "spec", "containers"):

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.server_address import is_ip_address, is_wildcard_host
 from zktui.operations.checks.inventory.model import Inventory
 
@@ -118,12 +118,12 @@ def provides_pod_names(inventory: Inventory, service: str) -> bool:
     return any(route.hostname for route in service_routes) or not service_routes
 
 
-def find_service(inventory: Inventory, name: str) -> Document | None:
+def find_service(inventory: Inventory, name: str) -> Unstructured | None:
     """Return the named Service, or None if it does not exist or was not read."""
     return next((s for s in inventory.services.value or () if get_text(s, "metadata", "name") == name), None)
 
 
-def list_selected_pods(service: Document, pods: Iterable[Pod]) -> tuple[Pod, ...]:
+def list_selected_pods(service: Unstructured, pods: Iterable[Pod]) -> tuple[Pod, ...]:
     """Return the pods that the Service's selector matches."""
     selector = get_mapping(service, "spec", "selector")
     if not selector:
@@ -135,7 +135,7 @@ def list_selected_pods(service: Document, pods: Iterable[Pod]) -> tuple[Pod, ...
     return tuple(filter(is_selected, pods))
 
 
-def is_headless(service: Document) -> bool:
+def is_headless(service: Unstructured) -> bool:
     return get_text(service, "spec", "clusterIP") == "None"
 
 
@@ -207,9 +207,9 @@ def is_service_without_endpoints(inventory: Inventory, host: str) -> bool:
     return not list_endpoints(inventory, route.service)
 
 
-def list_endpoints(inventory: Inventory, service: str) -> list[Document]:
+def list_endpoints(inventory: Inventory, service: str) -> list[Unstructured]:
     """Return the endpoints in all EndpointSlices of the named Service."""
-    endpoints: list[Document] = []
+    endpoints: list[Unstructured] = []
     for endpoint_slice in inventory.endpoint_slices.value or ():
         if get_text(endpoint_slice, "metadata", "labels", "kubernetes.io/service-name") == service:
             endpoints += get_objects(endpoint_slice, "endpoints")

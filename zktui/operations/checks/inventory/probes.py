@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.discovery.cmdline import iter_programs, to_word_set
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_strings, get_text
 from zktui.maintenance.snapshot.server_files import FOLLOWER_COUNT_PATTERN
 
 _TUTORIAL_PROBE_PATTERN = re.compile(r"\bzookeeper-ready\s+\d+$")
@@ -75,7 +75,7 @@ class ContainerProbe(Struct, frozen=True):
         return self.initial_delay + self.period * self.failure_threshold
 
 
-def parse_probe(container: Document, probe_field: str, scripts: Mapping[str, str]) -> ContainerProbe:
+def parse_probe(container: Unstructured, probe_field: str, scripts: Mapping[str, str]) -> ContainerProbe:
     """Parse the container's `livenessProbe`, `readinessProbe` or `startupProbe`.
 
     `scripts` maps the paths of the scripts that could be read to their text.
@@ -95,7 +95,7 @@ def parse_probe(container: Document, probe_field: str, scripts: Mapping[str, str
     )
 
 
-def find_script_path(container: Document, probe_field: str) -> str:
+def find_script_path(container: Unstructured, probe_field: str) -> str:
     """Return the script that a probe's command runs, by its path or by its name on the PATH, or "" if there is none."""
     command = get_strings(container, probe_field, "exec", "command")
     for program in iter_programs(command):
@@ -127,7 +127,7 @@ def _find_script(command: str, scripts: Mapping[str, str]) -> str:
     return next((text for path, text in scripts.items() if path in command and "\0" not in text), "")
 
 
-def _classify_handler(probe: Document, scripts: Mapping[str, str]) -> tuple[ProbeTarget, str]:
+def _classify_handler(probe: Unstructured, scripts: Mapping[str, str]) -> tuple[ProbeTarget, str]:
     """Return what the probe tests, and its handler on one line."""
     if argv := get_strings(probe, "exec", "command"):
         command = " ".join(argv)

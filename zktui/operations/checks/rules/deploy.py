@@ -17,7 +17,15 @@ from zktui.core.discovery.client_ports import infer_listen_ports
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import (
+    Unstructured,
+    get_int,
+    get_mapping,
+    get_nested,
+    get_objects,
+    get_strings,
+    get_text,
+)
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.quorum_verifier import compute_margin, format_voters, majority_size
 from zktui.core.zookeeper.server_address import is_ip_address
@@ -222,7 +230,7 @@ def _evaluate_peer_service(inventory: Inventory, name: str, pods: Sequence[Pod])
     return CheckEvidence(WHOLE_ENSEMBLE, CheckResult.PASS, f"Service {name} selects {members}")
 
 
-def _evaluate_client_services(inventory: Inventory, services: Iterable[Document]) -> CheckEvidence:
+def _evaluate_client_services(inventory: Inventory, services: Iterable[Unstructured]) -> CheckEvidence:
     """Evaluate whether Services that are not headless reach every member's client port. One for each member counts."""
     ports = _list_client_ports(inventory)
     client_services: list[str] = []
@@ -262,7 +270,7 @@ def _list_client_ports(inventory: Inventory) -> set[int]:
     return ports
 
 
-def _list_target_ports(service: Document, pod: Pod) -> set[int | None]:
+def _list_target_ports(service: Unstructured, pod: Pod) -> set[int | None]:
     """Return the pod's TCP ports to which the Service forwards. A name that the pod does not have gives None."""
     containers = (*pod.spec.containers, *pod.spec.sidecars)
     ports_by_name = {name: number for container in containers for name, number in container.ports}
@@ -300,19 +308,19 @@ def _check_budget(inventory: Inventory) -> Check:
     )
 
 
-def _find_budgets(inventory: Inventory, labels: dict[str, str]) -> dict[str, Document]:
+def _find_budgets(inventory: Inventory, labels: dict[str, str]) -> dict[str, Unstructured]:
     """Return the PDBs that cover a pod with these labels, by name."""
     budgets = inventory.budgets.value or ()
     return {get_text(budget, "metadata", "name"): budget for budget in budgets if _covers(budget, labels)}
 
 
 def _evaluate_budgets(
-    inventory: Inventory, budgets_by_pod: Mapping[str, Mapping[str, Document]]
+    inventory: Inventory, budgets_by_pod: Mapping[str, Mapping[str, Unstructured]]
 ) -> tuple[CheckResult, str]:
     if inventory.budgets.value is None:
         return CheckResult.UNKNOWN, inventory.budgets.reason
 
-    budgets: dict[str, Document] = {}
+    budgets: dict[str, Unstructured] = {}
     for covering in budgets_by_pod.values():
         if len(covering) > 1:
             return CheckResult.FAIL, f"PDBs {', '.join(covering)} overlap, so the API server rejects evictions"
@@ -351,7 +359,7 @@ def _build_budget_commands(inventory: Inventory, budgets: Sequence[str]) -> tupl
     return (command_hints.format_kubectl(*argv, namespace=ensemble.namespace),)
 
 
-def _covers(budget: Document, labels: dict[str, str]) -> bool:
+def _covers(budget: Unstructured, labels: dict[str, str]) -> bool:
     """Return whether the PDB selects these labels. A missing selector matches nothing, and an empty one everything."""
     selector = get_nested(budget, "spec", "selector")
     if not isinstance(selector, dict):
@@ -383,7 +391,7 @@ def _count_tolerance(inventory: Inventory) -> _Tolerance:
     return _Tolerance(voters=len(present), failures=compute_margin(VoterView(config.servers), present))
 
 
-def _evaluate_budget_limit(budget: Document, inventory: Inventory) -> tuple[CheckResult, str]:
+def _evaluate_budget_limit(budget: Unstructured, inventory: Inventory) -> tuple[CheckResult, str]:
     """Evaluate whether the allowed disruptions leave a quorum, assuming that they all hit voters."""
     replicas = inventory.ensemble.statefulset.replicas
     config = inventory.config.value

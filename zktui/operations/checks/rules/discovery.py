@@ -14,7 +14,15 @@ from zktui.core.advice import command_hints
 from zktui.core.diagnosis.voter_list import get_pod_name
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import (
+    Unstructured,
+    get_bool,
+    get_mapping,
+    get_nested,
+    get_objects,
+    get_strings,
+    get_text,
+)
 from zktui.core.zookeeper.server_address import is_ip_address, is_wildcard_host
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
@@ -234,7 +242,7 @@ def _describe_missing_service(inventory: Inventory) -> str:
     return "the StatefulSet has no serviceName" if is_statefulset else "no server line refers to a Service"
 
 
-def _evaluate_endpoint(pod: Pod, endpoints: Sequence[Document], suffix: str) -> CheckEvidence:
+def _evaluate_endpoint(pod: Pod, endpoints: Sequence[Unstructured], suffix: str) -> CheckEvidence:
     pod_key = (normalize_host(pod.ip), pod.uid)
     matching = [endpoint for endpoint in endpoints for key in _list_endpoint_keys(endpoint) if key == pod_key]
     if len(matching) != 1:
@@ -248,7 +256,7 @@ def _evaluate_endpoint(pod: Pod, endpoints: Sequence[Document], suffix: str) -> 
     return CheckEvidence(pod.name, CheckResult.PASS, f"{pod.ip} is listed{suffix}")
 
 
-def _list_endpoint_keys(endpoint: Document) -> list[tuple[str, str]]:
+def _list_endpoint_keys(endpoint: Unstructured) -> list[tuple[str, str]]:
     """Return each normalized address of the endpoint with the UID of its target pod."""
     uid = get_text(endpoint, "targetRef", "uid")
     return [(normalize_host(address), uid) for address in get_strings(endpoint, "addresses")]
@@ -465,7 +473,7 @@ def _build_dns_cache_commands(inventory: Inventory) -> tuple[str, ...]:
             if get_text(env_var, "name") == variable and get_mapping(env_var, "valueFrom"):
                 return ()  # Patching would lose the value from a ConfigMap or other source.
 
-    def build_patch(group: Ensemble) -> Document:
+    def build_patch(group: Ensemble) -> Unstructured:
         containers = group.statefulset.template.containers
         env = next((container.env for container in containers if container.name == group.container), ())
         current_flags = dict(env).get(variable, "").split()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.kube.objects import SIGNAL_BY_EXIT_CODE
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_text
 from zktui.operations.checks.model import CheckEvidence, CheckResult
 from zktui.util.text import format_age, format_count, parse_timestamp
 
@@ -12,7 +12,7 @@ RECENT_EXIT_SECONDS = 3600.0
 RECENT_OOM_SECONDS = 86400.0
 
 
-def evaluate_last_exit(member: str, status: Document, timestamp: float) -> CheckEvidence:
+def evaluate_last_exit(member: str, status: Unstructured, timestamp: float) -> CheckEvidence:
     restarts = get_int(status, "restartCount") or 0
     terminated = get_mapping(status, "state", "terminated")
     last_exit = terminated or get_mapping(status, "lastState", "terminated")
@@ -38,7 +38,7 @@ def evaluate_last_exit(member: str, status: Document, timestamp: float) -> Check
     return CheckEvidence(member, CheckResult.WARN if age < RECENT_EXIT_SECONDS else CheckResult.PASS, message)
 
 
-def describe_termination(terminated: Document) -> str:
+def describe_termination(terminated: Unstructured) -> str:
     """Describe a ContainerStateTerminated briefly, such as `Error, exit code 143 (SIGTERM)`."""
     code = get_int(terminated, "exitCode")
     reason = get_text(terminated, "reason") or "exited"

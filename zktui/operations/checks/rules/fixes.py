@@ -15,21 +15,21 @@ from zktui.core.kube.labels import Labels, Requirement, Selector
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.owners import BARE_POD_KIND
-from zktui.core.kube.unstructured import Document, get_text
+from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.util.text import join_names, to_sentence
 
 
-def build_patch_command(namespace: str, kind: str, name: str, change: Document) -> str:
+def build_patch_command(namespace: str, kind: str, name: str, change: Unstructured) -> str:
     """Return the kubectl command that applies this patch to the object."""
     return command_hints.format_kubectl(
         "patch", kind, name, "-p", json.dumps(change, separators=(",", ":")), namespace=namespace
     )
 
 
-def build_template_patch_command(group: Ensemble, spec: Document) -> str:
+def build_template_patch_command(group: Ensemble, spec: Unstructured) -> str:
     """Return the command that patches the group's pod template with this spec, which replaces its pods."""
     kind, _, name = group.owner_names[0].partition("/")
     return build_patch_command(group.namespace, kind, name, {"spec": {"template": {"spec": spec}}})
@@ -84,7 +84,7 @@ def ruled_out_reason(inventory: Inventory, setting: Setting) -> str:
     return " ".join(sentences)
 
 
-def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble], Document]) -> tuple[str, ...]:
+def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble], Unstructured]) -> tuple[str, ...]:
     """Return one command for each patchable controller, which applies the pod spec from `build_spec`."""
     return tuple(build_template_patch_command(group, build_spec(group)) for group in list_patchable_groups(inventory))
 

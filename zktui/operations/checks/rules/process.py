@@ -15,7 +15,7 @@ from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.quantity import parse_quantity
-from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap, find_max_ram_percentage
 from zktui.core.zookeeper.processes import filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble
@@ -199,7 +199,7 @@ def _evaluate_resources(inventory: Inventory, pod: Pod) -> CheckEvidence:
     return CheckEvidence(pod.name, CheckResult.PASS if has_requests else CheckResult.WARN, message)
 
 
-def _format_resources(resources: Document) -> str:
+def _format_resources(resources: Unstructured) -> str:
     return " ".join(f"{key}={value}" for key, value in resources.items()) or "none"
 
 
@@ -241,7 +241,7 @@ def _evaluate_member_heap(inventory: Inventory, pod: Pod) -> CheckEvidence:
     return CheckEvidence(pod.name, result, message)
 
 
-def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Document) -> tuple[CheckResult, str]:
+def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Unstructured) -> tuple[CheckResult, str]:
     limit = parse_quantity(get_text(resources, "limits", "memory"))
     if heap is None and percent is not None:
         if limit is None:

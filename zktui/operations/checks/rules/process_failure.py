@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, Lookup, find_server_container
 from zktui.operations.checks.inventory.peer_dns import list_peer_services
@@ -68,7 +68,7 @@ def check_process_failure(inventory: Inventory) -> Iterable[Check]:
 
 
 def _evaluate_pods(
-    inventory: Inventory, evaluate: Callable[[Pod, Document], CheckEvidence]
+    inventory: Inventory, evaluate: Callable[[Pod, Unstructured], CheckEvidence]
 ) -> tuple[CheckEvidence, ...]:
     """Call `evaluate` with each pod and its document. A pod that could not be read is UNKNOWN."""
 
@@ -84,7 +84,7 @@ def _evaluate_pods(
 
 
 def _check_restart_policy(inventory: Inventory) -> Check:
-    def evaluate(pod: Pod, document: Document) -> CheckEvidence:
+    def evaluate(pod: Pod, document: Unstructured) -> CheckEvidence:
         policy = get_text(document, "spec", "restartPolicy") or "Always"
         return CheckEvidence(
             pod.name, CheckResult.PASS if policy == "Always" else CheckResult.FAIL, f"restartPolicy {policy}"
@@ -100,7 +100,7 @@ def _check_restart_policy(inventory: Inventory) -> Check:
     )
 
 
-def _get_container_status(inventory: Inventory, pod: Pod) -> Document | None:
+def _get_container_status(inventory: Inventory, pod: Pod) -> Unstructured | None:
     statuses = get_objects(inventory.pod_documents.get(pod.name), "status", "containerStatuses")
     name = inventory.ensemble.get_owner_group(pod).container
     return next((status for status in statuses if get_text(status, "name") == name), None)
@@ -129,7 +129,7 @@ def _check_liveness(inventory: Inventory) -> Check:
         ProbeTarget.UNKNOWN: CheckResult.UNKNOWN,
     }
 
-    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+    def evaluate(pod: Pod, _: Unstructured) -> CheckEvidence:
         probe = _get_probe(inventory, pod, "livenessProbe")
         result = results.get(probe.target, CheckResult.PASS)
         message = _describe_probe(probe)
@@ -254,8 +254,8 @@ def _find_deadlock_reason(inventory: Inventory, pod: Pod) -> str:
 def _build_readiness_commands(inventory: Inventory) -> tuple[str, ...]:
     """Return commands that replace any readiness handler with one that tests for serving. They roll the members."""
 
-    def build_patch(group: Ensemble) -> Document:
-        probe: Document = {
+    def build_patch(group: Ensemble) -> Unstructured:
+        probe: Unstructured = {
             "exec": {"command": _build_serving_probe(inventory, group)},
             "tcpSocket": None,
             "httpGet": None,
@@ -265,7 +265,7 @@ def _build_readiness_commands(inventory: Inventory) -> tuple[str, ...]:
     return build_template_patches(inventory, build_patch)
 
 
-def _to_pod_spec_patch(group: Ensemble, change: Document) -> Document:
+def _to_pod_spec_patch(group: Ensemble, change: Unstructured) -> Unstructured:
     """Return a pod spec patch that applies this change to the server's container."""
     return {"containers": [{"name": group.container, **change}]}
 
@@ -289,7 +289,7 @@ def _build_nc_serving_probe(port: int) -> list[str]:
 
 
 def _check_startup(inventory: Inventory) -> Check:
-    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+    def evaluate(pod: Pod, _: Unstructured) -> CheckEvidence:
         startup = _get_probe(inventory, pod, "startupProbe")
         liveness = _get_probe(inventory, pod, "livenessProbe")
         if startup.target is not ProbeTarget.NOTHING:
@@ -321,7 +321,7 @@ def _check_startup(inventory: Inventory) -> Check:
 def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Check:
     """Check that no probe uses `echo WORD | nc`, which can lose the reply. See `probes._ECHO_TO_NC_PATTERN`."""
 
-    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+    def evaluate(pod: Pod, _: Unstructured) -> CheckEvidence:
         probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in PROBE_FIELDS}
         with_echo = [probe_field for probe_field, probe in probes.items() if probe.uses_echo]
         if with_echo:
@@ -390,7 +390,7 @@ def _build_printf_probe(inventory: Inventory, pod: Pod, probe_field: str) -> lis
 
 
 def _check_exits(inventory: Inventory) -> Check:
-    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+    def evaluate(pod: Pod, _: Unstructured) -> CheckEvidence:
         status = _get_container_status(inventory, pod)
         if status is None:
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, "no container status yet")

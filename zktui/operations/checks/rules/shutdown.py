@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import OPERATORS, Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.linger import LINGER_SECONDS, LINGER_VARIABLE, get_linger_seconds, no_linger_reason
 from zktui.core.zookeeper.processes import (
     INIT_PROGRAMS,
@@ -229,7 +229,7 @@ def _build_linger_patch(inventory: Inventory, group: Ensemble) -> str:
 
     # A strategic merge patch sets the order. The first container stays the default for kubectl logs and exec.
     existing = [{"name": container.name} for container in containers if container.name != "linger"]
-    spec: Document = {"containers": [*existing, linger]}
+    spec: Unstructured = {"containers": [*existing, linger]}
     if pod.spec.grace_period <= LINGER_SECONDS:
         spec = {**spec, **grace_patch}
     return build_template_patch_command(group, spec)

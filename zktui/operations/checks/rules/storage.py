@@ -14,7 +14,7 @@ from zktui.core.discovery.data_volumes import DataVolume, VolumeKind, find_stora
 from zktui.core.inspection.member_storage import NO_EXEC_REASON, find_data_size, find_possible_shortage, find_shortage
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod
-from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble, MemberStorage
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult, find_worst_result
@@ -65,7 +65,7 @@ def _find_claim_name(inventory: Inventory, pod: Pod, path: str) -> str:
     return storage.name if storage.kind is VolumeKind.CLAIM else ""
 
 
-def _get_data_claims(inventory: Inventory, pod: Pod) -> dict[str, Document]:
+def _get_data_claims(inventory: Inventory, pod: Pod) -> dict[str, Unstructured]:
     """Return the PVCs that hold the member's data directories, by name. PVCs that were not read are left out."""
     if _find_mount_error(inventory, pod):
         return {}
@@ -75,12 +75,12 @@ def _get_data_claims(inventory: Inventory, pod: Pod) -> dict[str, Document]:
     return {name: claims[name] for name in sorted(names) if name in claims}
 
 
-def _find_volume(inventory: Inventory, claim: Document) -> Document | None:
+def _find_volume(inventory: Inventory, claim: Unstructured) -> Unstructured | None:
     name = get_text(claim, "spec", "volumeName")
     return _find_by_name(inventory.volumes.value or (), name) if name else None
 
 
-def _find_by_name(documents: Iterable[Document], name: str) -> Document | None:
+def _find_by_name(documents: Iterable[Unstructured], name: str) -> Unstructured | None:
     return next((document for document in documents if get_text(document, "metadata", "name") == name), None)
 
 
@@ -157,7 +157,7 @@ def _evaluate_other_volume(inventory: Inventory, pod: Pod, path: str, storage: D
     return CheckResult.PASS, f"{path} is on volume {storage.name} ({source})"
 
 
-def _describe_claim(name: str, claim: Document) -> str:
+def _describe_claim(name: str, claim: Unstructured) -> str:
     fields = [
         get_text(claim, "status", "phase") or "phase unknown",
         get_text(claim, "status", "capacity", "storage"),
@@ -222,7 +222,7 @@ _RETENTION_ADVICE = (
 _RETENTION_POLICY_PATH = ("spec", "persistentVolumeClaimRetentionPolicy")
 
 
-def _evaluate_claim_retention(inventory: Inventory, name: str, claim: Document) -> tuple[CheckResult, str]:
+def _evaluate_claim_retention(inventory: Inventory, name: str, claim: Unstructured) -> tuple[CheckResult, str]:
     owners = get_objects(claim, "metadata", "ownerReferences")
     if owners and get_text(owners[0], "kind") != "StatefulSet":
         owner = f"{get_text(owners[0], 'kind')} {get_text(owners[0], 'name')}"
@@ -236,13 +236,13 @@ def _evaluate_claim_retention(inventory: Inventory, name: str, claim: Document) 
     return CheckResult.PASS, f"PV {get_text(volume, 'metadata', 'name')} {outcome}"
 
 
-def _deletes_claims(statefulset: Document | None) -> bool:
+def _deletes_claims(statefulset: Unstructured | None) -> bool:
     return any(
         get_text(statefulset, *_RETENTION_POLICY_PATH, when) == "Delete" for when in ("whenDeleted", "whenScaled")
     )
 
 
-def _evaluate_retention_policy(group: Ensemble, statefulset: Lookup[Document], *, with_name: bool) -> CheckEvidence:
+def _evaluate_retention_policy(group: Ensemble, statefulset: Lookup[Unstructured], *, with_name: bool) -> CheckEvidence:
     if statefulset.value is None:
         return CheckEvidence(WHOLE_ENSEMBLE, CheckResult.UNKNOWN, statefulset.reason)
     policy = {
@@ -303,20 +303,20 @@ def _evaluate_mobility(inventory: Inventory, pod: Pod) -> CheckEvidence:
     return CheckEvidence(pod.name, CheckResult.PASS, "the volume has no node affinity")
 
 
-def _describe_node_affinity(volume: Document) -> str:
+def _describe_node_affinity(volume: Unstructured) -> str:
     """Describe the volume's required node affinity like `kubectl describe pv`. Its terms are alternatives."""
     terms = get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
     alternatives = [" and ".join(map(_format_expression, get_objects(term, "matchExpressions"))) for term in terms]
     return " or ".join(alternatives)
 
 
-def _format_expression(expression: Document) -> str:
+def _format_expression(expression: Unstructured) -> str:
     key = get_text(expression, "key")
     operator = get_text(expression, "operator").lower()
     return f"{key} {operator} {', '.join(get_strings(expression, 'values'))}".rstrip()
 
 
-def _list_pinned_hosts(volume: Document) -> tuple[str, ...]:
+def _list_pinned_hosts(volume: Unstructured) -> tuple[str, ...]:
     """Return the host names to which the volume's required node affinity restricts it, if any."""
     hosts: list[str] = []
     for term in get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"):

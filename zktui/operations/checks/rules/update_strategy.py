@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_bool, get_int, get_text
+from zktui.core.kube.unstructured import Unstructured, get_bool, get_int, get_text
 from zktui.core.zookeeper.types import Ensemble, ServerMode, parse_ordinal
 from zktui.maintenance.gates.rollout_in_progress import format_continue_command
 from zktui.operations.checks.inventory.model import Inventory
@@ -71,7 +71,7 @@ def check_revisions(inventory: Inventory) -> Check:
     )
 
 
-def _evaluate_partition(group: Ensemble, statefulset: Document, *, with_name: bool) -> CheckEvidence:
+def _evaluate_partition(group: Ensemble, statefulset: Unstructured, *, with_name: bool) -> CheckEvidence:
     partition = get_int(statefulset, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
     first_ordinal = get_int(statefulset, "spec", "ordinals", "start") or 0
     prefix = f"{group.owner_names[0]}: " if with_name else ""
@@ -89,7 +89,7 @@ def _evaluate_revision(pod: Pod, newest: str) -> CheckEvidence:
     return CheckEvidence(pod.name, CheckResult.WARN, f"outdated (revision {pod.revision}, latest {newest})")
 
 
-def _evaluate_deployment_status(group: Ensemble, deployment: Document) -> CheckEvidence:
+def _evaluate_deployment_status(group: Ensemble, deployment: Unstructured) -> CheckEvidence:
     """Evaluate a Deployment by its controller's count of the pods with the newest template."""
     owner = group.owner_names[0]
     desired = get_int(deployment, "spec", "replicas")
@@ -155,13 +155,13 @@ def _build_recreate_command(group: Ensemble) -> str:
     return build_patch_command(group.namespace, "deployment", name, change)
 
 
-def _allows_surge(group: Ensemble, deployment: Document | None) -> bool:
+def _allows_surge(group: Ensemble, deployment: Unstructured | None) -> bool:
     if group.controller is None or deployment is None or get_text(deployment, "spec", "strategy", "type") == "Recreate":
         return False
     return get_text(deployment, "spec", "strategy", "rollingUpdate", "maxSurge") not in ("0", "0%")
 
 
-def _evaluate_deployment_strategy(group: Ensemble, deployment: Document) -> CheckEvidence:
+def _evaluate_deployment_strategy(group: Ensemble, deployment: Unstructured) -> CheckEvidence:
     owner = group.owner_names[0]
     if _allows_surge(group, deployment):
         message = f"{owner} uses RollingUpdate with surge, so two servers briefly run with the same myid"
@@ -170,7 +170,7 @@ def _evaluate_deployment_strategy(group: Ensemble, deployment: Document) -> Chec
 
 
 def _evaluate_statefulset_strategy(
-    inventory: Inventory, group: Ensemble, statefulset: Document
+    inventory: Inventory, group: Ensemble, statefulset: Unstructured
 ) -> Iterator[CheckEvidence]:
     prefix = f"{group.owner_names[0]}: " if inventory.ensemble.owner_groups else ""
     kind = get_text(statefulset, "spec", "updateStrategy", "type") or "RollingUpdate"
